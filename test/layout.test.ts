@@ -251,12 +251,13 @@ test('every source file follows the layout', () => {
 function circlesOf(sources: ReadonlyMap<string, string>): string[] {
   const circles: string[] = [];
   const seen = new Set<string>();
-  const visit = (path: string, way: readonly string[]): void => {
-    if (way.includes(path)) circles.push([...way.slice(way.indexOf(path)), path].join(' → '));
+  const visit = (path: string, chain: readonly string[]): void => {
+    if (chain.includes(path)) circles.push([...chain.slice(chain.indexOf(path)), path].join(' → '));
     if (seen.has(path)) return;
     seen.add(path);
     for (const module of importsOf(withoutComments(sources.get(path) ?? '')))
-      if (module.startsWith('.')) visit(join(dirname(path), module.replace(/\.js$/, '.ts')), [...way, path]);
+      if (module.startsWith('.'))
+        visit(join(dirname(path), module.replace(/\.js$/, '.ts')), [...chain, path]);
   };
   for (const path of sources.keys()) visit(path, []);
   return circles;

@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { assertRefused, counts, Delivery, each, play, report, sample } from '../support/cheats/attacks.js';
-import { keyOf, type MessagePlace } from '../support/cheats/cheat.js';
+import { keyOf, type RoundAddress } from '../support/cheats/cheat.js';
 import { allScenarios, CHEAT, type Scenario } from '../support/cheats/scenarios.js';
 import {
   fieldsOfRound,
@@ -37,7 +37,7 @@ async function falsify(scenario: Scenario, row: Row): Promise<void> {
     if (code === 'PROTOCOL') assert.match(message, /undecodable|at most|without the parts/);
 }
 
-async function deliver(scenario: Scenario, place: MessagePlace, { deed, expect }: WholeRow): Promise<void> {
+async function deliver(scenario: Scenario, place: RoundAddress, { deed, expect }: WholeRow): Promise<void> {
   const attack = new Delivery((frame) => frame.kind === 'round' && keyOf(frame) === keyOf(place), deed);
   const failed = await play(scenario, attack);
   assert.equal(attack.hits, 1, 'the cheat did not come to act');

@@ -28,8 +28,8 @@ import {
   forgeFac,
   forgeMod,
   forgePrm,
+  keyWithoutFactors,
   modulusOf,
-  strangerKey,
   withSmallFactors,
 } from '../support/cheats/forgeries.js';
 import { errorAt, runParties } from '../support/protocol/memory-network.js';
@@ -86,7 +86,7 @@ function jobsFor({ factors, claimed }: BadModulus): Substitute[] {
   const proofs = [
     instead(makeKeys, ({ context }) => {
       // Short exponents: a cheat does not have to hide them, and Π^prm is faster to make and to verify.
-      const { s, proof } = forgePrm(context, { key: strangerKey(N), t: 4n, kappa: 3n });
+      const { s, proof } = forgePrm(context, { key: keyWithoutFactors(N), t: 4n, kappa: 3n });
       return { parameters: { N, s, t: 4n }, prm: proof, secret: { ownKey: new Uint8Array(1) } };
     }),
     instead(proveMod, ({ context }) => forgeMod(context, factors).proof),

@@ -29,7 +29,7 @@ before(async () => {
   }));
 });
 
-const known = (self: string) => daemons.order(self, 'approval-policy', {});
+const known = (self: string) => daemons.call(self, 'approval-policy', {});
 const run = (self: string, ...args: string[]): Promise<Ended> => daemons.run(self, 'approvals', ...args);
 const answering = (input: string, self: string, ...args: string[]) =>
   startCommand(['approvals', 'setup', `--self=${self}`, ...args], { cwd: daemons.cwd, input });
@@ -57,7 +57,7 @@ async function enrol(person: string, device: Authenticator, ...places: string[])
   const { passkey } = device;
   const fingerprint = enrolmentId(person, passkey);
   for (const self of places)
-    await daemons.order(self, 'enrol', {
+    await daemons.call(self, 'enrol', {
       person,
       passkey,
       proof: await signedAt(self, person, device, fingerprint),
@@ -78,7 +78,7 @@ async function approve(): Promise<void> {
       async () => (await daemons.requests(self)).find(({ state }) => state === 'waiting'),
       `a change at ${self}`,
     );
-    await daemons.order(self, 'give-approval', {
+    await daemons.call(self, 'give-approval', {
       id,
       approval: await signedAt(self, person, PEOPLE[person], id),
     });
@@ -96,7 +96,7 @@ async function overtakenSetup(): Promise<string> {
   const { text = '' } = await known('alice');
   const rules = [{ name: 'ann can approve: nothing', operation: 'keygen', approvals: 1 }];
   const textWith = (people: object): string => JSON.stringify({ ...JSON.parse(text), rules, people });
-  const install = (text: string) => daemons.order('alice', 'install-approvals', { text });
+  const install = (text: string) => daemons.call('alice', 'install-approvals', { text });
   await install(textWith({}));
   const ann = { passkeys: [PEOPLE.ann.passkey], asks: 'bob' };
   writeFileSync(join(daemons.cwd, 'first.json'), textWith({ ann }));
@@ -128,13 +128,13 @@ test('edits a draft while no policy exists, even without a daemon', async () => 
 });
 
 test('does not install an offered policy whose passkeys only one party has seen, even if the operator says yes', async () => {
-  await daemons.order('charlie', 'offer-approvals', { text: JSON.stringify(policyFile()) });
+  await daemons.call('charlie', 'offer-approvals', { text: JSON.stringify(policyFile()) });
   const ended = await answering('yes\n', 'bob', '--timeout=1s').ended;
   assert.match(ended.stdout, /not yet: charlie offers a policy with a passkey of ann that no second/);
   assert.match(ended.stderr, /timed out before a policy/);
   const { people, rules } = await known('bob');
   assert.deepEqual([people, rules, (await daemons.status('bob')).approval], [[], [], 'manual']);
-  await daemons.order('charlie', 'offer-approvals', {});
+  await daemons.call('charlie', 'offer-approvals', {});
 });
 
 test('each operator confirms the hash at their own party, and may do so later than the others', async () => {

@@ -144,10 +144,10 @@ test('goes from the first policy file to a change that approvers approve, and su
       const { passkey } = authenticator;
       const id = enrolmentId(person, passkey);
       const proof = authenticator.approve(id, decided(person, first), { origin: consoles[self] });
-      await daemons.order(self, 'enrol', { person, passkey, proof });
+      await daemons.call(self, 'enrol', { person, passkey, proof });
     }
   const isConfirmed = async () => {
-    const { enrolments } = await daemons.order('alice', 'approval-policy', {});
+    const { enrolments } = await daemons.call('alice', 'approval-policy', {});
     return enrolments.length === 2 && enrolments.every(({ confirmedAt }) => confirmedAt.length === 1);
   };
   await until(isConfirmed, 'alice learns what bob has seen');
@@ -165,7 +165,7 @@ test('goes from the first policy file to a change that approvers approve, and su
   await proposed.prints(/"event":"request"/);
   const [{ id = '' } = {}] = await daemons.requests('alice');
   const approve = (self: 'alice' | 'bob', person: 'ann' | 'bea') =>
-    daemons.order(self, 'give-approval', {
+    daemons.call(self, 'give-approval', {
       id,
       approval: PEOPLE[person].approve(id, decided(person, second), { origin: consoles[self] }),
     });

@@ -50,10 +50,10 @@ const [alice, bob] = [copyOf(), copyOf()];
 await backUp('alice', alice);
 await backUp('bob', bob);
 const oldBob = copyOf(bob);
-const { sharing } = await holders.order('alice', 'refresh', {});
+const { sharing } = await holders.runOperation('alice', 'refresh', {});
 await backUp('alice', alice);
 await backUp('bob', bob);
-await holders.order('alice', 'terms', { name: 'treasury', kinds: ['text'] });
+await holders.runOperation('alice', 'terms', { name: 'treasury', kinds: ['text'] });
 const { keystore, context } = holders.at('alice');
 const share = keystore.loadShare(keyId, sharing!.shid);
 for (const epoch of [2, 3]) {
@@ -214,7 +214,7 @@ test('a state folder from an old copy does not overwrite a newer manifest', () =
 });
 
 test('a party that has left a key does not recover its old share', async () => {
-  await holders.order('alice', 'reshare', { remove: ['bob'] });
+  await holders.runOperation('alice', 'reshare', { remove: ['bob'] });
   const { keys, skipped } = readBackupFolder(bob, 'bob');
   assert.deepEqual([keys, skipped.map(({ reason }) => reason)], [[], ['bob no longer holds this key']]);
   assert.deepEqual(

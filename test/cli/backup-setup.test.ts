@@ -161,7 +161,7 @@ test('keygen, status and the metrics report a missing folder, which setup create
   await refused('alice', 'two.pub.pem', /the backup folder mount does not exist/);
   const { recipient } = (await daemons.status('alice')).keys.find(({ name }) => name === 'third')!
     .backups[0]!;
-  await assert.rejects(daemons.order('alice', 'backup-all', { recipient, folder: at('mount') }), {
+  await assert.rejects(daemons.call('alice', 'backup-all', { recipient, folder: at('mount') }), {
     code: 'CONFIG',
     hint: /ReadWritePaths/,
   });

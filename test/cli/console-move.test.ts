@@ -47,7 +47,7 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({}));
 });
 
-const known = (self: Party = 'alice') => daemons.order(self, 'approval-policy', {});
+const known = (self: Party = 'alice') => daemons.call(self, 'approval-policy', {});
 const settingsOf = (self: Party): string =>
   readFileSync(join(daemons.stateOf(self), 'settings.json'), 'utf8');
 
@@ -116,7 +116,7 @@ async function signIn(site: typeof OLD, person: Name, self: Party): Promise<stri
 }
 
 async function give(site: typeof OLD, person: Name, self: Party, id: string): Promise<unknown> {
-  await until(() => daemons.order(self, 'explain', { id }).catch(() => false), 'the request');
+  await until(() => daemons.call(self, 'explain', { id }).catch(() => false), 'the request');
   const decided = {
     person,
     decision: 'approved',
@@ -124,7 +124,7 @@ async function give(site: typeof OLD, person: Name, self: Party, id: string): Pr
     policy: (await known()).hash!,
   } as const;
   const approval = site.devices[person].approve(id, decided, { origin: site[self], rpId: site.rpId });
-  return await daemons.order(self, 'give-approval', { id, approval });
+  return await daemons.call(self, 'give-approval', { id, approval });
 }
 
 /**
@@ -175,7 +175,7 @@ test('an address can be corrected until there are approvers, and an invitation e
     people: {},
     rules: [],
   });
-  for (const self of PARTIES) await daemons.order(self, 'install-approvals', { text });
+  for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text });
   await enrol(NEW, 'ann', 'alice');
   await run('alice', `console setup ${OLD.alice}`);
   await restart('alice');
@@ -226,14 +226,14 @@ test('a move that is cancelled halfway locks nobody out', async () => {
 test('a move waits for every approver, and keeps suspensions and freezes', async () => {
   await approved(OLD, 'keygen --name k --curve Ed25519 --kinds text');
   const frozen = {
-    key: (await daemons.order('alice', 'keys', {})).keys[0]!.keyId,
+    key: (await daemons.call('alice', 'keys', {})).keys[0]!.keyId,
     policy: (await known()).hash!,
     id: '1'.repeat(32),
   };
   const proof = PEOPLE.cleo.sign(Buffer.from(freezeChallenge(frozen)).toString('base64url'), {
     origin: OLD.alice,
   });
-  await daemons.order('alice', 'give-freeze', { freeze: { person: 'cleo', ...frozen, ...proof } });
+  await daemons.call('alice', 'give-freeze', { freeze: { person: 'cleo', ...frozen, ...proof } });
   await run('bob', 'approvals suspend cleo');
   await approved(OLD, START);
   await serveNew('bob');

@@ -334,7 +334,7 @@ describe('a key on secp256k1', () => {
       await daemons.run('alice', 'keys', 'terms', 'treasury', '--name=vault', '--kinds=digest', '--json'),
     );
     for (const self of PARTIES) {
-      const { keys } = await daemons.order(self, 'keys', {});
+      const { keys } = await daemons.call(self, 'keys', {});
       const [{ name, kinds }] = keys as [(typeof keys)[0]];
       assert.deepEqual([name, kinds], ['vault', ['digest']], self);
     }

@@ -44,7 +44,7 @@ async function decide(id: string, decision: 'approve' | 'reject'): Promise<void>
     async () => (await daemons.requests('bob')).some((each) => each.id === id),
     'bob has the request',
   );
-  await daemons.order('bob', decision, { id });
+  await daemons.call('bob', decision, { id });
 }
 
 const stateOf = async (id: string): Promise<string> =>
@@ -161,7 +161,7 @@ test('keeps waiting when the daemon is killed and restarted, and then prints the
   const { stdout, stderr } = await patient[0]!.ended;
   assert.equal((await patient[1]!.ended).stdout, stdout);
   assert.match(stdout, /^0x[0-9a-f]+\n$/, stderr);
-  const { ethereum } = await daemons.order('alice', 'public-key', { key: 'treasury', path: '0/5' });
+  const { ethereum } = await daemons.call('alice', 'public-key', { key: 'treasury', path: '0/5' });
   const { from, unsignedSerialized } = Transaction.from(stdout.trim());
   assert.deepEqual([from, unsignedSerialized], [ethereum, PAYMENT]);
   // A repeated call with another --format is still the same request, although the command then sends the

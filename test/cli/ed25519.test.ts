@@ -44,7 +44,7 @@ const refusal = async (...args: readonly string[]): Promise<string> =>
   errorIn(await daemons.run('alice', ...args, '--json')).message;
 
 const pemOf = async (key: string, path?: string): Promise<string> =>
-  (await daemons.order('alice', 'public-key', { key, path })).pem;
+  (await daemons.call('alice', 'public-key', { key, path })).pem;
 
 /** Signs a text with the key, and asserts that OpenSSL verifies the signature with the public key `pem`. */
 async function assertSigns(key: string, pem: string, ...more: readonly string[]): Promise<string> {
@@ -192,11 +192,11 @@ test('the SDK returns a 64-byte signature that has no DER form', async () => {
 });
 
 test('a party that has frozen the key does not sign, and a recovered share signs', async () => {
-  const { pem, keyId } = await daemons.order('alice', 'public-key', { key: 'signer' });
-  await daemons.order('bob', 'freeze', { key: 'signer' });
+  const { pem, keyId } = await daemons.call('alice', 'public-key', { key: 'signer' });
+  await daemons.call('bob', 'freeze', { key: 'signer' });
   const sign = ['sign', '--key=signer', '--kind=text', '--message=hello'];
   assert.match(await refusal(...sign, '--quorum=alice,bob'), /frozen at bob/);
-  await daemons.order('bob', 'freeze', { key: 'signer', on: false });
+  await daemons.call('bob', 'freeze', { key: 'signer', on: false });
   await loseAndRecover(daemons, 'bob', keyId);
   await assertSigns('signer', pem, '--quorum=alice,bob');
 });

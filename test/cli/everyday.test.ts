@@ -86,7 +86,7 @@ test('sign reports whom it is waiting for, and the short request id works before
 test('waiting for a rejected request exits with the same status as the original command', async () => {
   const signing = daemons.run('alice', 'sign', '--message', 'no');
   const { id } = await daemons.waiting('bob');
-  await daemons.order('bob', 'reject', { id });
+  await daemons.call('bob', 'reject', { id });
   const { status } = await signing;
   await daemons.atRest();
   assert.equal((await daemons.run('alice', 'requests', id.slice(0, 16), '--wait')).status, status);
@@ -157,7 +157,7 @@ test('lists many keys in full for scripts, as a table for terminals, and as a co
   }
   await printed('alice', 'keys freeze key-7');
   assert.equal((await printed('alice', 'keys')).match(/Key ID: +[0-9a-f]{32}\n/g)?.length, FEW_KEYS + 1);
-  const lines = keysTable((await daemons.order('alice', 'keys', {})).keys);
+  const lines = keysTable((await daemons.call('alice', 'keys', {})).keys);
   assert.equal(lines.length, FEW_KEYS + 2);
   assert.match(lines[7]!, /^key-7 +[0-9a-f]{32} +P-256 +bytes +3 of alice, bob, charlie +frozen, no backup$/);
   assert.match(await printed('alice', 'status'), /\nKeys: +11: .*\nKey: +key-7, .*; frozen\nFrozen: +key-7/);

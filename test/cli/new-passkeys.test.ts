@@ -29,7 +29,7 @@ before(async () => {
   await team.install(RULES);
 });
 
-const known = (self: Party = 'alice') => team.daemons.order(self, 'approval-policy', {});
+const known = (self: Party = 'alice') => team.daemons.call(self, 'approval-policy', {});
 
 async function useAt(
   self: Party,
@@ -48,12 +48,12 @@ async function useAt(
 type EnrolmentMethod = (self: Party, use: FirstUse) => Promise<Response>;
 
 const byInvitation: EnrolmentMethod = async (self, { person, passkey, proof }) => {
-  const secret = (await team.daemons.order(self, 'console', { person })).link.split('/').pop();
+  const secret = (await team.daemons.call(self, 'console', { person })).link.split('/').pop();
   return team.call(self, '/invitation', '', { secret, passkey, proof });
 };
 
 const byLink: EnrolmentMethod = async (self, use) => {
-  const link = (await team.daemons.order(self, 'console', {})).link.split('#')[1];
+  const link = (await team.daemons.call(self, 'console', {})).link.split('#')[1];
   const { session } = (await (await team.call(self, '/session', '', { link })).json()) as { session: string };
   return team.call(self, '/enrol', session, use);
 };
@@ -166,7 +166,7 @@ test('a passkey that an approver has rejected is added only by its fingerprint',
     policy: (await known()).hash!,
   } as const;
   const approval = team.people.get('ben')!.approve(id, decided, { origin: team.origins.bob });
-  await team.daemons.order('bob', 'give-approval', { id, approval });
+  await team.daemons.call('bob', 'give-approval', { id, approval });
   await team.daemons.atRest();
   await refuses(DOUBT, 'add-person', 'fay');
   assert.deepEqual(await added('add-person', 'fay', '--passkey', fingerprint, '--file'), [fingerprint]);

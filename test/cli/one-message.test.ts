@@ -160,7 +160,7 @@ test("requests --json includes messages that did not fit into the daemon's list,
   assert.ok(texts.every((each, at) => requests[at].text === each));
 
   for (const { id } of listed) {
-    const isRejected = () => daemons.order('alice', 'reject', { id }).catch(() => undefined);
+    const isRejected = () => daemons.call('alice', 'reject', { id }).catch(() => undefined);
     const rejected = await until(isRejected, 'the request waits for a decision');
     assert.deepEqual(rejected, { event: 'rejected', party: 'alice', id, ids: [id] });
   }

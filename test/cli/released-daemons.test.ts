@@ -55,7 +55,7 @@ for (const release of releases)
 
     /** Waits for a durable request of `self`, which must succeed, and returns its first signature. */
     async function resultOf(self: string, id: string): Promise<Readonly<Record<string, string>>> {
-      const { state, result, error } = await daemons.order(self, 'request-state', { id, wait: 240_000 });
+      const { state, result, error } = await daemons.call(self, 'request-state', { id, wait: 240_000 });
       assert.equal(state, 'done', error?.message);
       return (result as { signatures: Record<string, string>[] }).signatures[0]!;
     }
@@ -75,7 +75,7 @@ for (const release of releases)
         name === 'hint' ? undefined : value,
       );
       for (const [name, params, answer] of answers)
-        assert.deepEqual(fieldsOf(answer, await daemons.order('alice', name as CommandName, params)), answer);
+        assert.deepEqual(fieldsOf(answer, await daemons.call('alice', name as CommandName, params)), answer);
     });
 
     test('completes interrupted signings with the stored partial signatures, in both schemes', async () => {
@@ -86,7 +86,7 @@ for (const release of releases)
       ] as const) {
         const id = known.ids[key];
         const { der, signature = der! } = await resultOf(self, id);
-        const { pem } = await daemons.order(self, 'public-key', { key });
+        const { pem } = await daemons.call(self, 'public-key', { key });
         assert.ok(verify(hash, Buffer.from('cut off'), pem, Buffer.from(signature, 'hex')), key);
         // bob released its partial signature before the fixture was saved, and must not release a second one.
         const isShare = (line: string): boolean => line.includes('"signing"') && line.includes(id);

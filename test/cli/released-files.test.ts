@@ -64,7 +64,7 @@ for (const release of releases)
 
     test('daemons start from the state folders, and can sign and refresh', async () => {
       await daemons.startAll();
-      const policy = await daemons.order('alice', 'approval-policy', {});
+      const policy = await daemons.call('alice', 'approval-policy', {});
       assert.equal(policy.text, read('alice/approvals.json'));
       assert.deepEqual(
         policy.people.flatMap(({ name, suspended }) => (suspended ? [name] : [])),
@@ -74,7 +74,7 @@ for (const release of releases)
         policy.enrolments.map(({ person }) => person),
         ['dora'],
       );
-      const { clients } = await daemons.order('alice', 'clients', {});
+      const { clients } = await daemons.call('alice', 'clients', {});
       assert.deepEqual(
         clients.map(({ name, keys }) => [name, keys]),
         [['shop', ['wallet']]],
@@ -83,7 +83,7 @@ for (const release of releases)
       const params = { key: 'wallet', items: [{ message: Buffer.from('hello') }] };
       assertSigned(await daemons.request('bob', 'sign', params), 'hello');
       assert.equal((await daemons.request('bob', 'refresh', { key: 'treasury' })).epoch, 2);
-      const { network, bitcoin } = await daemons.order('bob', 'public-key', { key: 'treasury' });
+      const { network, bitcoin } = await daemons.call('bob', 'public-key', { key: 'treasury' });
       assert.deepEqual([network, bitcoin?.slice(0, 4)], ['mainnet', 'bc1q']);
       if (backups().includes('edwards.backup')) await useFurtherKeys(daemons);
       await daemons.atRest();
@@ -121,7 +121,7 @@ for (const release of releases)
 async function useFurtherKeys(daemons: DaemonProcesses): Promise<void> {
   const [message, publicKey] = [
     Buffer.from('hello'),
-    (key: string) => daemons.order('bob', 'public-key', { key }),
+    (key: string) => daemons.call('bob', 'public-key', { key }),
   ];
   const { signatures } = await daemons.request('bob', 'sign', {
     key: 'edwards',

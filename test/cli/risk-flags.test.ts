@@ -149,7 +149,7 @@ test('reports risk flags for a durable request, and for a command without daemon
   writeFileSync(join(daemons.cwd, 'batch.json'), BATCH.message);
   const args = ['sign', '--kind=ethereum-typed-data', '--message-file=batch.json'];
   const id = (await printed(...args, '--detach')).trim();
-  const { grave: riskFlags } = await daemons.order('bob', 'request-state', { id, wait: 60_000 });
+  const { grave: riskFlags } = await daemons.call('bob', 'request-state', { id, wait: 60_000 });
   assert.ok(riskFlags?.includes('delegatecalls'));
   await daemons.stopAll();
   const alone = daemons.command('bob', ...args);
@@ -174,7 +174,7 @@ test('the audit log names all rules that allow a batch, and verifies even if dec
     rules,
   });
   for (const self of PARTIES) {
-    await daemons.order(self, 'install-approvals', { text });
+    await daemons.call(self, 'install-approvals', { text });
     await restart(self, settings('policy'));
   }
   const kept = async (message: Message) => {

@@ -106,7 +106,7 @@ before(async () => {
   await daemons.startAll();
   const lists = { payees: [{ address: PAYEE, name: 'Acme Ltd' }] };
   const text = JSON.stringify({ ...policyFile(), lists, tokens: [USDC], rules: RULES });
-  for (const self of PARTIES) await daemons.order(self, 'install-approvals', { text });
+  for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text });
   await run('keygen', '--curve=Ed25519', '--name=treasury', '--kinds=solana');
   key = await (await connect({ socket: daemons.socketOf('alice') })).key('treasury');
   own = key.solanaAddress!;

@@ -168,7 +168,7 @@ test('BIP-86: an imported account has the addresses of its wallet', async () => 
     ['0/1', '83dfe85a3151d251', 'bc1p4qhjn9zdvkux4e44uhx8tc55attvtyu358kutcqkudyccelu0was9fqzwh'],
     ['1/0', '399f1b2f4393f29a', 'bc1p3qkhfews2uk44qtvauqyr2ttdsw7svhkl9nkm9s9c3x4ax5h60wqwruhk7'],
   ]) {
-    const { bitcoin, internalKey } = await daemons.order('bob', 'public-key', { key: 'account', path });
+    const { bitcoin, internalKey } = await daemons.call('bob', 'public-key', { key: 'account', path });
     assert.deepEqual([internalKey!.slice(0, 16), bitcoin], [internal, address]);
   }
 });
@@ -245,7 +245,7 @@ test('rules check the recipient, and the daily spend total excludes the change o
   const rule = { name: 'payouts', operation: 'sign', asset: 'tBTC', to: PAYEE, path: ['m', '0/*', '1/*'] };
   const text = policyWith({ ...rule, perDay: '0.0015', fee: '0.00001', approvals: 0 });
   for (const self of PARTIES) {
-    await daemons.order(self, 'install-approvals', { text });
+    await daemons.call(self, 'install-approvals', { text });
     const settings = join(daemons.stateOf(self), 'settings.json');
     writeFileSync(settings, readFileSync(settings, 'utf8').replace('"auto"', '"policy"'));
     daemons.at(self).child.kill('SIGHUP');

@@ -75,12 +75,12 @@ test('the commands of the upgrade page succeed with the old backup settings', as
 test('keys, the client, approvers, rules and the history are unchanged', async () => {
   await cluster.untilAll('approval-policy', ({ peers }) => peers.every(({ hash }: Answer) => hash));
   for (const [name, fields, answer] of old.answers)
-    assert.deepEqual(fieldsOf(answer, await cluster.order('alice', name, fields)), answer);
+    assert.deepEqual(fieldsOf(answer, await cluster.call('alice', name, fields)), answer);
 });
 
 test('both freezes and the suspension still apply at every party', async () => {
   for (const self of PARTIES) {
-    const { keys } = await cluster.order(self, 'keys');
+    const { keys } = await cluster.call(self, 'keys');
     const frozen = (key: string): Answer => keys.find(({ name }: Answer) => name === key).frozen;
     assert.deepEqual(frozen('login').operators, ['bob'], self);
     assert.deepEqual(
@@ -88,7 +88,7 @@ test('both freezes and the suspension still apply at every party', async () => {
       ['cleo'],
       self,
     );
-    const { people } = await cluster.order(self, 'approval-policy');
+    const { people } = await cluster.call(self, 'approval-policy');
     assert.deepEqual(
       people.flatMap(({ name, suspended }: Answer) => (suspended ? [name] : [])),
       ['cleo'],
@@ -122,8 +122,8 @@ test('the half-approved payment needs one more approval, and retries get the sam
 
 test('the half-approved unfreeze completes, and operators lift their old freeze and suspension everywhere', async () => {
   assert.equal(await approve('bob', 'bea', old.open.unfreeze), 'approved');
-  await cluster.order('bob', 'freeze', { key: 'login', on: false });
-  await cluster.order('charlie', 'suspend', { person: 'cleo', on: false });
+  await cluster.call('bob', 'freeze', { key: 'login', on: false });
+  await cluster.call('charlie', 'suspend', { person: 'cleo', on: false });
   await cluster.untilAll('keys', ({ keys }) => keys.every(({ frozen }: Answer) => !frozen));
   await cluster.untilAll('approval-policy', ({ people }) =>
     people.every(({ suspended }: Answer) => !suspended),
@@ -132,12 +132,12 @@ test('the half-approved unfreeze completes, and operators lift their old freeze 
 });
 
 test('a refresh succeeds, and the unfrozen keys sign under their old public keys', async () => {
-  await cluster.order('alice', 'refresh-all', { keys: REFRESHED });
+  await cluster.call('alice', 'refresh-all', { keys: REFRESHED });
   for (const [key, hash] of [
     ['login', 'sha256'],
     ['notes', null],
   ] as const) {
-    const { signatures } = await cluster.order('alice', 'sign', signing(key, 'hello'));
+    const { signatures } = await cluster.call('alice', 'sign', signing(key, 'hello'));
     const [{ der, signature = der }] = signatures;
     assert.ok(verify(hash, Buffer.from('hello'), oldKey(key).pem, Buffer.from(signature, 'hex')), key);
   }

@@ -49,9 +49,9 @@ after(() => cluster[Symbol.dispose]());
 
 test('keys, approvers and rules are unchanged', async () => {
   for (const [key, told] of Object.entries(old.keys))
-    assert.deepEqual(fieldsOf(told, await cluster.order('alice', 'public-key', { key })), told);
+    assert.deepEqual(fieldsOf(told, await cluster.call('alice', 'public-key', { key })), told);
   await cluster.untilAll('approval-policy', ({ peers }) => peers.every(({ hash }: Answer) => hash));
-  assert.deepEqual(fieldsOf(old.policy, await cluster.order('alice', 'approval-policy')), old.policy);
+  assert.deepEqual(fieldsOf(old.policy, await cluster.call('alice', 'approval-policy')), old.policy);
 });
 
 test('still refuses the requests that the old rules, spending limits and permissions refused', async () => {
@@ -77,15 +77,15 @@ test('old passkeys approve under the old rule, except for that of the suspended 
 
 test('creates an Ed25519 key under the old rule for new keys, and signs with it and with an old key', async () => {
   await cluster.atRest();
-  const made = cluster.order('alice', 'keygen', { name: 'new', curve: 'Ed25519', kinds: ['text'] });
+  const made = cluster.call('alice', 'keygen', { name: 'new', curve: 'Ed25519', kinds: ['text'] });
   await approve('alice', 'ann');
   await made;
   for (const [key, hash] of [
     ['new', null],
     ['login', 'sha256'],
   ] as const) {
-    const { pem } = await cluster.order('alice', 'public-key', { key });
-    const result = await cluster.order('alice', 'sign', signing(key, 'hello', ['alice', 'charlie']));
+    const { pem } = await cluster.call('alice', 'public-key', { key });
+    const result = await cluster.call('alice', 'sign', signing(key, 'hello', ['alice', 'charlie']));
     const [{ der, signature = der }] = result.signatures;
     assert.ok(verify(hash, Buffer.from('hello'), pem, Buffer.from(signature, 'hex')), key);
     signatures.push(signature);
@@ -94,7 +94,7 @@ test('creates an Ed25519 key under the old rule for new keys, and signs with it 
 });
 
 test('the history lists the old signatures, with their client, rule and approvers, before the new ones', async () => {
-  const { requests, warnings } = await cluster.order('alice', 'history', { state: 'done' });
+  const { requests, warnings } = await cluster.call('alice', 'history', { state: 'done' });
   const signed = requests.filter(({ operation }: Answer) => operation === 'sign').toReversed();
   assert.deepEqual(warnings, []);
   assert.deepEqual(

@@ -52,7 +52,7 @@ test('`sign` gets its signature after `approve` at a peer', async () => {
 
 test('the requester is notified of a rejection', async () => {
   const refused = assert.rejects(sign('alice', 'bob', 'pay more'), { code: 'REJECTED', message: /too much/ });
-  await daemons.order('bob', 'reject', { id: (await daemons.waiting('bob')).id, reason: 'too much' });
+  await daemons.call('bob', 'reject', { id: (await daemons.waiting('bob')).id, reason: 'too much' });
   await refused;
   await daemons.atRest();
 });
@@ -63,7 +63,7 @@ test('the plug-in for cosign gets the public key', async () => {
   const { stdout } = await start(process.execPath, args, {
     env: { ECDSA_MPC_SOCKET: daemons.socketOf('alice') },
   }).ended;
-  const { pem } = await daemons.order('alice', 'public-key', { key: 'main' });
+  const { pem } = await daemons.call('alice', 'public-key', { key: 'main' });
   const given = Buffer.from(JSON.parse(stdout).publicKey.publicKeyPEM, 'base64');
   assert.ok(createPublicKey(given).equals(createPublicKey(pem)));
 });

@@ -74,13 +74,13 @@ test('a daemon loads all it needs at startup, and keeps working if its optional 
   const sign = (key: string, { kind, message }: { kind: string; message: Uint8Array }) =>
     daemons.request('alice', 'sign', { key, items: [{ kind: kind as 'bytes', message }] });
   await daemons.request('alice', 'refresh', { key: 'wallet' });
-  await daemons.order('alice', 'public-key', { key: 'wallet' });
+  await daemons.call('alice', 'public-key', { key: 'wallet' });
   for (const message of [transaction({ to: PAYEE, value: 1n }), safeTx({}), OTHERS['a certificate']!])
     await sign('wallet', message);
   await assert.rejects(sign('wallet', psbt()), { code: 'CONTENT' });
   await daemons.request('alice', 'keygen', { name: 'sol', curve: 'Ed25519', kinds: ['solana'] });
   await assert.rejects(sign('sol', { kind: 'solana', message: new Uint8Array(9) }), { code: 'CONTENT' });
-  await daemons.order('alice', 'reload', {});
+  await daemons.call('alice', 'reload', {});
   assert.equal((await fetch(`http://${monitor}/metrics`)).status, 200);
   const { status, stdout } = await daemons.stop('alice');
   assert.equal(status, 0);

@@ -220,7 +220,7 @@ describe('requests', () => {
     const approvals = PARTIES.map(async (self) => {
       while (!approving.signal.aborted) {
         for (const { id, from, state } of await daemons.requests(self))
-          if (from !== self && state === 'waiting') await daemons.order(self, 'approve', { id });
+          if (from !== self && state === 'waiting') await daemons.call(self, 'approve', { id });
         await sleep(50);
       }
     });

@@ -52,7 +52,7 @@ const atRest = (daemons: Daemons) =>
     'the end of all requests',
   );
 
-async function params<N extends OperationName>(daemons: Daemons, name: N, fields: ParamsOf<N>, more = {}) {
+async function submit<N extends OperationName>(daemons: Daemons, name: N, fields: ParamsOf<N>, more = {}) {
   const { daemon, context } = daemons.at('alice');
   const content = operationOf(name).requestOf(fields, { ...context, client: undefined, ...more });
   const outcome = await daemon.ask(content, { ...nobody(), ...more });
@@ -63,14 +63,14 @@ async function params<N extends OperationName>(daemons: Daemons, name: N, fields
 test('each party records notes and decoded fields only if its settings say so, even without an approval policy', async () => {
   const { daemons, sharing } = await shared.make();
   for (const self of PARTIES) await daemons.start(self, { facts: self !== 'charlie' });
-  await params(daemons, 'terms', { key: toHex(sharing.keyId), name: 'tokens', kinds: ['jwt'] });
+  await submit(daemons, 'terms', { key: toHex(sharing.keyId), name: 'tokens', kinds: ['jwt'] });
   const claims = { iss: 'the-issuer', sub: 'b\u00e9a', exp: Math.floor(Date.now() / 1000) + 600 };
   const parts = [{ alg: 'ES256' }, claims].map((part) =>
     Buffer.from(JSON.stringify(part)).toString('base64url'),
   );
   const items = [{ message: Buffer.from(parts.join('.')) }];
   for (const peer of ['bob', 'charlie'])
-    await params(daemons, 'sign', { key: 'tokens', items, quorum: ['alice', peer] }, { note: 'the-note' });
+    await submit(daemons, 'sign', { key: 'tokens', items, quorum: ['alice', peer] }, { note: 'the-note' });
   for (const self of ['alice', 'bob']) {
     const [read] = told(daemons, self, 'facts');
     const { issuer, subject, expires } = read!.facts[0]!;
@@ -107,14 +107,14 @@ test('each holder records the names, attributes and holders of its keys', async 
   await daemons.startAll();
   const policy = { threshold: 2, of: PARTIES };
   const key = toHex(
-    (await params(daemons, 'keygen', { name: 'test', curve: 'P-256', policy })).sharing!.keyId,
+    (await submit(daemons, 'keygen', { name: 'test', curve: 'P-256', policy })).sharing!.keyId,
   );
   using privateKey = Secret.own(new Uint8Array(32).fill(1));
-  await params(daemons, 'import', { privateKey, curve: 'P-256', name: 'legacy', policy }, { privateKey });
-  await params(daemons, 'terms', { key, name: 'treasury', kinds: ['text'] });
-  await params(daemons, 'refresh', { key });
-  await params(daemons, 'reshare', { key, policy: { and: ['alice', 'bob'] } });
-  await params(daemons, 'delete', { key });
+  await submit(daemons, 'import', { privateKey, curve: 'P-256', name: 'legacy', policy }, { privateKey });
+  await submit(daemons, 'terms', { key, name: 'treasury', kinds: ['text'] });
+  await submit(daemons, 'refresh', { key });
+  await submit(daemons, 'reshare', { key, policy: { and: ['alice', 'bob'] } });
+  await submit(daemons, 'delete', { key });
   for (const self of ['alice', 'bob']) {
     const [made, imported, ...reshared] = told(daemons, self, 'holders');
     assert.deepEqual(made, {

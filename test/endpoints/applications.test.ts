@@ -68,7 +68,7 @@ interface Secrets {
 }
 
 const addClient = (name: string, key: string): Promise<Secrets> =>
-  daemons.order('alice', 'add-client', { name, keys: [key], may: ['sign'] });
+  daemons.call('alice', 'add-client', { name, keys: [key], may: ['sign'] });
 
 function kmsOf({ accessKeyId, secretAccessKey }: Secrets): KMSClient {
   return new KMSClient({
@@ -167,7 +167,7 @@ test('errors use the exception names that AWS clients expect', async () => {
     ['InvalidSignatureException', () => sign({}, { ...secrets, secretAccessKey: 'x'.repeat(40) })],
   ] as const)
     await assert.rejects(attempt(), { name }, name);
-  await daemons.order('alice', 'remove-client', { name: 'careful' });
+  await daemons.call('alice', 'remove-client', { name: 'careful' });
   await assert.rejects(sign({}), { name: 'UnrecognizedClientException' });
   const stranger = { ...secrets, accessKeyId: 'MPCKAAAAAAAAAAAAAAAA' };
   const { status } = await call('POST', '/v1/sign', {

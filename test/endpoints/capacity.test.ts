@@ -142,7 +142,7 @@ test('counts decoder refusals and API response statuses', async () => {
 
 test('measures open requests, clients, daily limits and system resources, and the manual documents each one', async () => {
   daemons.configure('bob', { approval: 'manual' });
-  await daemons.order('bob', 'reload', {});
+  await daemons.call('bob', 'reload', {});
   await run('sign --message wait --detach');
   await daemons.waiting('bob');
   assert.deepEqual(await usage('durable_requests'), [1, 20_000]);
@@ -160,7 +160,7 @@ test('measures open requests, clients, daily limits and system resources, and th
     },
   ];
   const consoles = { alice: `https://localhost:${page}`, bob: 'https://localhost:1' };
-  await daemons.order('alice', 'install-approvals', {
+  await daemons.call('alice', 'install-approvals', {
     text: JSON.stringify({ version: 1, previous: null, rpId: 'localhost', consoles, people: {}, rules }),
   });
   assert.deepEqual(await usage('daily_amount:ether'), [0, 2.5]);

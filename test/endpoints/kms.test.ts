@@ -74,7 +74,7 @@ async function serve(): Promise<void> {
   closers.push(() => server.close());
 }
 
-const params = (line: object) => handleLine(alice, line, nobody()) as Promise<OperationResult>;
+const sendLine = (line: object) => handleLine(alice, line, nobody()) as Promise<OperationResult>;
 
 before(async () => {
   ({ daemons } = await shared.make());
@@ -82,8 +82,8 @@ before(async () => {
   await daemons.start('alice');
   await serve();
   began = Date.now();
-  await params({ do: 'keygen', name: 'notes', kinds: ['jwt', 'certificate', 'text', 'ssh'] });
-  await params({ do: 'keygen', name: 'hashes', kinds: ['digest'] });
+  await sendLine({ do: 'keygen', name: 'notes', kinds: ['jwt', 'certificate', 'text', 'ssh'] });
+  await sendLine({ do: 'keygen', name: 'hashes', kinds: ['digest'] });
 });
 
 let clients = 0;
@@ -160,7 +160,7 @@ test('a key keeps its creation date after a refresh and a restart', async () => 
   const { CreationDate } = (await kms.describeKey(NOTES)).KeyMetadata!;
   assert.ok(began <= CreationDate!.getTime() && CreationDate! <= new Date());
   assert.deepEqual((await kms.listAliases({})).Aliases![0]!.CreationDate, CreationDate);
-  await params({ do: 'refresh', key: 'notes' });
+  await sendLine({ do: 'refresh', key: 'notes' });
   const { store } = alice.context;
   const dates = new KeyDates(store.folder);
   assert.deepEqual(await dates.of(store.find('notes')), [CreationDate]);
@@ -261,7 +261,7 @@ test('an invalid message gets the error of the decoder for its apparent message 
     ['ssh', Buffer.from('SSHSIG\0\0\0\0')],
   ] as const) {
     const items = [{ kind, message: Message.toString('base64') }];
-    const own = await refusalOf(params({ do: 'sign', key: 'notes', items }));
+    const own = await refusalOf(sendLine({ do: 'sign', key: 'notes', items }));
     const { name, message } = await refusalOf(kms.sign({ ...NOTES, ...HELLO, Message }));
     assert.deepEqual([name, message.slice(0, own.message.length)], ['ValidationException', own.message]);
   }
@@ -289,19 +289,19 @@ test('Verify has a dry run, and refuses an empty message and a disabled key', as
     ['ValidationException', { Signature: empty }],
   ] as const)
     await assert.rejects(check(more), { name });
-  await params({ do: 'terms', key: 'notes', state: 'disabled' });
+  await sendLine({ do: 'terms', key: 'notes', state: 'disabled' });
   try {
     for (const DryRun of [false, true])
       await assert.rejects(check({ DryRun }), { name: 'DisabledException' });
   } finally {
-    await params({ do: 'terms', key: 'notes', state: 'enabled' });
+    await sendLine({ do: 'terms', key: 'notes', state: 'enabled' });
   }
 });
 
 test('a frozen key is unavailable: it signs nothing, and still verifies', async () => {
   const kms = kmsOf(clientOf(['notes']));
   const { Signature } = await kms.sign({ ...NOTES, ...HELLO });
-  await params({ do: 'freeze', key: 'notes' });
+  await sendLine({ do: 'freeze', key: 'notes' });
   try {
     await assert.rejects(kms.sign({ ...NOTES, ...HELLO }), {
       name: 'KMSInvalidStateException',
@@ -311,7 +311,7 @@ test('a frozen key is unavailable: it signs nothing, and still verifies', async 
     assert.deepEqual([Enabled, KeyState], [false, 'Unavailable']);
     assert.ok((await kms.verify({ ...NOTES, ...HELLO, Signature })).SignatureValid);
   } finally {
-    await params({ do: 'freeze', key: 'notes', on: false });
+    await sendLine({ do: 'freeze', key: 'notes', on: false });
   }
 });
 
@@ -393,7 +393,7 @@ test("access to a digest key does not make a client's new keys sign raw digests"
 });
 
 test('a key for SSH logins and certificates reports what is wrong with an invalid certificate', async () => {
-  const { publicKey } = await params({ do: 'keygen', name: 'ssh-ca', kinds: ['ssh', 'ssh-certificate'] });
+  const { publicKey } = await sendLine({ do: 'keygen', name: 'ssh-ca', kinds: ['ssh', 'ssh-certificate'] });
   const Message = certificateContent(keyBlob(Buffer.from(publicKey!, 'hex')), { principals: string('') });
   await assert.rejects(kmsOf(clientOf(['ssh-ca'])).sign({ ...HELLO, KeyId: 'alias/ssh-ca', Message }), {
     message: /^the SSH certificate has no principal/,
@@ -405,21 +405,21 @@ test("an Ed25519 key can be created, sign and verify with AWS's algorithm name, 
   const { KeyMetadata } = await kms.createKey({ ...NEW_KEY, KeySpec: 'ECC_NIST_EDWARDS25519' });
   const { KeyId, KeySpec, SigningAlgorithms } = KeyMetadata!;
   assert.deepEqual([KeySpec, SigningAlgorithms], ['ECC_NIST_EDWARDS25519', ['ED25519_SHA_512']]);
-  const params = { ...HELLO, KeyId, SigningAlgorithm: 'ED25519_SHA_512' } as const;
-  const { Signature, SigningAlgorithm } = await kms.sign(params);
+  const sendLine = { ...HELLO, KeyId, SigningAlgorithm: 'ED25519_SHA_512' } as const;
+  const { Signature, SigningAlgorithm } = await kms.sign(sendLine);
   const { PublicKey } = await kms.getPublicKey({ KeyId });
   const key = createPublicKey({ key: Buffer.from(PublicKey!), format: 'der', type: 'spki' });
   assert.ok(verify(null, HELLO.Message, key, Signature!));
   assert.equal(SigningAlgorithm, 'ED25519_SHA_512');
-  assert.ok((await kms.verify({ ...params, Signature })).SignatureValid);
+  assert.ok((await kms.verify({ ...sendLine, Signature })).SignatureValid);
   for (const wrong of [{ Message: Buffer.from('other') }, { Signature: Signature!.subarray(1) }])
-    await assert.rejects(kms.verify({ ...params, Signature, ...wrong }), {
+    await assert.rejects(kms.verify({ ...sendLine, Signature, ...wrong }), {
       name: 'KMSInvalidSignatureException',
     });
   for (const wrong of [HELLO, { SigningAlgorithm: 'ED25519_PH_SHA_512' } as const, NOTES])
-    await assert.rejects(kms.sign({ ...params, ...wrong }), { name: 'InvalidKeyUsageException' });
+    await assert.rejects(kms.sign({ ...sendLine, ...wrong }), { name: 'InvalidKeyUsageException' });
   const digest = { Message: sha256('hello'), MessageType: 'DIGEST' } as const;
-  await assert.rejects(kms.sign({ ...params, ...digest }), { name: 'ValidationException' });
+  await assert.rejects(kms.sign({ ...sendLine, ...digest }), { name: 'ValidationException' });
 });
 
 test('a Solana message is decoded and signed in full', async () => {
@@ -428,10 +428,10 @@ test('a Solana message is decoded and signed in full', async () => {
   assert.deepEqual(attributesOf(KeyId).kinds, ['solana']);
   const der = Buffer.from((await kms.getPublicKey({ KeyId })).PublicKey!);
   const Message = solanaTransfer(der);
-  const params = { KeyId, Message, MessageType: 'RAW', SigningAlgorithm: 'ED25519_SHA_512' } as const;
-  const { Signature } = await kms.sign(params);
+  const sendLine = { KeyId, Message, MessageType: 'RAW', SigningAlgorithm: 'ED25519_SHA_512' } as const;
+  const { Signature } = await kms.sign(sendLine);
   assert.ok(verify(null, Message, { key: der, format: 'der', type: 'spki' }, Signature!));
-  await assert.rejects(kms.sign({ ...params, Message: Message.subarray(0, -1) }), /is cut off/);
+  await assert.rejects(kms.sign({ ...sendLine, Message: Message.subarray(0, -1) }), /is cut off/);
 });
 
 test('a new key gets the message types of its client', async () => {

@@ -66,7 +66,7 @@ let decide = always;
 let asked: { readonly request: ApprovalRequest; readonly signal: AbortSignal }[];
 let notices: string[];
 
-const params = (line: object): Promise<object> => handleLine(parts, line, nobody());
+const sendLine = (line: object): Promise<object> => handleLine(parts, line, nobody());
 const listen = (place: Partial<Pkcs11Settings>): Promise<Pkcs11Server> =>
   Pkcs11Server.listen({ socket: join(folder, 'p.sock'), ...place }, new Service(parts), (what) =>
     notices.push(what),
@@ -84,8 +84,8 @@ before(async () => {
   });
   const alice = await daemons.start('alice');
   parts = { ...alice, approvals: alice.waiting, status: async () => ({}) as Status };
-  await params({ do: 'keygen', name: 'notes', kinds: ['text', 'jwt'] });
-  await params({ do: 'keygen', name: 'blind', kinds: ['digest'] });
+  await sendLine({ do: 'keygen', name: 'notes', kinds: ['text', 'jwt'] });
+  await sendLine({ do: 'keygen', name: 'blind', kinds: ['digest'] });
   folder = daemons.homes.folderOf('alice');
   mkdirSync(join(folder, 'issued'));
   endpoint = await listen({ certificates: [join(folder, 'issued')] });
@@ -151,7 +151,7 @@ test('a message becomes one request of the matching message type, whether it is 
 });
 
 test("detects each message type of a key, whatever its position in the key's list", async () => {
-  await params({ do: 'keygen', name: 'many', kinds: ['certificate', 'ssh', 'ssh-certificate', 'dsse'] });
+  await sendLine({ do: 'keygen', name: 'many', kinds: ['certificate', 'ssh', 'ssh-certificate', 'dsse'] });
   const spki = (await certificateOf('many')).publicKey.export({ type: 'spki', format: 'der' });
   const messages = {
     dsse: Buffer.from('DSSEv1 10 text/plain 6 a note'),
@@ -351,12 +351,12 @@ test('a public key verifies a message, its parts or its digest, without a reques
 
 test('a disabled key is hidden, and a signing operation in progress with it fails', async () => {
   const session = await client.signing('notes');
-  await params({ do: 'terms', key: 'notes', state: 'disabled' });
+  await sendLine({ do: 'terms', key: 'notes', state: 'disabled' });
   try {
     assert.deepEqual(await client.find(session, [LABEL, 'notes']), []);
     assert.equal(await client.code(calls.sign(session, 'a note')), CKR.KEY_HANDLE_INVALID);
   } finally {
-    await params({ do: 'terms', key: 'notes', state: 'enabled' });
+    await sendLine({ do: 'terms', key: 'notes', state: 'enabled' });
   }
 });
 

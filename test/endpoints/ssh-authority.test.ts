@@ -59,7 +59,7 @@ const toWeb = (...options: readonly string[]) => ssh(port, 'web.example.com', US
 /** Asserts that a tool fails, and that the reason `why` then appears in the daemon's log or history. */
 async function refused(attempt: () => Promise<string>, why: RegExp): Promise<void> {
   const told = async (): Promise<string> =>
-    daemons.at('alice').stderr() + JSON.stringify(await daemons.order('alice', 'history', {}));
+    daemons.at('alice').stderr() + JSON.stringify(await daemons.call('alice', 'history', {}));
   assert.doesNotMatch(await told(), why);
   await assert.rejects(attempt());
   await daemons.atRest();
@@ -127,8 +127,7 @@ describe('with real SSH tools', { skip: !existsSync(SSHD) && 'there is no sshd h
       sshAgent: self === 'alice' ? { socket: 'agent.sock', certificates: [join(cwd, 'offered')] } : undefined,
     }));
     await daemons.startAll();
-    for (const self of PARTIES)
-      await daemons.order(self, 'install-approvals', { text: policyWith(...RULES) });
+    for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text: policyWith(...RULES) });
     for (const name of ['ssh-ca', 'certified', 'plain']) {
       await daemons.request('alice', 'keygen', {
         name,

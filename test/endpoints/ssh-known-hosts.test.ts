@@ -75,7 +75,7 @@ const logIn = (server: string, key: string) =>
 /** Asserts that a tool fails, and that the reason `why` then appears in the daemon's log or history. */
 async function refused(attempt: () => Promise<string>, why: RegExp): Promise<void> {
   const told = async (): Promise<string> =>
-    daemons.at('alice').stderr() + JSON.stringify(await daemons.order('alice', 'history', {}));
+    daemons.at('alice').stderr() + JSON.stringify(await daemons.call('alice', 'history', {}));
   assert.doesNotMatch(await told(), why);
   await assert.rejects(attempt());
   await daemons.atRest();
@@ -108,7 +108,7 @@ describe('with OpenSSH', { skip: !existsSync(SSHD) && 'there is no sshd here' },
       { ...signing, name: 'clones', key: 'wide', host: ['staging', 'production'] },
       { ...signing, name: 'hosts', kind: 'ssh-certificate', type: 'host', names: '*.*.example.com', days: 1 },
     );
-    for (const self of PARTIES) await daemons.order(self, 'install-approvals', { text });
+    for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text });
     for (const name of ['narrow', 'wide', 'ssh-ca']) {
       const kind = name === 'ssh-ca' ? 'ssh-certificate' : 'ssh';
       await daemons.request('alice', 'keygen', { name, curve: 'Ed25519', kinds: [kind] });

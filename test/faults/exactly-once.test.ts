@@ -250,10 +250,10 @@ async function payThroughKills(context: TestContext, curve: CoinCurve): Promise<
   }));
   await daemons.startAll();
   const text = JSON.stringify({ ...policyFile(), rules: rulesFor(coin) });
-  for (const self of PARTIES) await daemons.order(self, 'install-approvals', { text });
+  for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text });
   await daemons.request('alice', 'keygen', { name: 'treasury', curve, kinds: [coin.kind] });
-  const key = Buffer.from((await daemons.order('alice', 'public-key', {})).publicKey, 'hex');
-  const client = await daemons.order('alice', 'add-client', {
+  const key = Buffer.from((await daemons.call('alice', 'public-key', {})).publicKey, 'hex');
+  const client = await daemons.call('alice', 'add-client', {
     name: 'shop',
     keys: ['treasury'],
     may: ['sign'],
@@ -273,24 +273,27 @@ async function payThroughKills(context: TestContext, curve: CoinCurve): Promise<
   for (const payment of payments) {
     const { idempotencyKey, message, replies } = payment;
     const records = [...logs.values()].flatMap((log) => log.get(payment)!);
-    const told = `${idempotencyKey}\n${[...replies, ...records].map((each) => JSON.stringify(each)).join('\n')}`;
+    const details = `${idempotencyKey}\n${[...replies, ...records].map((each) => JSON.stringify(each)).join('\n')}`;
     const answered = replies.flatMap(({ signatures = [] }) => signatures);
     const logged = records.flatMap((record) => (record.event === 'done' && record.signatures) || []);
     const signatures = distinct([...answered.map(({ der, signature }) => der ?? signature), ...logged]);
     // No outcome may be unknown. None of the reasons for `undecided` in docs/develop/requests.md applies,
     // because all daemons restart with their own state folders.
-    assert.ok(!replies.some(({ code }) => code === 'UNDECIDED'), told);
-    assert.equal(signatures.length, 1, told);
-    assert.ok(answered.length > 0 && coin.isSigned(key, message, Buffer.from(signatures[0]!, 'hex')), told);
+    assert.ok(!replies.some(({ code }) => code === 'UNDECIDED'), details);
+    assert.equal(signatures.length, 1, details);
+    assert.ok(
+      answered.length > 0 && coin.isSigned(key, message, Buffer.from(signatures[0]!, 'hex')),
+      details,
+    );
     for (const { r, s, recovery } of curve === 'secp256k1' ? answered : []) {
       const signature = { r: `0x${r}`, s: `0x${s}`, v: 27 + recovery! };
-      assert.equal(recoverAddress(keccak256(message), signature), computeAddress(hexlify(key)), told);
+      assert.equal(recoverAddress(keccak256(message), signature), computeAddress(hexlify(key)), details);
     }
     const signings = records.filter((record) => record.event === 'signing');
     const ids = [...signings.map(({ id }) => id), ...replies.flatMap(({ request: id = [] }) => id)];
-    assert.equal(distinct(ids).length, 1, told);
+    assert.equal(distinct(ids).length, 1, details);
     for (const log of logs.values())
-      assert.ok(log.get(payment)!.filter(({ event }) => event === 'signing').length <= 1, told);
+      assert.ok(log.get(payment)!.filter(({ event }) => event === 'signing').length <= 1, details);
   }
   for (const [self, log] of logs) {
     const counted = payments.filter((each) => log.get(each)!.some(({ event }) => event === 'signing'));

@@ -55,7 +55,7 @@ async function assertPays(daemons: DaemonProcesses, self: PartyName, address: st
 /** Returns those of `parties` that hold a share. Their daemons must be running. */
 async function holders(daemons: DaemonProcesses, parties = ALL): Promise<PartyName[]> {
   const found = await Promise.all(
-    parties.map(async (self) => ((await daemons.order(self, 'keys', {})).keys.length > 0 ? [self] : [])),
+    parties.map(async (self) => ((await daemons.call(self, 'keys', {})).keys.length > 0 ? [self] : [])),
   );
   return found.flat();
 }

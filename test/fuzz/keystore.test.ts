@@ -73,11 +73,11 @@ test('a mutated header is parsed, or refused with a FILE error', async () => {
 
 test('a sealed file opens only if it is unchanged', () => {
   using key = Secret.own(randomBytes(32));
-  const place = { party: 'alice', keyId: sharing.keyId, file: 'a.share' };
-  const honest = seal(key, place, share.x.bytes);
+  const identity = { party: 'alice', keyId: sharing.keyId, file: 'a.share' };
+  const honest = seal(key, identity, share.x.bytes);
   fc.assert(
     fc.property(anythingFor(fc.constant(honest)), (bytes) => {
-      const opened = open(key, place, bytes);
+      const opened = open(key, identity, bytes);
       assert.equal(opened !== undefined, Buffer.compare(bytes, honest) === 0);
       opened?.content.dispose();
     }),

@@ -37,13 +37,14 @@ const MULTIPLICATION = testMultiplication(curve, 0);
 /** The encoded parts of the message that alice sent in each round. */
 const sent = new Map<string, { broadcast?: Uint8Array; direct?: Uint8Array }>();
 
-const placeOf = (round: { readonly step: string; readonly name: string }) => `${round.step}/${round.name}`;
+const roundNameOf = (round: { readonly step: string; readonly name: string }) =>
+  `${round.step}/${round.name}`;
 
 const listen: Intercept = (from, _to, bytes) => {
   const frame = decodeFrame(bytes);
   if (from !== 'alice' || frame.kind !== 'round') return undefined;
   const { broadcast, direct } = frame;
-  sent.set(placeOf({ step: frame.step, name: frame.round }), {
+  sent.set(roundNameOf({ step: frame.step, name: frame.round }), {
     ...(broadcast && { broadcast }),
     ...(direct && { direct }),
   });
@@ -80,7 +81,7 @@ before(async () => {
   for (const state of states.values()) state[Symbol.dispose]();
   assert.deepEqual(
     refreshRounds(sharings[0]!, MULTIPLICATION)
-      .map(placeOf)
+      .map(roundNameOf)
       .filter((place) => !sent.has(place)),
     [],
   );
@@ -105,8 +106,8 @@ for (const round of ROUNDS) {
     const schema = round[part];
     if (schema === undefined) continue;
 
-    test(`${placeOf(round)}, ${part} part`, () => {
-      const honest = sent.get(placeOf(round))?.[part];
+    test(`${roundNameOf(round)}, ${part} part`, () => {
+      const honest = sent.get(roundNameOf(round))?.[part];
       assert.ok(honest, 'it was sent');
       assert.deepEqual(encodeAs(schema, decodeAs(schema, honest, round.maxBytes)), honest);
       const shapes = spoiledData(fc.constant(decode(honest, round.maxBytes)), plainData);
@@ -142,7 +143,7 @@ test('a message that is longer than its round allows is refused before it is dec
       const allocated = allocatedBy(() =>
         assert.throws(() => decodeAs(schema, long, round.maxBytes), isRefusal),
       );
-      assert.ok(allocated < 1024, `${placeOf(round)}: ${allocated} bytes`);
+      assert.ok(allocated < 1024, `${roundNameOf(round)}: ${allocated} bytes`);
     }
   }
 });

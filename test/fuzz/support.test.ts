@@ -26,14 +26,14 @@ test('mutations also change the structure of data', () => {
 });
 
 test('detects an allocation even if the memory is not retained', () => {
-  const ways: readonly ((length: number) => Uint8Array | ArrayBuffer)[] = [
+  const allocators: readonly ((length: number) => Uint8Array | ArrayBuffer)[] = [
     (length) => new Uint8Array(length),
     (length) => new ArrayBuffer(length),
     (length) => Buffer.alloc(length),
     (length) => Buffer.allocUnsafe(length),
     (length) => Buffer.allocUnsafeSlow(length),
   ];
-  for (const make of ways) {
+  for (const make of allocators) {
     assert.ok(allocatedBy(() => make(256 * MIB)) >= 256 * MIB, String(make));
     assert.ok(allocatedBy(() => make(1)) < MIB, String(make));
   }

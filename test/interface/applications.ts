@@ -22,14 +22,14 @@ interface Secrets {
 export async function applications(daemons: Daemons): Promise<void> {
   const may = 'sign,refresh,status,requests,approve,reject';
   const shop = await daemons.run(`clients add shop --keys main,wallet --may ${may}`);
-  const reader = await daemons.order({ do: 'add-client', name: 'reader', keys: ['main'], may: ['status'] });
+  const reader = await daemons.call({ do: 'add-client', name: 'reader', keys: ['main'], may: ['status'] });
   await daemons.run('clients list');
-  await daemons.order({ do: 'clients' });
+  await daemons.call({ do: 'clients' });
   await routes(daemons, shop, reader);
   await kms(daemons, shop);
   await library(daemons, shop);
   await daemons.run('clients remove shop');
-  await daemons.order({ do: 'remove-client', name: 'reader' });
+  await daemons.call({ do: 'remove-client', name: 'reader' });
 }
 
 /**
@@ -77,7 +77,7 @@ async function routes(daemons: Daemons, shop: Secrets, reader: Secrets): Promise
   await call('/v1/keys/authority');
   await call('/v1/public-key', { key: 'main' });
   await daemons.settled(call('/v1/sign', signing('hello')));
-  daemons.noteProgram('sign for a client');
+  daemons.noteHookInput('sign for a client');
   await daemons.settled(call('/v1/sign', signing('no'), 'that bob rejects'));
   await call('/v1/sign', { key: 'main' }, 'without items');
   await call('/v1/sign', signing('hello'), 'without the right', reader);
@@ -240,7 +240,7 @@ async function library(daemons: Daemons, { accessKeyId, secretAccessKey }: Secre
     );
     return { address: account.address, type: account.type, signers };
   });
-  daemons.noteProgram('sign typed data');
+  daemons.noteHookInput('sign typed data');
   await note('ethers', async () => {
     const signer = new KeySigner(wallet).connect(null);
     const transaction = await signer.signTransaction({ ...payment, type: 2, gasLimit: 21_000n });
@@ -263,7 +263,7 @@ async function library(daemons: Daemons, { accessKeyId, secretAccessKey }: Secre
     await signPsbt(psbt, wallet);
     return psbt.finalizeAllInputs().extractTransaction().getId();
   });
-  daemons.noteProgram('sign a PSBT');
+  daemons.noteHookInput('sign a PSBT');
   const authority = await service.key('authority');
   await note('x509', async () => {
     const { keys, crypto } = await certificateKeysOf(authority);
@@ -274,5 +274,5 @@ async function library(daemons: Daemons, { accessKeyId, secretAccessKey }: Secre
     );
     return { subject: request.subject, isValid: await request.verify(crypto) };
   });
-  daemons.noteProgram('sign a certificate request');
+  daemons.noteHookInput('sign a certificate request');
 }

@@ -124,12 +124,12 @@ export class Daemons {
     return this.settled(this.product.run(`${line} --self alice`));
   }
 
-  order(params: object, name?: string): Promise<Answer> {
-    return this.settled(this.product.order('alice', params, name));
+  call(params: object, name?: string): Promise<Answer> {
+    return this.settled(this.product.call('alice', params, name));
   }
 
   /** Records the most recent input of bob's approval hook. */
-  noteProgram(name: string): void {
+  noteHookInput(name: string): void {
     this.product.note(`approval program: ${name}`, linesOf(this.product.read('program.json')));
   }
 

@@ -177,7 +177,7 @@ export class Product implements Disposable {
   }
 
   /** Makes a call on a party's control socket, records the answer, and returns the result or the error. */
-  async order(party: string, params: Answer, name: string = params.do): Promise<Answer> {
+  async call(party: string, params: Answer, name: string = params.do): Promise<Answer> {
     const lines = await this.ask(party, params);
     if (lines.at(-1)?.event !== 'error') assert.deepEqual(lines.pop(), { event: 'end' }, name);
     return this.note(`socket of ${party}: ${name}`, lines);

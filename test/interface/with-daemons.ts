@@ -34,7 +34,7 @@ export async function makeKeys(daemons: Daemons): Promise<void> {
       privateKey: byte.repeat(32),
       chainCode: '07'.repeat(32),
     };
-    return daemons.order(params, `import ${name}`);
+    return daemons.call(params, `import ${name}`);
   };
   named(
     'wallet',
@@ -54,40 +54,40 @@ export async function makeKeys(daemons: Daemons): Promise<void> {
     'main',
     await daemons.run(`import private.hex --name main --curve P-256 --policy ${JSON.stringify(PAIR)}`),
   );
-  daemons.noteProgram('import');
+  daemons.noteHookInput('import');
   named('spare', await daemons.run('keygen --name spare --kinds digest'));
-  daemons.noteProgram('keygen');
-  named('note', await daemons.order({ do: 'keygen', name: 'note', kinds: ['text'], policy: PAIR }));
+  daemons.noteHookInput('keygen');
+  named('note', await daemons.call({ do: 'keygen', name: 'note', kinds: ['text'], policy: PAIR }));
 }
 
 export async function signing(daemons: Daemons): Promise<void> {
   const { product } = daemons;
   await daemons.run('sign --key main --message hello --out hello.der');
-  daemons.noteProgram('sign');
+  daemons.noteHookInput('sign');
   product.write('a.txt', 'first');
   product.write('b.txt', 'second');
   await daemons.run('sign --key note --message-file a.txt --message-file b.txt --format compact --out two');
-  daemons.noteProgram('sign two texts');
+  daemons.noteHookInput('sign two texts');
   await daemons.run('sign --key main --message hello --receiver bob');
   await daemons.run(`sign --key spare --digest ${'44'.repeat(32)} --quorum alice,charlie --format ethereum`);
   await daemons.run('sign --key main --message no');
   await daemons.run('sign --key wallet --kind ethereum --message hello');
   const payment = { kind: 'ethereum', message: Buffer.from(PAYMENT, 'hex').toString('base64'), path: '0/5' };
-  await daemons.order({ do: 'sign', key: 'wallet', items: [payment], receiver: 'all' }, 'sign a payment');
-  daemons.noteProgram('sign a payment');
-  await daemons.order(
+  await daemons.call({ do: 'sign', key: 'wallet', items: [payment], receiver: 'all' }, 'sign a payment');
+  daemons.noteHookInput('sign a payment');
+  await daemons.call(
     { do: 'sign', key: 'main', items: [{ message: base64('no') }] },
     'sign what bob rejects',
   );
-  await daemons.order({ do: 'sign', key: 'main' }, 'sign nothing');
-  await daemons.order({ do: 'no-such-order' });
-  await product.order('alice', 'no JSON', 'no JSON');
+  await daemons.call({ do: 'sign', key: 'main' }, 'sign nothing');
+  await daemons.call({ do: 'no-such-order' });
+  await product.call('alice', 'no JSON', 'no JSON');
 }
 
 export const askAlice =
   ({ product }: Daemons, name: string) =>
   () =>
-    product.order(
+    product.call(
       'bob',
       { do: 'sign', key: 'main', items: [{ message: base64('by hand') }] },
       `sign, ${name}`,
@@ -96,12 +96,12 @@ export const askAlice =
 export async function decidingByHand(daemons: Daemons): Promise<void> {
   const { product } = daemons;
   const run = (line: string) => product.run(`${line} --self alice`);
-  const callAlice = (fields: object, name?: string) => product.order('alice', fields, name);
+  const callAlice = (fields: object, name?: string) => product.call('alice', fields, name);
   await daemons.deciding(askAlice(daemons, 'approved by a command'), async (id) => {
     // Drop the field `event`. The comparison matches lines by that field, and the recorded releases did not
     // send it.
-    const [{ event: _event, ...told } = {}] = linesOf(product.read('told.json'));
-    product.note('notify program', [told]);
+    const [{ event: _event, ...notification } = {}] = linesOf(product.read('told.json'));
+    product.note('notify program', [notification]);
     await run('requests');
     await run(`requests ${id}`);
     await callAlice({ do: 'requests', from: 'bob' });
@@ -122,38 +122,38 @@ export async function lifeOfKeys(daemons: Daemons): Promise<void> {
     to: product.read('recovery.pub.pem'),
     file: `${product.folder}/${file}`,
   });
-  await daemons.order({ do: 'backup', key: 'note', backup: backup('note.backup') });
+  await daemons.call({ do: 'backup', key: 'note', backup: backup('note.backup') });
   await daemons.run('refresh --key main');
-  daemons.noteProgram('refresh');
-  await daemons.order({ do: 'refresh', key: 'note', backup: backup('note-1.backup') });
+  daemons.noteHookInput('refresh');
+  await daemons.call({ do: 'refresh', key: 'note', backup: backup('note-1.backup') });
   await daemons.run('keys terms spare --name reserve');
-  daemons.noteProgram('terms');
+  daemons.noteHookInput('terms');
   await daemons.run('keys disable reserve');
   await daemons.run(`sign --key reserve --digest ${'44'.repeat(32)}`);
   await daemons.run('keys archive reserve');
   await daemons.run('keys --all');
   await daemons.run('keys enable reserve');
-  await daemons.order({ do: 'terms', key: 'reserve', name: 'spare' });
-  await daemons.order({ do: 'reshare', key: 'spare' });
+  await daemons.call({ do: 'terms', key: 'reserve', name: 'spare' });
+  await daemons.call({ do: 'reshare', key: 'spare' });
   await daemons.withoutCharlie(() =>
     product.run(`reshare --key spare --policy ${JSON.stringify(PAIR)} --self alice`),
   );
-  daemons.noteProgram('reshare');
+  daemons.noteHookInput('reshare');
   await daemons.settled(product.run('keys forget spare --self charlie'));
-  await daemons.order({ do: 'forget', key: 'other' });
+  await daemons.call({ do: 'forget', key: 'other' });
   await daemons.run('keys delete spare --days 7');
-  daemons.noteProgram('delete');
-  await daemons.order({ do: 'delete', key: 'note' });
+  daemons.noteHookInput('delete');
+  await daemons.call({ do: 'delete', key: 'note' });
   await daemons.run('keys --key wallet --derive 0/5');
   await daemons.run('keys export-public main');
-  await daemons.order({ do: 'keys' });
-  await daemons.order({ do: 'public-key', key: 'wallet', path: '0/5' });
+  await daemons.call({ do: 'keys' });
+  await daemons.call({ do: 'public-key', key: 'wallet', path: '0/5' });
 }
 
 export async function statusAndMetrics(daemons: Daemons): Promise<void> {
   const { product, ports } = daemons;
   await daemons.reload('alice', { presignatures: 1 });
-  await daemons.order({ do: 'sign', key: 'main', items: [{ message: base64('hello') }] });
+  await daemons.call({ do: 'sign', key: 'main', items: [{ message: base64('hello') }] });
   await daemons.settled(
     eventually(async () => {
       const { presignatures, links } = await daemons.status('alice');
@@ -164,7 +164,7 @@ export async function statusAndMetrics(daemons: Daemons): Promise<void> {
     }, 'a presignature is ready'),
   );
   await daemons.run('status');
-  await daemons.order({ do: 'status' });
+  await daemons.call({ do: 'status' });
   for (const path of ['/healthz', '/other']) {
     const { status, type } = await product.fetch(ports.monitor, path);
     product.note(`monitor: ${path}`, [{ type }], status);
@@ -185,7 +185,7 @@ const sha256 = (bytes: string | Uint8Array): Buffer => createHash('sha256').upda
  * Creates an approver with a passkey, who is signed in at alice's console. `decide` gets a challenge from the
  * console, and signs it with the passkey.
  */
-async function personAt({ product, ports }: Daemons, link: string) {
+async function approverAt({ product, ports }: Daemons, link: string) {
   const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const key = publicKey.export({ type: 'spki', format: 'der' }).toString('base64url');
   const passkey = { id: sha256(key).toString('base64url'), algorithm: -7, key };
@@ -214,10 +214,10 @@ async function personAt({ product, ports }: Daemons, link: string) {
 export async function approvalPolicy(daemons: Daemons): Promise<void> {
   const { product } = daemons;
   const { link } = await daemons.run('console');
-  await daemons.order({ do: 'console' });
+  await daemons.call({ do: 'console' });
   const [ann, bea] = [
-    await personAt(daemons, link),
-    await personAt(daemons, (await product.ask('alice', { do: 'console' }))[0].link),
+    await approverAt(daemons, link),
+    await approverAt(daemons, (await product.ask('alice', { do: 'console' }))[0].link),
   ];
   await daemons.run('approvals init draft.json');
   const policy = (previous: string | null, rule: string): string => {
@@ -240,7 +240,7 @@ export async function approvalPolicy(daemons: Daemons): Promise<void> {
   await daemons.run('approvals check messages.json');
   await daemons.run('approvals check cluster.json');
   const { hash } = await daemons.run('approvals install messages.json');
-  for (const self of ['bob', 'charlie']) await product.order(self, { do: 'install-approvals', text });
+  for (const self of ['bob', 'charlie']) await product.call(self, { do: 'install-approvals', text });
   for (const self of ['alice', 'bob', 'charlie'] as const) {
     await eventually(
       async () => (await daemons.status(self)).approvalPolicy.otherAt.length === 0,
@@ -249,19 +249,19 @@ export async function approvalPolicy(daemons: Daemons): Promise<void> {
     await daemons.reload(self, { approval: 'policy' });
   }
   const enrolment = { person: 'bea', passkey: bea.passkey };
-  await daemons.order({ do: 'enrol', ...enrolment, proof: await bea.decide('bea', enrolment) });
+  await daemons.call({ do: 'enrol', ...enrolment, proof: await bea.decide('bea', enrolment) });
   await daemons.run('approvals show');
-  await daemons.order({ do: 'approval-policy' });
+  await daemons.call({ do: 'approval-policy' });
 
   const approve = async (id: string, name: string) =>
-    product.order(
+    product.call(
       'alice',
       { do: 'give-approval', id, approval: await ann.decide('ann', { id, decision: 'approved' }) },
       name,
     );
   await daemons.deciding(askAlice(daemons, 'approved by a person'), async (id) => {
     await product.run(`approvals explain ${id} --self alice`);
-    await product.order('alice', { do: 'explain', id });
+    await product.call('alice', { do: 'explain', id });
     await approve(id, 'give-approval');
   });
   policy(hash, 'texts');
@@ -270,7 +270,7 @@ export async function approvalPolicy(daemons: Daemons): Promise<void> {
     (id) => approve(id, 'give-approval for a policy'),
   );
   await daemons.run('approvals suspend ann');
-  await daemons.order({ do: 'suspend', person: 'ann', on: false });
+  await daemons.call({ do: 'suspend', person: 'ann', on: false });
   await daemons.run('console --invite cleo');
   await daemons.run('reload');
 }

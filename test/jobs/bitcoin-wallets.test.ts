@@ -20,9 +20,9 @@ import { lacksWallets, startWallets, type Wallets } from '../support/programs/bi
 
 const skip = lacksWallets();
 let started: Wallets | undefined;
-const ask: Wallets['ask'] = (order) => {
+const ask: Wallets['ask'] = (walletRequest) => {
   started ??= startWallets();
-  return started.ask(order);
+  return started.ask(walletRequest);
 };
 after(() => started?.close());
 
@@ -101,9 +101,9 @@ async function assertValid(transaction: string, previous: string): Promise<void>
   );
 }
 
-function pays(title: string, order: object, expected: Expected, listed?: string): void {
+function pays(title: string, walletRequest: object, expected: Expected, listed?: string): void {
   test(title, { skip }, async () => {
-    const written = await ask<Written>({ ...order, to, amount: expected.amount, fee: 10_000 });
+    const written = await ask<Written>({ ...walletRequest, to, amount: expected.amount, fee: 10_000 });
     const psbt = await signed({ ...written, descriptor: written.descriptor ?? listed ?? '' }, expected);
     const { transaction } = await ask<{ transaction: string }>({ psbt });
     await assertValid(transaction, written.previous);
@@ -148,17 +148,17 @@ pays(
 pays('BDK: Taproot, and data', bdk(`tr(${keyIn(own)})`, { data: 'Invoice 17' }), riskFlags);
 
 test('BDK: Taproot with a script is refused', { skip }, async () => {
-  const order = bdk(`tr(${keyIn(own)},pk(${keyIn(ann)}))`);
-  const { psbt, descriptor } = await ask<Written>({ ...order, to, amount: ONE_COIN, fee: 10_000 });
+  const walletRequest = bdk(`tr(${keyIn(own)},pk(${keyIn(ann)}))`);
+  const { psbt, descriptor } = await ask<Written>({ ...walletRequest, to, amount: ONE_COIN, fee: 10_000 });
   await refused('bitcoin', Buffer.from(psbt, 'base64'), contextOf(own, descriptor), /has a merkle root/);
 });
 
 test('BDK: two inputs with only witnessUtxo, and Taproot on secp256k1, are refused', { skip }, async () => {
-  for (const [order, why] of [
+  for (const [walletRequest, why] of [
     [bdk(wpkh, { short: true }), /without the whole transaction/],
     [bdk(`tr(${keyIn(own)})`), /Taproot/],
   ] as const) {
-    const { psbt } = await ask<Written>({ ...order, to, amount: TWO_COINS, fee: 10_000 });
+    const { psbt } = await ask<Written>({ ...walletRequest, to, amount: TWO_COINS, fee: 10_000 });
     await refused('bitcoin', Buffer.from(psbt, 'base64'), contextOf(own), why);
   }
 });

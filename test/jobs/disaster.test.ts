@@ -100,7 +100,7 @@ test('the backups of two parties restore every key after all machines are lost d
   await daemons.atRest();
   const original = await keysAt(daemons, 'alice');
   assert.equal(original.length, Object.keys(KEYS).length);
-  const { bitcoin: address } = await daemons.order('alice', 'public-key', { key: 'vault' });
+  const { bitcoin: address } = await daemons.call('alice', 'public-key', { key: 'vault' });
 
   await killDuringRefresh(daemons);
   for (const path of ['state', 'backups/charlie']) rmSync(join(cwd, path), { recursive: true });
@@ -128,7 +128,7 @@ test('the backups of two parties restore every key after all machines are lost d
   await run('alice', 'reshare', '--all', '--lost=charlie');
   await daemons.atRest();
   for (const self of PARTIES) assert.deepEqual(await keysAt(daemons, self), original, self);
-  assert.equal((await daemons.order('charlie', 'public-key', { key: 'vault' })).bitcoin, address);
+  assert.equal((await daemons.call('charlie', 'public-key', { key: 'vault' })).bitcoin, address);
 
   const sign = (name: string, ...args: readonly string[]) =>
     daemons.run('charlie', 'sign', `--key=${name}`, '--quorum=bob,charlie', ...args);

@@ -254,7 +254,7 @@ test(
     // After a failure, pkcs11-tool sends its message again. If that created a second request, the tool would
     // keep waiting instead of failing.
     const rejected = assert.rejects(run(signNote('note')), /C_SignFinal failed: .*0x200/);
-    await daemons.order('bob', 'reject', { id: (await daemons.waiting('bob')).id, reason: 'not today' });
+    await daemons.call('bob', 'reject', { id: (await daemons.waiting('bob')).id, reason: 'not today' });
     await rejected;
     await logged(/pkcs11: no signature with the key notes: .*not today/);
     await daemons.atRest();

@@ -15,7 +15,7 @@ import { Approver } from '../support/approvals/approvers.js';
 import { WEB_DOMAIN, writeWebCertificate } from '../support/network/web-certificate.js';
 import { LAUNCHER, REPOSITORY, withoutMachineCas } from '../support/processes/command.js';
 import { OPEN_TRANSFERS } from '../support/processes/open-transfers-env.js';
-import { seriousFaults } from '../support/programs/axe.js';
+import { seriousViolations } from '../support/programs/axe.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
 import { assertShows } from '../support/programs/guide.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
@@ -81,7 +81,7 @@ const copy = (from: string, to: string): void =>
 async function look(page: Page, name: string): Promise<void> {
   assert.ok(await page.evaluate('document.documentElement.scrollWidth <= innerWidth'), name);
   if (process.env.SCREENSHOTS) await page.screenshot({ path: join(process.env.SCREENSHOTS, `${name}.png`) });
-  if (TORTURE) assert.deepEqual(await seriousFaults(page), []);
+  if (TORTURE) assert.deepEqual(await seriousViolations(page), []);
 }
 
 /**

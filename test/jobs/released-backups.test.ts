@@ -45,9 +45,12 @@ for (const release of [FIRST, ...readdirSync(FIXTURES).filter((name) => name.sta
     await daemons.request('alice', 'terms', { name: 'restored', kinds: ['bytes'] });
     for (const self of ['alice', 'bob'])
       await until(async () => (await daemons.status(self)).recovery === undefined, 'the recovery');
-    const order = { key: 'restored', items: [{ message: Buffer.from('hello') }], quorum: ['alice', 'bob'] };
-    assertSigned(await daemons.request('alice', 'sign', order), 'hello');
+    const params = { key: 'restored', items: [{ message: Buffer.from('hello') }], quorum: ['alice', 'bob'] };
+    assertSigned(await daemons.request('alice', 'sign', params), 'hello');
     await daemons.request('alice', 'reshare', { lost: ['charlie'] });
-    assertSigned(await daemons.request('alice', 'sign', { ...order, quorum: ['alice', 'charlie'] }), 'hello');
+    assertSigned(
+      await daemons.request('alice', 'sign', { ...params, quorum: ['alice', 'charlie'] }),
+      'hello',
+    );
     await daemons.stopAll();
   });

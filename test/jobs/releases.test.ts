@@ -81,8 +81,8 @@ async function approvedBy(ending: Promise<Ended>): Promise<string> {
     assert.fail(`ended without a request: ${stdout}${stderr}`),
   );
   const { id } = await Promise.race([daemons.waiting('bob'), early]);
-  const { request, messages } = await daemons.order('bob', 'request', { id });
-  await daemons.order('bob', 'approve', { id });
+  const { request, messages } = await daemons.call('bob', 'request', { id });
+  await daemons.call('bob', 'approve', { id });
   await succeeds(ending);
   const shown = messages.flatMap(({ kind, summary, fields }) => [
     kind,
@@ -112,10 +112,10 @@ before(async () => {
   });
   daemons.configure('bob', { presignatures: 0, approval: 'manual' });
   await daemons.startAll();
-  for (const order of KEYS)
-    await Promise.all([daemons.request('alice', 'keygen', order), daemons.approve(['bob'])]);
+  for (const params of KEYS)
+    await Promise.all([daemons.request('alice', 'keygen', params), daemons.approve(['bob'])]);
   const keys = ['release', 'attestations', 'blind', 'coins'];
-  client = await daemons.order('alice', 'add-client', { name: 'ci', keys, may: ['sign'] });
+  client = await daemons.call('alice', 'add-client', { name: 'ci', keys, may: ['sign'] });
   const bin = join(cwd, 'bin');
   mkdirSync(bin);
   symlinkSync(LAUNCHER, join(bin, 'ecdsa-mpc'));
@@ -135,7 +135,7 @@ before(async () => {
   const buildDefinition = { buildType: 'https://ci.example.com/make' };
   write('provenance.json', JSON.stringify({ buildDefinition, runDetails: { builder: { id: 'ci' } } }));
   for (const { name } of KEYS)
-    write(`${name}.pub`, (await daemons.order('alice', 'public-key', { key: name })).pem);
+    write(`${name}.pub`, (await daemons.call('alice', 'public-key', { key: name })).pem);
   if (skip) return;
   await cosign('trusted-root', 'create', '--out=no-services.json');
   await cosign('signing-config', 'create', '--out=no-log.json');
@@ -187,13 +187,13 @@ test('cosign signs and attests an image', { skip: skip || lacks('docker-registry
   context.after(() => registry.child.kill());
   const base = `http://${address}/v2/shop`;
   const upload = () => fetch(`${base}/blobs/uploads/`, { method: 'POST' }).catch(() => undefined);
-  const place = (await until(upload, 'the registry listens')).headers.get('location');
+  const uploadUrl = (await until(upload, 'the registry listens')).headers.get('location');
   const config = {
     mediaType: 'application/vnd.oci.image.config.v1+json',
     size: 2,
     digest: `sha256:${sha256('{}')}`,
   };
-  await fetch(`${place}&digest=${config.digest}`, { method: 'PUT', body: Buffer.from('{}') });
+  await fetch(`${uploadUrl}&digest=${config.digest}`, { method: 'PUT', body: Buffer.from('{}') });
   const mediaType = 'application/vnd.oci.image.manifest.v1+json';
   const body = JSON.stringify({ schemaVersion: 2, mediaType, config, layers: [] });
   assert.ok(
@@ -258,7 +258,7 @@ test('example: a second release replaces the first one completely, or leaves it 
     ['SHA256SUMS', 'SHA256SUMS.sig', 'release.pem'].map((name) => readFileSync(join(daemons.cwd, name)));
   const first = files();
   const rejected = release('release', 'notes.txt');
-  await daemons.order('bob', 'reject', { id: (await daemons.waiting('bob')).id });
+  await daemons.call('bob', 'reject', { id: (await daemons.waiting('bob')).id });
   assert.notEqual((await rejected).status, 0);
   assert.match((await release('tokens', 'notes.txt')).stderr, /release.pem is not the public key of tokens/);
   assert.match((await release('release', './SHA256SUMS')).stderr, /will be replaced/);
@@ -335,7 +335,7 @@ test("a rejection is final, and cosign's timeout withdraws the request", async (
   const requests = () => daemons.records('alice').filter(({ event }) => event === 'requested').length;
   const earlier = requests();
   const rejected = errorOf(plugIn('release', 'signMessage', {}, 'version 2'));
-  await daemons.order('bob', 'reject', { id: (await daemons.waiting('bob')).id, reason: 'not built here' });
+  await daemons.call('bob', 'reject', { id: (await daemons.waiting('bob')).id, reason: 'not built here' });
   assert.match(await rejected, /not built here/);
   assert.equal(requests(), earlier + 1);
   const soon = withOptions({ rpcOptions: { ctxDeadline: new Date(Date.now() + 4000).toISOString() } });
@@ -391,7 +391,7 @@ test('the exported SSH key matches what ssh-keygen creates from the PEM', {
 });
 
 test('export-public writes the requested derived key', async () => {
-  const { pem } = await daemons.order('alice', 'public-key', { key: 'tokens', path: '0/5' });
+  const { pem } = await daemons.call('alice', 'public-key', { key: 'tokens', path: '0/5' });
   assert.equal(
     await succeeds(daemons.run('alice', 'keys', 'export-public', '--key=tokens', '--derive=0/5')),
     pem,

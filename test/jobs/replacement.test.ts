@@ -45,7 +45,7 @@ test('daemons refresh and back up on schedule after a reload, and report the age
       refreshEvery: '5s',
       ...(self === 'alice' && { monitor }),
     });
-    await daemons.order(self, 'reload', {});
+    await daemons.call(self, 'reload', {});
   }
   await until(
     async () => {

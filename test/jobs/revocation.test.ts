@@ -136,7 +136,7 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
   });
 
   test('the KMS endpoint detects the message type of a RAW message', async () => {
-    const credentials = await daemons.order('alice', 'add-client', {
+    const credentials = await daemons.call('alice', 'add-client', {
       name: 'app',
       keys: ['issuing'],
       may: ['sign'],

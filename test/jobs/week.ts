@@ -85,7 +85,7 @@ export async function permit({ rules = [], ...catalog }: Additions): Promise<voi
     next[list].push(...(catalog[list] ?? []).map((entry) => ({ chain: CHAIN, ...entry })));
   const usual = { operation: 'sign', key: 'treasury', chain: CHAIN, approvals: 1, of: '@treasury' };
   for (const rule of rules) next.rules.push({ name: `rule ${next.rules.length}`, ...usual, ...rule });
-  for (const self of PARTIES) await daemons.order(self, 'install-approvals', { text: JSON.stringify(next) });
+  for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text: JSON.stringify(next) });
   policy = next;
 }
 
@@ -128,7 +128,7 @@ async function attend<Result>(
     );
     // Try again later if there are no messages yet. A request is listed a moment before its party has decoded
     // them.
-    const messages = waiting ? (await daemons.order('bob', 'request', { id: waiting.id })).messages : [];
+    const messages = waiting ? (await daemons.call('bob', 'request', { id: waiting.id })).messages : [];
     if (waiting === undefined || messages.length === 0) await sleep(20);
     else {
       const lines = messages.flatMap(({ summary, fields }) => [
@@ -222,7 +222,7 @@ before(async () => {
     pollingInterval: 20,
   });
   signer = new KeySigner(key, provider);
-  const client = await daemons.order('alice', 'add-client', {
+  const client = await daemons.call('alice', 'add-client', {
     name: 'tools',
     keys: ['treasury'],
     may: ['sign'],

@@ -32,7 +32,7 @@ before(async () => {
   }));
   await daemons.startAll();
   await Promise.all([daemons.request('alice', 'keygen', { name: 'main' }), daemons.approve(['bob'])]);
-  const secrets = await daemons.order('alice', 'add-client', { name: 'shop', keys: ['main'], may: ['sign'] });
+  const secrets = await daemons.call('alice', 'add-client', { name: 'shop', keys: ['main'], may: ['sign'] });
   const ca = readFileSync(join(cwd, 'certs', 'rootCA.pem'), 'utf8');
   for (const [name, address] of Object.entries({
     socket: { socket: daemons.socketOf('alice') },
@@ -78,7 +78,7 @@ test('calls keep waiting while the daemon is stopped or killed, and a repeated c
       await daemons.start('alice');
     }
     assert.deepEqual((await openAtBob(4)).sort(), ids.sort());
-    for (const id of ids) await daemons.order('bob', 'approve', { id });
+    for (const id of ids) await daemons.call('bob', 'approve', { id });
   };
   await Promise.all([...signed, decide()]);
 });
@@ -101,7 +101,7 @@ test('`wait` throws REJECTED if a party refuses the request', async () => {
   for (const { service, key } of endpoints) {
     const { id } = await key.sign({ message: 'refused' }, { detach: true });
     await openAtBob(1);
-    await daemons.order('bob', 'reject', { id, reason: 'no' });
+    await daemons.call('bob', 'reject', { id, reason: 'no' });
     await assert.rejects(service.wait(id), { name: 'MpcError', code: 'REJECTED' });
   }
 });

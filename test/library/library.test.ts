@@ -45,7 +45,7 @@ before(async () => {
   await daemons.startAll();
   for (const params of KEYS) await daemons.request('alice', 'keygen', params);
   const addClient = (name: string, keys: string[]) =>
-    daemons.order('alice', 'add-client', { name, keys, may: ['sign'] });
+    daemons.call('alice', 'add-client', { name, keys, may: ['sign'] });
   const app = await addClient(
     'app',
     KEYS.map(({ name }) => name),

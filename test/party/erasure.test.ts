@@ -54,8 +54,9 @@ test("only erasure.ts calls the key store's methods that erase shares", () => {
 
 test('a refresh and a resharing record which share is erased, why, and on whose authority', async () => {
   const holders = await key.start();
-  const refreshed = (await holders.order('bob', 'refresh', {})).sharing!;
-  const reshared = (await holders.order('bob', 'reshare', { policy: { and: ['alice', 'bob'] } })).sharing!;
+  const refreshed = (await holders.runOperation('bob', 'refresh', {})).sharing!;
+  const reshared = (await holders.runOperation('bob', 'reshare', { policy: { and: ['alice', 'bob'] } }))
+    .sharing!;
   const told = { key: printId(refreshed.keyId), by: 'parties' };
   const [first, second, third] = [holders.sharing, refreshed, reshared].map(({ shid }) => printId(shid));
   assert.deepEqual(

@@ -8,6 +8,6 @@ import { REPOSITORY } from '../support/processes/command.js';
 export function assertAsInManual(stdout: string): void {
   const page = readFileSync(join(REPOSITORY, 'docs/start/ceremony.md'), 'utf8');
   const [, shown = ''] = /^```\n(All 4 parties .*?)^ *…$/ms.exec(page)!;
-  const durable = (text: string) => text.replace(/[0-9a-f]{100,}/g, '…');
-  assert.ok(durable(stdout).includes(durable(shown)), stdout);
+  const withoutLongHex = (text: string) => text.replace(/[0-9a-f]{100,}/g, '…');
+  assert.ok(withoutLongHex(stdout).includes(withoutLongHex(shown)), stdout);
 }

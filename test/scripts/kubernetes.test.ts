@@ -24,7 +24,7 @@ const VERSIONS = {
 test('the manifests have no unknown or missing fields, and all values have the right types', () => {
   const models = join(installed('kubernetes'), 'node_modules/@kubernetes/client-node/dist/gen/models');
   /** Applies `edit` to the manifests, type-checks them, and returns the compiler's errors. */
-  const faultsOf = (edit = (json: string): string => json): string => {
+  const typeErrorsOf = (edit = (json: string): string => json): string => {
     const lines = MANIFESTS.map(
       (manifest, index) =>
         `export const m${index}: import('${models}/V1${manifest.kind}.js').V1${manifest.kind} = ${edit(JSON.stringify(manifest))};`,
@@ -37,10 +37,10 @@ test('the manifests have no unknown or missing fields, and all values have the r
     });
     return status === 0 ? '' : `${status} ${stdout}${stderr}`;
   };
-  assert.equal(faultsOf(), '');
+  assert.equal(typeErrorsOf(), '');
   for (const { kind, apiVersion } of MANIFESTS)
     assert.equal(apiVersion, VERSIONS[kind as keyof typeof VERSIONS]);
-  const faults = faultsOf((json) =>
+  const faults = typeErrorsOf((json) =>
     json
       .replace('"fsGroup"', '"fsGrup"')
       .replace('"replicas":1', '"replicas":"1"')

@@ -37,7 +37,7 @@ let alice: ServiceParts;
 let bob: ServiceParts;
 let keyId: string;
 
-const params = (at: ServiceParts, line: object, signal?: AbortSignal) =>
+const sendLine = (at: ServiceParts, line: object, signal?: AbortSignal) =>
   handleLine(at, line, nobody(signal)) as Promise<OperationResult>;
 
 before(async () => {
@@ -47,14 +47,14 @@ before(async () => {
   alice = { ...daemons.at('alice'), approvals: new ManualApprovals(), status: () => assert.fail() };
   bob = { ...daemons.at('bob'), approvals, status: () => assert.fail() };
   const kinds = ['ethereum', 'bitcoin', 'text'];
-  keyId = (await params(bob, { do: 'keygen', name: 'wallets', curve: 'secp256k1', kinds })).keyId!;
+  keyId = (await sendLine(bob, { do: 'keygen', name: 'wallets', curve: 'secp256k1', kinds })).keyId!;
 });
 
 let clients = 0;
 
 async function clientAt(path?: string | readonly string[]): Promise<ClientSession> {
   const name = `shop-${++clients}`;
-  await params(bob, { do: 'add-client', name, keys: ['wallets'], may: ['sign', 'approve'], path });
+  await sendLine(bob, { do: 'add-client', name, keys: ['wallets'], may: ['sign', 'approve'], path });
   const { accessKeyId } = bob.clients.describe().find((each) => each.name === name)!;
   const parts = {
     service: new Service(bob),
@@ -135,12 +135,12 @@ test('a client sees only its own public keys, and an extended key only if it may
 test('a client approves only at its own paths, and no risk flag that approveAlso does not list', async () => {
   const shop = await clientAt('7/*');
   const approve = async (item: object): Promise<void> => {
-    const asked = params(alice, { do: 'sign', key: 'wallets', items: [item] }).catch(() => {});
+    const asked = sendLine(alice, { do: 'sign', key: 'wallets', items: [item] }).catch(() => {});
     const id = await until(() => bob.approvals.waiting[0], 'the request waits');
     try {
       await shop.run('approve', { id });
     } catch (error) {
-      await params(bob, { do: 'reject', id });
+      await sendLine(bob, { do: 'reject', id });
       throw error;
     } finally {
       await asked;

@@ -60,7 +60,7 @@ function commandsOf(self: string, approvals: ManualApprovals): ServiceParts {
   return { ...started, approvals, status: async () => describeStatus(sources) };
 }
 
-const params = (at: ServiceParts, line: object, signal?: AbortSignal) =>
+const sendLine = (at: ServiceParts, line: object, signal?: AbortSignal) =>
   handleLine(at, line, nobody(signal)) as Promise<OperationResult>;
 
 before(async () => {
@@ -75,7 +75,7 @@ before(async () => {
   alice = commandsOf('alice', new ManualApprovals());
   bob = commandsOf('bob', approvals);
   const make = async (name: string) =>
-    (await params(bob, { do: 'keygen', name, kinds: ['text', 'jwt'] })).keyId!;
+    (await sendLine(bob, { do: 'keygen', name, kinds: ['text', 'jwt'] })).keyId!;
   quick = await make('quick');
   treasury = await make('treasury');
 });
@@ -229,7 +229,7 @@ test('the audit log names a client that withdraws an approval', async () => {
   const lock = alice.context.locks.of(quick);
   await lock.reserve('a', 'alice', nobody().signal);
   await using open = await threeRequests('shop');
-  await params(bob, { do: 'approve', id: open.own });
+  await sendLine(bob, { do: 'approve', id: open.own });
   await until(() => bob.daemon.participant.list().some(({ isApproved }) => isApproved), 'the approval');
   await bot.run('reject', { id: open.own });
   lock.release('a');
@@ -289,7 +289,10 @@ test('the reason of a rejection names no other key', async () => {
     announcements: new Announcements(systemClock),
   };
   const asked = { items: [{ message: 'aGk=' }] };
-  assert.doesNotMatch((await failure(params(commands, { do: 'sign', ...asked }))).message, /treasury|vault/);
+  assert.doesNotMatch(
+    (await failure(sendLine(commands, { do: 'sign', ...asked }))).message,
+    /treasury|vault/,
+  );
   const { code, message } = await failure(
     (await new ClientSession(context, client).ask('sign', asked)).outcome,
   );

@@ -107,7 +107,7 @@ export class Approvers {
     if (context.policyApprovals.isInForce) this.#atConsole(machine, id, 'rejected');
     else
       this.#tries(machine, () => {
-        this.#world.tell(machine.self, `takes back the approval of ${id}`);
+        this.#world.log(machine.self, `takes back the approval of ${id}`);
         if (daemon.participant.withdraw(id)) this.#witness.stopped(machine, id, 'rejection');
       });
   }
@@ -120,7 +120,7 @@ export class Approvers {
     const until = clock.now().getTime() + APPROVAL_MILLIS;
     const approval = authenticator.approve(id, { person, decision, until, policy }, { origin });
     if (decision === 'rejected') this.#witness.rejections.set(approval.signature, id);
-    this.#world.tell(machine.self, `has ${id} ${decision} at its console`);
+    this.#world.log(machine.self, `has ${id} ${decision} at its console`);
     this.#tries(machine, () => {
       context.statements.decide(id, approval);
       if (decision === 'rejected') this.#witness.stopped(machine, id, 'rejection');
@@ -135,7 +135,7 @@ export class Approvers {
     try {
       unlessEnded(life!.end, act);
     } catch (error) {
-      if (error instanceof MpcError && error.code === 'USAGE') this.#world.tell(self, error.message);
+      if (error instanceof MpcError && error.code === 'USAGE') this.#world.log(self, error.message);
       else this.#witness.faults.push(`${self} cannot take a decision: ${(error as Error).stack}`);
     }
   }

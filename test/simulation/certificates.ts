@@ -45,7 +45,7 @@ export interface Credentials {
 /**
  * Identifies a certificate. CAs are numbered from 0, and so are the keys and the certificates of each name.
  */
-interface Order {
+interface CertificateSpec {
   readonly authority: number;
   readonly name: string;
   readonly key: number;
@@ -55,7 +55,7 @@ interface Order {
 const issued = new Map<string, Credentials>();
 
 /** Issues an X.509 certificate (RFC 5280, §4.1) whose only extension is the DNS name. Results are cached. */
-export function credentialsOf({ authority, name, key, serial }: Order): Credentials {
+export function credentialsOf({ authority, name, key, serial }: CertificateSpec): Credentials {
   const id = `${authority} ${name} ${key} ${serial}`;
   if (issued.has(id)) return issued.get(id)!;
   const privateKey = ed25519KeyOf(`${name} ${key}`);
@@ -114,7 +114,7 @@ export const identityOf = (inUse: () => Bundle): PartyIdentity => ({
 /** The CA's machine, with its copy of the cluster file. */
 export class Authority {
   #number = 0;
-  readonly #latest = new Map<string, Pick<Order, 'key' | 'serial'>>();
+  readonly #latest = new Map<string, Pick<CertificateSpec, 'key' | 'serial'>>();
 
   constructor(parties: readonly string[]) {
     for (const party of parties) this.certify(party);

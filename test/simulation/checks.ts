@@ -137,9 +137,9 @@ function* misled({ honest, users: { asked }, witness }: Run): Iterable<string> {
   }
   for (const { party, id = '', error, ends } of asked) {
     if (!signed.has(id) || witness.hasOldImage(party)) continue;
-    for (const told of [error, ...ends.map(({ end }) => end?.error)])
-      if (told !== undefined && told.code !== 'UNDECIDED')
-        yield `${party} is told that ${id} has failed (${told.code}), and ${signed.get(id)} has its signature`;
+    for (const reported of [error, ...ends.map(({ end }) => end?.error)])
+      if (reported !== undefined && reported.code !== 'UNDECIDED')
+        yield `${party} is told that ${id} has failed (${reported.code}), and ${signed.get(id)} has its signature`;
   }
 }
 
@@ -161,11 +161,11 @@ function* storedEnds(run: Run): Iterable<string> {
     if (!isDurable || party === run.plan.liar || setsBack(run, party)) continue;
     const { life, disk } = run.machines.get(party)!;
     const stored = life?.daemon.durable.find(id!);
-    const told = new Set([...ends, stored].map((each) => JSON.stringify([each?.state, each?.end])));
+    const reported = new Set([...ends, stored].map((each) => JSON.stringify([each?.state, each?.end])));
     if (stored?.end === undefined || ends.length === 0)
       yield `the lasting request ${id} of ${party} has no stored end`;
-    else if (told.size > 1)
-      yield `the lasting request ${id} of ${party} has several ends: ${[...told].join(' and ')}`;
+    else if (reported.size > 1)
+      yield `the lasting request ${id} of ${party} has several ends: ${[...reported].join(' and ')}`;
     const last = disk.log.findLast(
       (event) => 'id' in event && event.id === id && event.event !== 'rejection',
     );

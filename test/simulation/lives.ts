@@ -310,13 +310,13 @@ export class Life {
       (each) => holders.includes(each) || then.includes(each) || tried.includes(each.self),
     );
 
-    const told = all.flatMap((each): readonly KnownSharing[] =>
+    const reported = all.flatMap((each): readonly KnownSharing[] =>
       each.self === this.#liar ? [] : sharingsToReport(each.store, old.keyId),
     );
     const names = (machines: readonly Machine[]) => machines.map(({ self }) => self);
     const ignored = this.#without === 'the absent do not suffice' ? NAMES : lost;
-    checkSuccession({ old, policy, holders: names(holders), lost: ignored }, names(all), told);
-    const highest = Math.max(...told.map(({ sharing }) => sharing.epoch));
+    checkSuccession({ old, policy, holders: names(holders), lost: ignored }, names(all), reported);
+    const highest = Math.max(...reported.map(({ sharing }) => sharing.epoch));
     const next = sharingFor(policy, 1 + highest, this.#dice);
     this.#made.set(next, new Set());
 

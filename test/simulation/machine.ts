@@ -233,7 +233,7 @@ export class Machine {
     if (this.#end !== undefined) return;
     const end = new AbortController();
     this.#end = end;
-    this.#options.world.tell(this.self, 'starts');
+    this.#options.world.log(this.self, 'starts');
     unlessEnded(end, () => {
       const life = this.#serve(end);
       this.life = life;
@@ -286,7 +286,7 @@ export class Machine {
           const fault = requests.problemOf(event);
           if (fault !== undefined) fatal(self, new Error(`the record ${fault}`));
           this.#unlessCrashing(isAlive, () => this.disk.log.push(event));
-          world.tell(self, () => `records ${describe(event)}`);
+          world.log(self, () => `records ${describe(event)}`);
           requests.take(event);
           watcher?.recorded(this, event);
         },
@@ -305,7 +305,7 @@ export class Machine {
     recorder.record({ event: 'opened', party: self, version: '0.0.0' });
     for (const ended of recordsForInterruptedRequests(self, requests.unfinished)) recorder.record(ended);
 
-    const warn = ({ reason }: { readonly reason?: string }) => world.tell(self, `warns: ${reason}`);
+    const warn = ({ reason }: { readonly reason?: string }) => world.log(self, `warns: ${reason}`);
     const sessions = new Sessions(self, (to, message) => wires.send(self, to, message, listener));
     const listener: Listener = {
       handlers: new Set(),
@@ -408,7 +408,7 @@ export class Machine {
           });
         },
       },
-      emit: (event) => world.tell(self, () => describe(event)),
+      emit: (event) => world.log(self, () => describe(event)),
       signal: end.signal,
       random: world.dice.bytes,
       version: '0.0.0',
@@ -427,7 +427,7 @@ export class Machine {
       const isListed = (party: { name: PartyName }): boolean =>
         next.parties.some(({ name }) => name === party.name);
       if (bundle.authority !== listener.bundle!.authority || !cluster.parties.every(isListed)) return false;
-      world.tell(self, 'reloads');
+      world.log(self, 'reloads');
       const backups = new Backups(settings.backup, next, self, context);
       cluster = next;
       listener.bundle = bundle;
@@ -478,7 +478,7 @@ export class Machine {
     log.length = this.#written - dice.below(this.#written - this.#synced + 1);
     this.#synced = this.#written = log.length;
     this.#journalFolder.cutPower((bound) => dice.below(bound));
-    this.#options.world.tell(this.self, 'is killed');
+    this.#options.world.log(this.self, 'is killed');
     end.abort(new MpcError('INTERRUPTED', `${this.self} was killed`));
   }
 
@@ -490,7 +490,7 @@ export class Machine {
     const earlier = this.#images.filter((each) => last < 0 || each.log.length <= last);
     const age = Math.max(1, earlier.length - (typeof back === 'number' ? back : 0));
     const image = this.#images[age - 1]!;
-    this.#options.world.tell(this.self, `gets an old ${part}, from the time of record ${image.log.length}`);
+    this.#options.world.log(this.self, `gets an old ${part}, from the time of record ${image.log.length}`);
     if (part !== 'log') refill(journal, image.journal);
     if (part === 'journal') return;
     if (part === 'disk') refill(files, image.files);
@@ -508,7 +508,7 @@ export class Machine {
   async stop(): Promise<void> {
     const { life } = this;
     if (life === undefined) return;
-    this.#options.world.tell(this.self, 'stops');
+    this.#options.world.log(this.self, 'stops');
     unlessEnded(life.end, () => life.daemon.stop());
     const late = new AbortController();
     using _timer = life.clock.after(30_000, () => late.abort());

@@ -84,7 +84,7 @@ export class Run {
     this.#cued = plan.steps.filter(({ cue }) => cue !== undefined);
     for (const step of plan.steps) if (step.cue === undefined) world.after(step.at, () => this.#do(step));
     await world.run(world.time + TROUBLE_MILLIS);
-    world.tell('world', 'is repaired');
+    world.log('world', 'is repaired');
     this.#cued = [];
     for (const machine of this.machines.values()) {
       machine.crash = undefined;
@@ -115,7 +115,7 @@ export class Run {
         this.#cue(event.event);
       },
       heard: (machine, from, subject, body) => {
-        this.world.tell(machine.self, `hears ${subject} from ${from}`);
+        this.world.log(machine.self, `hears ${subject} from ${from}`);
         witness.heard(machine, from, subject, body);
         this.#cue(subject);
       },

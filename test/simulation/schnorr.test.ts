@@ -26,15 +26,15 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
    * violates an invariant. Returns the number of lies.
    */
   const liesIn = async (wanted: readonly string[], run: (seed: number) => Promise<Result>) => {
-    const told: string[] = [];
-    const missing = () => wanted.filter((place) => !told.some((each) => each.startsWith(place)));
+    const allLies: string[] = [];
+    const missing = () => wanted.filter((place) => !allLies.some((each) => each.startsWith(place)));
     for (let seed = 1; seed <= MOST && missing().length > 0; seed += 1) {
       const { faults, lies } = await run(seed);
       assert.deepEqual(faults, [], `seed ${seed}`);
-      told.push(...lies);
+      allLies.push(...lies);
     }
     assert.deepEqual(missing(), []);
-    return told.length;
+    return allLies.length;
   };
 
   describe(`on ${curve}`, () => {

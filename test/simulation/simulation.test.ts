@@ -32,14 +32,14 @@ const MOST = 500;
  * The maximum number of seeds for a story, which is a hand-written plan. There, the seed decides only the
  * timing.
  */
-const TELLINGS = 10;
+const STORY_SEEDS = 10;
 
 async function assertFound(fault: RegExp, story: keyof typeof STORIES): Promise<void> {
-  for (let seed = 1; seed <= TELLINGS; seed += 1) {
+  for (let seed = 1; seed <= STORY_SEEDS; seed += 1) {
     const { faults } = await simulate({ ...STORIES[story], seed });
     if (faults.some((each) => fault.test(each))) return;
   }
-  assert.fail(`${TELLINGS} seeds have not found it`);
+  assert.fail(`${STORY_SEEDS} seeds have not found it`);
 }
 
 describe('the simulation finds an injected bug:', () => {

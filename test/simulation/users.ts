@@ -68,14 +68,14 @@ export class Users {
       isGivenUp: false,
     };
     this.asked.push(asked);
-    this.#world.tell(party, `is asked to ${operation}`);
+    this.#world.log(party, `is asked to ${operation}`);
     const ended = (result: Partial<Asked>): void => {
       const { error } = result;
       // Record no result if the machine has stopped, because the user then gets no answer. Also record none
       // if the request is still open in the journal, because a shutdown does not end a durable request.
       if (life.end.signal.aborted || life.daemon.durable.isOpen(asked.id ?? '')) return;
       Object.assign(asked, result);
-      this.#world.tell(
+      this.#world.log(
         party,
         error ? `${operation} fails: ${error.code} ${error.message}` : `${operation} is done`,
       );
@@ -100,7 +100,7 @@ export class Users {
     if (open.length === 0) return;
     const asked = this.#world.dice.pick(open);
     asked.isGivenUp = true;
-    this.#world.tell(machine.self, `cancels ${asked.id}`);
+    this.#world.log(machine.self, `cancels ${asked.id}`);
     const cancel = async (id: string): Promise<void> => {
       await daemon.durable.cancel(id);
       await context.synced();
@@ -129,14 +129,14 @@ export class Users {
         asked.isGivenUp ||= !daemon.durable.isOpen(asked.id ?? '');
         user.abort(new MpcError('INTERRUPTED', 'the user has gone'));
       });
-    const orders = {
+    const paramsByOperation = {
       sign: { key, items: [{ message: context.random(8) }], quorum, receiver: isForAll ? 'all' : undefined },
       refresh: { key },
       terms: { key, name: `name-${toHex(context.random(2))}-x` },
       keygen: { kinds: ['bytes'] },
     };
     try {
-      const content = operationOf(asked.operation).requestOf(orders[asked.operation] as never, {
+      const content = operationOf(asked.operation).requestOf(paramsByOperation[asked.operation] as never, {
         ...context,
         failuresOf: (peer) => daemon.initiator.failuresOf(peer),
       });
@@ -154,13 +154,14 @@ export class Users {
 
   #keep(life: Life, asked: Asked, own: OwnRequest): void {
     const { daemon, context, end } = life;
-    const told = (): void => {
+    const reportDurable = (): void => {
       if (end.signal.aborted) return;
       asked.isDurable = true;
       this.#follow(life, asked);
     };
     unlessEnded(end, () => {
-      if (!end.signal.aborted && daemon.durable.makeDurable(own)) context.synced().then(told, () => {});
+      if (!end.signal.aborted && daemon.durable.makeDurable(own))
+        context.synced().then(reportDurable, () => {});
     });
   }
 

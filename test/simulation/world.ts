@@ -72,7 +72,7 @@ export class World {
     if (told) this.history = [];
   }
 
-  tell(who: string, what: string | (() => string)): void {
+  log(who: string, what: string | (() => string)): void {
     if (this.history === undefined) return;
     const text = typeof what === 'string' ? what : what();
     this.history.push(`${(this.time / 1000).toFixed(3).padStart(9)} ${who.padEnd(8)} ${text}`);
@@ -280,7 +280,7 @@ export class Wires {
       this.#disconnect(one, other);
       return;
     }
-    this.#world.tell('network', `${one} and ${other} are connected`);
+    this.#world.log('network', `${one} and ${other} are connected`);
     for (const side of sides) {
       this.#listeners.get(side.self)?.link(side.peer, true);
       side.lastAt = 0;
@@ -290,7 +290,7 @@ export class Wires {
 
   #disconnect(one: PartyName, other: PartyName): void {
     if (!this.#connections.delete(pairOf(one, other))) return;
-    this.#world.tell('network', `${one} and ${other} are cut off from each other`);
+    this.#world.log('network', `${one} and ${other} are cut off from each other`);
     for (const [self, peer] of [
       [one, other],
       [other, one],
@@ -311,7 +311,7 @@ export class Wires {
     const error = new MpcError('PEER_LEFT', `${peer} ${why}`, { culprits: [peer] });
     side.lost = error;
     side.queue = [];
-    this.#world.tell(self, `loses ${peer}, which ${why}`);
+    this.#world.log(self, `loses ${peer}, which ${why}`);
     const listener = this.#listeners.get(self);
     listener?.sessions.lost(peer, error);
     for (const handler of listener?.handlers ?? []) handler.lost(peer, error);

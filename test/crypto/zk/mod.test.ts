@@ -16,8 +16,8 @@ import {
   Factor,
   fillingPrime,
   forgeMod,
+  keyWithoutFactors,
   modulusOf,
-  strangerKey,
   withSmallFactors,
 } from '../../support/cheats/forgeries.js';
 import {
@@ -91,7 +91,7 @@ test('Π^mod is bound to its statement', () => {
 /** The best forgery with known factors, and how many of the 128 and of the 8 equations hold. */
 function forge(factors: readonly Factor[], choice?: Parameters<typeof forgeMod>[2]) {
   const { proof, ...counts } = forgeMod(CONTEXT, factors, choice);
-  const key = strangerKey(modulusOf(factors));
+  const key = keyWithoutFactors(modulusOf(factors));
   return { accepted: mod.verify(CONTEXT, { level: LEVEL, key }, proof), ...counts };
 }
 
@@ -145,7 +145,7 @@ test('Π^mod refuses w = 0 for a modulus of three primes, with all equations sat
     x: Array(128).fill(0n),
     z,
   };
-  assert.equal(mod.verify(CONTEXT, { level: LEVEL, key: strangerKey(N) }, forged), false);
+  assert.equal(mod.verify(CONTEXT, { level: LEVEL, key: keyWithoutFactors(N) }, forged), false);
 });
 
 test('Π^mod refuses a prime, with all equations satisfied', () => {
@@ -191,5 +191,5 @@ test('Π^mod refuses three prime factors', () => {
 
 test('Π^mod refuses numbers that cannot be moduli, and does not throw', () => {
   for (const N of [2n * key.p1 * key.p2, key.N + 1n, 2n ** 2047n, 1n, 0n, -key.N])
-    assert.equal(mod.verify(CONTEXT, { level: LEVEL, key: { ...strangerKey(1n), N } }, proof), false);
+    assert.equal(mod.verify(CONTEXT, { level: LEVEL, key: { ...keyWithoutFactors(1n), N } }, proof), false);
 });

@@ -28,7 +28,7 @@ before(async () => {
   await daemons.startAll();
 });
 
-const hashAt = async (self: string) => (await daemons.order(self, 'approval-policy', {})).hash;
+const hashAt = async (self: string) => (await daemons.call(self, 'approval-policy', {})).hash;
 
 const decide = (...at: [party: keyof typeof CONSOLES, person: keyof typeof PEOPLE]): Promise<string> =>
   decideAtProcess(daemons, ...at);
@@ -39,7 +39,7 @@ test('refuses all requests until the first approval policy is installed at each 
     message: 'alice refused the request: alice has no approval policy',
   });
   for (const self of PARTIES)
-    await daemons.order(self, 'install-approvals', { text: policyWith(KEYS, TWO_PEOPLE, CHANGES) });
+    await daemons.call(self, 'install-approvals', { text: policyWith(KEYS, TWO_PEOPLE, CHANGES) });
   assert.equal((await daemons.request('alice', 'keygen', {})).epoch, 0);
 });
 
@@ -64,7 +64,7 @@ test('two approvers approve a signature, and then a policy change', async () => 
   await decide('alice', 'ann');
   const id = await decide('bob', 'bea');
   assertSigned(await signed, message);
-  await assert.rejects(daemons.order('bob', 'explain', { id }), { code: 'USAGE' });
+  await assert.rejects(daemons.call('bob', 'explain', { id }), { code: 'USAGE' });
 
   const previous = (await hashAt('alice'))!;
   const text = JSON.stringify({ ...policyFile(), previous, rules: [TWO_PEOPLE] });

@@ -58,7 +58,7 @@ async function started(settings: DaemonSettings = { policy: POLICY }) {
 }
 
 /** Requests a signature at alice without a fixed quorum. alice proposes bob first. */
-function params({ daemon }: TestDaemon, sharing: Sharing) {
+function requestSignature({ daemon }: TestDaemon, sharing: Sharing) {
   const ids: string[] = [];
   const emit = (event: PartyEvent): void => void (event.event === 'request' && ids.push(event.id));
   const outcome = daemon.ask(signContent(sharing, { receiver: 'alice' }), { ...nobody(), emit });
@@ -97,7 +97,7 @@ function askBob(bob: TestDaemon, content: ReturnType<typeof signContent>): strin
 for (const at of ['alice', 'bob'])
   test(`no other quorum is asked after a rejection at the console of ${at}`, async () => {
     const { daemons, sharing, alice, bob } = await started();
-    const { ids, end } = params(alice, sharing);
+    const { ids, end } = requestSignature(alice, sharing);
     assert.equal(rejectAt(daemons.at(at), await waitingAt(bob)).decision, 'rejected');
     assert.deepEqual([await end, ids.length, alice.daemon.initiator.failuresOf('bob')], [REJECTED, 1, 0]);
     await hasRequests(bob, 0);
@@ -117,7 +117,7 @@ test('a participant that has approved relays the rejection before it withdraws i
 test("a rejection that arrives together with the participant's answer is final", async () => {
   const { sharing, alice, bob } = await started();
   for (const isAnswerFirst of [true, false]) {
-    const { ids, end } = params(alice, sharing);
+    const { ids, end } = requestSignature(alice, sharing);
     const id = await waitingAt(alice);
     const messages = [
       () => send('bob', alice, 'answer', { id: fromHex(id)!, approved: false, reason: '' }),
@@ -135,7 +135,7 @@ test("after a party's refusal another quorum is asked, but a late rejection stil
     (id: string) => relayDecisions('bob', alice, id, rejectionAt(bob, id)),
     (id: string) => rejectAt(alice, id),
   ]) {
-    const { ids, end } = params(alice, sharing);
+    const { ids, end } = requestSignature(alice, sharing);
     bob.waiting.reject(await waitingAt(bob));
     await waitingAt(charlie);
     await late(ids[0]!);
@@ -148,7 +148,7 @@ test("after a party's refusal another quorum is asked, but a late rejection stil
 
 test("does not believe a peer's claim of a rejection without a valid signature", async () => {
   const { sharing, alice, bob, charlie } = await started();
-  const { ids, end } = params(alice, sharing);
+  const { ids, end } = requestSignature(alice, sharing);
   const id = await waitingAt(bob);
   relayDecisions('bob', alice, id, { ...decisionAt(bob, 'cleo', id), decision: 'rejected' });
   relayDecisions('bob', alice, id, rejectionAt(bob, '00'.repeat(32)));
@@ -160,7 +160,7 @@ test("does not believe a peer's claim of a rejection without a valid signature",
 
 test('a rejection that a daemon could not send before it crashed is sent after its restart', async (context) => {
   const { daemons, sharing, alice, bob } = await started();
-  const { end } = params(alice, sharing);
+  const { end } = requestSignature(alice, sharing);
   const id = await waitingAt(bob);
   silence(context, bob);
   rejectAt(bob, id);
@@ -186,7 +186,7 @@ test('a rejection from a party that was replaced in the quorum still ends the re
   const alice = await daemons.start('alice', { policy: POLICY, clock });
   const bob = await daemons.start('bob', { policy: POLICY });
   const charlie = await daemons.start('charlie', { policy: POLICY });
-  const { ids, end } = params(alice, sharing);
+  const { ids, end } = requestSignature(alice, sharing);
   const id = await waitingAt(bob);
   silence(context, bob);
   rejectAt(bob, id);
@@ -201,7 +201,7 @@ test('a rejection from a party that was replaced in the quorum still ends the re
 test('a rejection counts regardless of the policy and the expiry time that it names', async () => {
   const { sharing, alice, bob } = await started();
   for (const more of [{ policy: '00'.repeat(32) }, { until: Date.now() - 1 }]) {
-    const { ids, end } = params(alice, sharing);
+    const { ids, end } = requestSignature(alice, sharing);
     rejectAt(bob, await waitingAt(bob), more);
     assert.deepEqual([await end, ids.length], [REJECTED, 1]);
   }
@@ -209,7 +209,7 @@ test('a rejection counts regardless of the policy and the expiry time that it na
 
 test('a rejection that was in transit when its approver was removed counts, but a later one does not', async () => {
   const { sharing, alice, bob } = await started();
-  const { ids, end } = params(alice, sharing);
+  const { ids, end } = requestSignature(alice, sharing);
   const id = await waitingAt(bob);
   const { cleo: _cleo, ...people } = policyFile().people;
   alice.context.policyApprovals.install(JSON.stringify({ ...JSON.parse(POLICY), people, groups: {} }));
@@ -221,7 +221,7 @@ test('a rejection that was in transit when its approver was removed counts, but 
 test('an initiator that does not decide by the approval policy honours and records a rejection', async () => {
   const { daemons, sharing, alice, bob } = await started();
   alice.context.policyApprovals.isInForce = false;
-  const { ids, end } = params(alice, sharing);
+  const { ids, end } = requestSignature(alice, sharing);
   rejectAt(bob, await waitingAt(bob));
   assert.deepEqual([await end, ids.length], [REJECTED, 1]);
   assert.equal(recordsOf(daemons, 'alice', 'approval').length, 1);
@@ -261,7 +261,7 @@ test('a rejection that arrives together with the last approval takes precedence'
   relayDecisions('alice', bob, asked, ...all(asked));
   await settled();
   assert.deepEqual(bob.daemon.participant.list(), []);
-  const { end } = params(alice, sharing);
+  const { end } = requestSignature(alice, sharing);
   const id = await waitingAt(bob);
   relayDecisions('bob', alice, id, ...all(id));
   assert.deepEqual([await end, recordsOf(daemons, 'alice', 'signing')], [REJECTED, []]);
@@ -295,7 +295,7 @@ test('a request that has the maximum number of approvals can still be rejected',
     [...many, ...Object.entries(PEOPLE)].map(([name, { passkey }]) => [name, { passkeys: [passkey] }]),
   );
   const { sharing, alice } = await started({ policy: JSON.stringify({ ...JSON.parse(POLICY), people }) });
-  const { end } = params(alice, sharing);
+  const { end } = requestSignature(alice, sharing);
   const id = await waitingAt(alice);
   const { until: time, policy } = decisionAt(alice, 'ann', id);
   const approve = ([person, phone]: (typeof many)[number]) =>
@@ -312,7 +312,7 @@ test('a request that has the maximum number of approvals can still be rejected',
 test('a rejected request is dropped from its session group, and the other requests are signed', async () => {
   const rule = { ...TWO_PEOPLE, approvals: 0, consoles: undefined };
   const { daemons, sharing, alice, bob } = await started({ policy: policyWith(rule) });
-  const [first, second] = [params(alice, sharing), params(alice, sharing)];
+  const [first, second] = [requestSignature(alice, sharing), requestSignature(alice, sharing)];
   const { during } = bob.context;
   Object.assign(bob.context, {
     during: (...asked: Parameters<typeof during>) => {
@@ -339,7 +339,7 @@ for (const at of ['alice', 'bob'])
             resolve(Promise.resolve().then(() => rejectAt(daemon, event.id)));
         };
       });
-      const { end } = params(alice, sharing);
+      const { end } = requestSignature(alice, sharing);
       await approveAt(alice, bob);
       const error = await failure(late);
       assert.ok(error instanceof MpcError);

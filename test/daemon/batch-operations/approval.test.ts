@@ -28,8 +28,8 @@ import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
 import { approveAt, decisionAt, policyWith, waitingAt } from '../../support/approvals/people.js';
 import { giveFreeze } from '../../support/approvals/statements.js';
 import {
+  auditProblemsOf,
   epochsAt,
-  faultsOf,
   openBatchOperation,
   submitBatchOperation,
 } from '../../support/daemons/batch-operations.js';
@@ -51,8 +51,8 @@ const TWO = { name: 'two', operation: 'refresh', approvals: 2, consoles: 2 };
  */
 async function start(settings: DaemonSettings): Promise<Holders> {
   const holders = await shared.start({}, ALL);
-  await holders.order('alice', 'terms', { name: 'one' });
-  await holders.order('alice', 'keygen', { name: 'two', policy: { and: HOLDERS } });
+  await holders.runOperation('alice', 'terms', { name: 'one' });
+  await holders.runOperation('alice', 'keygen', { name: 'two', policy: { and: HOLDERS } });
   for (const self of ALL) holders.daemons.kill(self);
   for (const self of ALL) await holders.daemons.start(self, settings);
   return holders;
@@ -92,7 +92,7 @@ test('each operator decides once, and sees the keys with their holders before an
     assert.match(messages[0]!.summary, /then by all of alice, bob, dave.*Keys: one, two$/);
     assert.ok(messages[0]!.fields.some(({ value }) => value.startsWith('dave SHA256:')));
   }
-  assert.deepEqual(await faultsOf(holders.daemons, ALL), []);
+  assert.deepEqual(await auditProblemsOf(holders.daemons, ALL), []);
   const again = await submitBatchOperation(holders.at('alice'), 'reshare-all', {
     replace: [['charlie', 'dave']],
   });
@@ -103,7 +103,7 @@ test('one batch operation can contain keys on several curves', async () => {
   const holders = await start({});
   const alice = holders.at('alice');
   for (const curve of ['Ed25519', 'BIP-340'] as const)
-    await holders.order('alice', 'keygen', {
+    await holders.runOperation('alice', 'keygen', {
       name: `on-${curve.toLowerCase()}`,
       curve,
       policy: { and: HOLDERS },
@@ -112,7 +112,7 @@ test('one batch operation can contain keys on several curves', async () => {
   await submitBatchOperation(alice, 'reshare-all', { replace: [['charlie', 'dave']] });
   await atRest(holders);
   assert.deepEqual(epochsAt(holders.at('dave')), { one: 2, two: 2, 'on-ed25519': 2, 'on-bip-340': 2 });
-  assert.deepEqual(await faultsOf(holders.daemons, ALL), []);
+  assert.deepEqual(await auditProblemsOf(holders.daemons, ALL), []);
 });
 
 test("a batch's approval covers no other key or holders, no key twice, and nothing after the batch ends", async () => {
@@ -278,7 +278,7 @@ test('approvers approve a batch once, and the audit log and the history link eac
   await Promise.all([done, approveAt(alice, bob)]);
   await atRest(holders);
   assert.deepEqual(epochsAt(bob), { one: 1, two: 1 });
-  assert.deepEqual(await faultsOf(holders.daemons, HOLDERS), []);
+  assert.deepEqual(await auditProblemsOf(holders.daemons, HOLDERS), []);
 
   const records = recordsAt(holders, 'charlie');
   const ends = new HistoryLineBuilder();
@@ -325,7 +325,7 @@ for (const what of ['rejection', 'suspension', 'cancellation'])
     assert.equal(code, what === 'cancellation' ? 'INTERRUPTED' : 'REJECTED');
     assert.deepEqual(states, ['waiting', 'waiting', 'done', 'left']);
     assert.deepEqual(Object.values(epochsAt(alice)).sort(), [0, 1]);
-    assert.deepEqual(await faultsOf(holders.daemons, HOLDERS), []);
+    assert.deepEqual(await auditProblemsOf(holders.daemons, HOLDERS), []);
   });
 
 test('the gate stops a request whose batch operation was rejected, even if nothing else has ended it', async () => {

@@ -35,7 +35,7 @@ before(async () => {
 after(() => daemons.stopAll());
 
 const epochsAt = async (self: PartyName): Promise<Record<string, number>> =>
-  Object.fromEntries((await daemons.order(self, 'keys', {})).keys.map(({ name, epoch }) => [name, epoch]));
+  Object.fromEntries((await daemons.call(self, 'keys', {})).keys.map(({ name, epoch }) => [name, epoch]));
 
 /** Gives dave a new machine with an empty state folder, and applies `settings` to all parties. */
 async function loseDave(settings: object): Promise<void> {

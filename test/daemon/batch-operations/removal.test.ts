@@ -113,7 +113,7 @@ for (const [flag, params] of Object.entries(PARAMS))
 
 test('--remove for one key accepts a party that appears only in an unconfirmed successor sharing', async () => {
   const holders = await withInterrupted(WITHOUT_ALICE);
-  await holders.order('alice', 'reshare', REMOVE);
+  await holders.runOperation('alice', 'reshare', REMOVE);
   await assertRemoved(holders);
   assert.throws(() => holders.request('alice', 'reshare', REMOVE), /dave does not hold the key/);
 });
@@ -146,7 +146,7 @@ test('reshares a key if one of its holders does not answer the survey in time', 
 test('the removal fails at a party that has missed the handover of the key to dave', async () => {
   const holders = await start();
   await stop(holders, 'alice');
-  await holders.order('bob', 'reshare', { policy: { and: ['bob', 'dave'] } });
+  await holders.runOperation('bob', 'reshare', { policy: { and: ['bob', 'dave'] } });
   const bob = holders.at('bob');
   bob.daemon.holdings.asked = (from, { id }) =>
     bob.context.post(from, 'holdings-answer', { id, prefixes: new Uint8Array() });
@@ -172,7 +172,7 @@ test('an approved resharing that dave stalls cannot add him afterwards', async (
   const holders = await shared.start();
   const { approval, open } = gate('reshare');
   await resume(holders, 'dave', { approval });
-  const adding = failure(holders.order('bob', 'reshare', { add: ['dave'] }));
+  const adding = failure(holders.runOperation('bob', 'reshare', { add: ['dave'] }));
   await settled();
   assert.equal((await remove(holders)).done, 1);
   open();
@@ -205,8 +205,8 @@ test('an approved batch that would add dave makes the key part of the removal', 
 
 test('dave is removed from a key that is to be deleted, since the deletion can be cancelled', async () => {
   const holders = await start();
-  await holders.order('alice', 'reshare', { add: ['dave'] });
-  await holders.order('alice', 'delete', {});
+  await holders.runOperation('alice', 'reshare', { add: ['dave'] });
+  await holders.runOperation('alice', 'delete', {});
   await remove(holders);
   await assertRemoved(holders);
   assert.equal(holders.key('bob')!.terms.state, 'pending-deletion');
@@ -226,7 +226,7 @@ test('reports a key whose generation dave has interrupted', async () => {
 
 test('reports a key that only peers share with dave, by the first half of its id', async () => {
   const holders = await start();
-  const { sharing } = await holders.order('bob', 'keygen', WITHOUT_ALICE);
+  const { sharing } = await holders.runOperation('bob', 'keygen', WITHOUT_ALICE);
   const prefix = printId(sharing!.keyId).slice(0, 16);
   assert.equal((await failure(remove(holders))).message, `1 of 1 key is left: ${prefix}`);
   await remove(holders, { ...REMOVE, except: [prefix] });
@@ -237,7 +237,7 @@ test('reports a key that only peers share with dave, by the first half of its id
 test('reports a key that dave gets while the batch waits for approval', async () => {
   const { approval, open } = gate('reshare-all');
   const holders = await start({ approval });
-  await holders.order('alice', 'reshare', { add: ['dave'] });
+  await holders.runOperation('alice', 'reshare', { add: ['dave'] });
   const failed = failure(remove(holders));
   await settled();
   await holders
@@ -254,7 +254,7 @@ test('dave cannot block his removal with a rejection or an invented key, and a w
     approval: async (request, signal) =>
       request.keys ? { decision: 'rejected', by: 'user' } : await approval(request, signal),
   });
-  await holders.order('alice', 'reshare', { add: ['dave'] });
+  await holders.runOperation('alice', 'reshare', { add: ['dave'] });
   const signing = failure(ask(holders.daemons, 'alice', holders.sharing, { quorum: ['alice', 'dave'] }));
   const keys = [{ key: new Uint8Array(16), held: { oldest: 1, newest: 1 } }];
   holders.at('dave').context.post('alice', 'epochs', { isAnswer: true, keys });

@@ -28,9 +28,9 @@ const BATCH_HOOK = { approval: { by: 'command' }, approveAlso: ['lots'] };
  */
 async function start(deciders: readonly PartyName[], settings: DaemonSettings, others = ['two', 'three']) {
   const holders = await shared.start();
-  await holders.order('alice', 'terms', { name: 'one' });
+  await holders.runOperation('alice', 'terms', { name: 'one' });
   for (const name of others)
-    await holders.order('alice', 'keygen', { name, curve: 'Ed25519', policy: { and: HOLDERS } });
+    await holders.runOperation('alice', 'keygen', { name, curve: 'Ed25519', policy: { and: HOLDERS } });
   const clock = new TestClock();
   const common = { clock, requestTimeoutMillis: 24 * HOUR, refreshEveryMillis: HOUR };
   for (const self of HOLDERS) holders.daemons.kill(self);
@@ -71,7 +71,7 @@ for (const self of ['alice', 'bob'])
 
 test('a denied key does not starve a key that has other holders', async () => {
   const { holders, period } = await start([], {}, []);
-  await holders.order('alice', 'keygen', { name: 'pair', policy: { and: ['alice', 'bob'] } });
+  await holders.runOperation('alice', 'keygen', { name: 'pair', policy: { and: ['alice', 'bob'] } });
   const { keystore, context } = holders.at('alice');
   const last = keystore.list()[1]!.terms.name!;
   context.policyApprovals.install(policyWith(free(last), CHANGES));

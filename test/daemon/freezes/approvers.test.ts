@@ -20,7 +20,13 @@ import { unfreeze } from '#src/party/operations/unfreeze.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type AuditEvent, recordLine, startOf } from '#src/storage/audit/record.js';
 import { policyFile } from '../../support/approvals/approvals.js';
-import { freezeAt, isFrozen, liftingOf, signedFreeze, tellFrozen } from '../../support/approvals/freezes.js';
+import {
+  freezeAt,
+  isFrozen,
+  liftingOf,
+  relayFreezes,
+  signedFreeze,
+} from '../../support/approvals/freezes.js';
 import { decisionAt, originOf, policyWith, waitingAt } from '../../support/approvals/people.js';
 import { giveFreeze, relay, relayDecisions } from '../../support/approvals/statements.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -90,7 +96,7 @@ test('a freeze and its lifting reach a party that was offline, and the freeze ca
     [true, false],
   );
   assert.throws(() => giveFreeze(again, freeze), { code: 'FORBIDDEN', message: /it was lifted/ });
-  tellFrozen(again, 'charlie', freeze);
+  relayFreezes(again, 'charlie', freeze);
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
   await assertAgreement(daemons);
 });
@@ -147,7 +153,7 @@ test('accepts a freeze only if the approver signed it for this key, policy and f
   ];
   for (const each of forged) {
     assert.throws(() => giveFreeze(bob, each), { code: 'FORBIDDEN', message: /^the freeze of / });
-    tellFrozen(bob, 'alice', each);
+    relayFreezes(bob, 'alice', each);
   }
   const stale = signedFreeze('ann', { key, policy: 'ab'.repeat(32) }, originOf(bob));
   assert.throws(() => giveFreeze(bob, stale), /another approval policy/);
@@ -193,7 +199,7 @@ test('limits the number of freezes per approver, and a lifting frees quota', asy
   const { key, first: bob, freeze } = await start('bob');
   const more = Array.from({ length: FREEZE_LIMITS.onKey }, () => freezeAt(bob, 'ann', key));
   const freezes = freezesOf(bob.keystore);
-  tellFrozen(bob, 'alice', freeze, ...more);
+  relayFreezes(bob, 'alice', freeze, ...more);
   assert.equal(freezes.size, FREEZE_LIMITS.onKey);
   assert.throws(() => giveFreeze(bob, more.at(-1)!), /ann has frozen this key 4 times/);
   relay('alice', bob, { type: 'unfreeze', lifting: liftingOf(bob, freeze) });
@@ -289,7 +295,7 @@ test('accepts the freeze of a removed approver from one trusted peer, but only d
   ] as const) {
     mock.getter(losses, 'trusted', () => [trusted]);
     losses.setStage(key, stage);
-    tellFrozen(alice, 'bob', freeze);
+    relayFreezes(alice, 'bob', freeze);
     assert.equal(isFrozen(alice, key), expected);
   }
 });

@@ -37,7 +37,7 @@ test("a new holder stores the approvers' freezes before its share, and knows whi
     assert.ok(freezesOf(keystore).isActive(standing));
     addSharing(...share);
   };
-  await holders.order('alice', 'reshare', { policy: { and: ['charlie', 'dave'] } });
+  await holders.runOperation('alice', 'reshare', { policy: { and: ['charlie', 'dave'] } });
   const freezes = freezesOf((await holders.daemons.restart('dave')).keystore);
   assert.deepEqual(
     [standing, lifted, disputed].map((each) => [freezes.isActive(each), freezes.isLifted(each)]),
@@ -62,7 +62,8 @@ test('a new holder that fails just before it stores its share has the freezes al
   holders.at('dave').keystore.addSharing = () => {
     throw new MpcError('FILE', 'the disk is full');
   };
-  const reshareToDave = () => holders.order('alice', 'reshare', { policy: { and: ['charlie', 'dave'] } });
+  const reshareToDave = () =>
+    holders.runOperation('alice', 'reshare', { policy: { and: ['charlie', 'dave'] } });
   await failure(reshareToDave());
   const dave = await holders.daemons.restart('dave');
   assert.deepEqual([holders.key('dave'), isFrozen(dave, key)], [undefined, true]);
@@ -79,7 +80,7 @@ test('a new holder blames a holder that sends malformed freezes or those of anot
         ? [encodeFrame({ ...frame, direct: encode(told as never) })]
         : undefined;
     const { message } = await failure(
-      holders.order('alice', 'reshare', { policy: { and: ['charlie', 'dave'] } }),
+      holders.runOperation('alice', 'reshare', { policy: { and: ['charlie', 'dave'] } }),
     );
     assert.match(message, /bob broke the protocol/);
     assert.equal(holders.key('dave'), undefined);
@@ -111,12 +112,12 @@ test('a party that its operator has frozen refuses a resharing that would bypass
   holders.at('charlie').context.keys.freezer.freeze(key, new Date());
   await until(() => freezesOf(keystore).isFrozenAt('charlie', key), "charlie's freeze at bob");
   assert.equal(isAllowed({}), true, 'no holder changes');
-  assert.match((await failure(holders.order('alice', 'reshare', away))).message, /is frozen at/);
+  assert.match((await failure(holders.runOperation('alice', 'reshare', away))).message, /is frozen at/);
   freezesOf(keystore).setByPeer('charlie', key, false);
   freezesOf(keystore).reconciled.delete('charlie');
   assert.equal(isAllowed(away), false, 'charlie has not told');
 
-  await holders.order('alice', 'reshare', { lost: ['charlie'], policy: { and: ['bob', 'dave'] } });
+  await holders.runOperation('alice', 'reshare', { lost: ['charlie'], policy: { and: ['bob', 'dave'] } });
   assert.equal(isFrozen(holders.at('bob'), key), true);
   await until(() => freezesOf(holders.at('dave').keystore).isFrozenAt('bob', key), "bob's freeze at dave");
 });

@@ -21,7 +21,7 @@ async function deleted() {
   const warnings: string[] = [];
   const settings = { clock, warned: (reason: string) => warnings.push(reason) };
   const holders = await key.start(settings);
-  await holders.order('bob', 'delete', {});
+  await holders.runOperation('bob', 'delete', {});
   /** Advances the clock by the waiting period, and then by the timeout for the peers' answers. */
   const wait = async (): Promise<void> => {
     for (const millis of [30 * DAY, 10_000]) {
@@ -84,8 +84,8 @@ test('the agreement of peers that satisfy the signing policy is enough while ano
   const clock = new TestClock();
   const all = [...HOLDERS, 'dave'];
   const holders = await key.start({ clock }, all);
-  await holders.order('alice', 'reshare', { policy: { threshold: 2, of: all } });
-  await holders.order('alice', 'delete', {});
+  await holders.runOperation('alice', 'reshare', { policy: { threshold: 2, of: all } });
+  await holders.runOperation('alice', 'delete', {});
   await holders.loseBob();
   for (const millis of [30 * DAY, 10_000]) {
     clock.pass(millis);

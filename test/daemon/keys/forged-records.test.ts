@@ -329,7 +329,7 @@ test('a key from version 0.1.0 has its confirmation relayed, and can be reshared
     ['1', '1'],
   );
   await holders.loseBob();
-  const { sharing } = await holders.order('alice', 'reshare', WITHOUT_BOB);
+  const { sharing } = await holders.runOperation('alice', 'reshare', WITHOUT_BOB);
   assert.ok(sharing?.history);
   await holders.assertSigns();
 });

@@ -48,7 +48,7 @@ async function start(settings: DaemonSettings = {}, homes = new Homes(PARTIES, k
 }
 
 /** Runs the `import` command at the daemon of `self`, as its operator would. */
-async function params(daemons: Daemons, self: PartyName, fields: object) {
+async function runImport(daemons: Daemons, self: PartyName, fields: object) {
   const { waiting: approvals, ...daemon } = daemons.at(self);
   const status = async () => ({}) as Status;
   const caller = { emit: daemon.context.emit, signal: new AbortController().signal };
@@ -73,7 +73,7 @@ test('an imported Ethereum key signs under its old address, and only shares leav
   const wallet = Wallet.createRandom();
   const privateKey = wallet.privateKey.slice(2);
   const kinds = ['ethereum-message'];
-  const { keyId } = await params(daemons, 'alice', { privateKey, curve: 'secp256k1', name: 'old', kinds });
+  const { keyId } = await runImport(daemons, 'alice', { privateKey, curve: 'secp256k1', name: 'old', kinds });
 
   for (const self of two) {
     const [key, ...others] = daemons.at(self).keystore.keys();
@@ -91,7 +91,7 @@ test('an imported Ethereum key signs under its old address, and only shares leav
   // The mark for imported keys survives a refresh, and a holder of the key refuses to import it again.
   const { sharing: refreshed } = await daemons.at('bob').daemon.ask(refreshContent(sharing), nobody());
   assert.equal(refreshed!.history!.onceWhole, true);
-  const again = await failure(params(daemons, 'alice', { privateKey, curve: 'secp256k1' }));
+  const again = await failure(runImport(daemons, 'alice', { privateKey, curve: 'secp256k1' }));
   assert.match(`${again.message}; ${again.hint}`, /alice has the key [0-9a-f]+ already; .*ecdsa-mpc reshare/);
   await assertAgreement(daemons);
 
@@ -129,7 +129,7 @@ test('a failed import leaves no copy of the private key in memory, whatever the 
   const { fields } = newKey();
   const fails = async (reason: RegExp, more: object = {}): Promise<MpcError> => {
     const before = Secret.live;
-    const error = await failure(params(daemons, 'alice', { ...fields, ...more }));
+    const error = await failure(runImport(daemons, 'alice', { ...fields, ...more }));
     assert.match(error.message, reason);
     assert.equal(Secret.live, before);
     return error;

@@ -124,7 +124,7 @@ test('a key keeps its network through an attribute change, a refresh, a resharin
 });
 
 test('a client chooses the network over HTTPS, and the SDK reports it', async () => {
-  const client = await daemons.order('alice', 'add-client', {
+  const client = await daemons.call('alice', 'add-client', {
     name: 'wallets',
     keys: [],
     may: ['keygen', 'sign'],
@@ -149,7 +149,7 @@ test('a client chooses the network over HTTPS, and the SDK reports it', async ()
   const key = await (await (await connect({ url, accessKeyId, secretAccessKey, ca })).key('shop')).derive(
     '7',
   );
-  const facts = await daemons.order('bob', 'public-key', { key: 'shop', path: '7' });
+  const facts = await daemons.call('bob', 'public-key', { key: 'shop', path: '7' });
   assert.deepEqual(
     [key.network, key.bitcoinAddress, key.xpub, key.fingerprint, key.descriptors, key.keyExpression],
     [
@@ -204,7 +204,7 @@ test('an imported key gets the network of its key file, and cannot be imported f
   await refused(/choose from mainnet, testnet/, 'alice', 'import', xprv, '--network=liquid');
 
   await run('alice', 'import', tprv, '--name=old', ...NEW_KEY);
-  const { network, bitcoin } = await daemons.order('bob', 'public-key', { key: 'old', path: '0/5' });
+  const { network, bitcoin } = await daemons.call('bob', 'public-key', { key: 'old', path: '0/5' });
   const pubkey = account(networks.testnet).derive('m/0/5').publicKey!;
   assert.deepEqual(
     [network, bitcoin],

@@ -50,14 +50,14 @@ async function start(attributes: KeyAttributes = TREASURY, settings: DaemonSetti
   for (const self of PARTIES) daemons.at(self).keystore.changeAttributes(keyId, attributes);
   const replace = (self: PartyName, how: Replacement = {}): Promise<void> =>
     replaceMachine(daemons, self, { from: 'old folder', ...how });
-  const params = <N extends OperationName>(self: PartyName, name: N, fields: ParamsOf<N>) => {
+  const submit = <N extends OperationName>(self: PartyName, name: N, fields: ParamsOf<N>) => {
     const { daemon, context } = daemons.at(self);
     return daemon.ask(operationOf(name).requestOf(fields, { ...context, client: undefined }), nobody());
   };
   const attributesAt = (self: PartyName): KeyAttributes => daemons.at(self).keystore.key(keyId)!.terms;
   const key = printId(keyId);
   const isBack = (self: PartyName): boolean => !recoveryStateOf(daemons.at(self).keystore).isRecovering(key);
-  return { daemons, sharing, key, replace, termsAt: attributesAt, isBack, order: params };
+  return { daemons, sharing, key, replace, termsAt: attributesAt, isBack, order: submit };
 }
 
 test('a recovered key gets its attributes and its age back, and the audit log names the peers that sent them', async () => {
@@ -90,8 +90,8 @@ test("one peer's report does not restore attributes, and meanwhile the key canno
   assert.match(daemon.recovery.problems()[0]!, /1 key is not fully recovered .*no answer from charlie/);
   assert.match((await failure(ask(daemons, 'bob', sharing))).message, /waits until its other holders agree/);
   await daemons.start('charlie');
-  const params = { key, lost: ['charlie'] };
-  const resharing = operationOf('reshare').requestOf(params, { ...bob.context, client: undefined });
+  const submit = { key, lost: ['charlie'] };
+  const resharing = operationOf('reshare').requestOf(submit, { ...bob.context, client: undefined });
   assert.match(
     (await failure(bob.daemon.ask(resharing, nobody()))).message,
     /waits until its other holders agree/,
@@ -202,9 +202,9 @@ test("a party that waits for a key's attributes never sends its defaults to the 
   for (const self of ['bob', 'charlie']) daemons.at(self).daemon.recovery.asked = () => {};
   const { context, daemon } = await daemons.start('alice');
   const requester = { ...context, client: undefined };
-  const change = (params: ParamsOf<'terms'>) => operationOf('terms').requestOf({ key, ...params }, requester);
-  for (const params of [{ state: 'disabled' as const }, { name: 'other' }, { kinds: ['ethereum' as const] }])
-    assert.throws(() => change(params), /does not know its name and message types yet/);
+  const change = (submit: ParamsOf<'terms'>) => operationOf('terms').requestOf({ key, ...submit }, requester);
+  for (const submit of [{ state: 'disabled' as const }, { name: 'other' }, { kinds: ['ethereum' as const] }])
+    assert.throws(() => change(submit), /does not know its name and message types yet/);
 
   await daemon.ask(operationOf('delete').requestOf({ key, days: 7 }, requester), nobody());
   assert.deepEqual([attributesAt('alice').state, isBack('alice')], ['pending-deletion', false]);
@@ -233,17 +233,17 @@ test('trust in a peer applies to one recovery, and not to the next', async () =>
 const BYTES: KeyAttributes = { ...TREASURY, kinds: ['bytes'] };
 
 test('with manifests, a quorum signs under the same attributes when all machines are lost', async () => {
-  const { daemons, sharing, replace, termsAt: attributesAt, isBack, order: params } = await start(BYTES);
+  const { daemons, sharing, replace, termsAt: attributesAt, isBack, order: submit } = await start(BYTES);
   for (const self of PARTIES) await replace(self, { from: self === 'charlie' ? 'nothing' : 'manifest' });
   await daemons.startAll();
   await until(() => PARTIES.every(isBack), 'the release');
-  await params('alice', 'reshare', { lost: ['charlie'] });
+  await submit('alice', 'reshare', { lost: ['charlie'] });
   assert.deepEqual(PARTIES.map(attributesAt), [BYTES, BYTES, BYTES]);
   assertSigned(sharing, await ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
 });
 
 test('without manifests, a quorum with mutual trust sets the attributes and reshares from its common sharing', async () => {
-  const { daemons, sharing, replace, termsAt: attributesAt, isBack, order: params } = await start(BYTES);
+  const { daemons, sharing, replace, termsAt: attributesAt, isBack, order: submit } = await start(BYTES);
   const { keystore } = daemons.at('alice');
   using share = keystore.loadShare(sharing.keyId, sharing.shid);
   keystore.addSharing(
@@ -259,9 +259,9 @@ test('without manifests, a quorum with mutual trust sets the attributes and resh
     'the advice',
   );
   await assert.rejects(ask(daemons, 'alice', sharing), /waits until its other holders agree/);
-  await params('alice', 'terms', { name: 'treasury', kinds: ['bytes'] });
+  await submit('alice', 'terms', { name: 'treasury', kinds: ['bytes'] });
   await until(() => PARTIES.every(isBack), 'the release');
-  await params('alice', 'reshare', { lost: ['charlie'] });
+  await submit('alice', 'reshare', { lost: ['charlie'] });
   assert.equal(attributesAt('charlie').name, 'treasury');
   assertSigned(sharing, await ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
 });
@@ -305,15 +305,15 @@ test('a recovered share of a failed refresh makes no healthy holder look stale',
 });
 
 test('a holder that delays a recovery cannot prevent its removal', async () => {
-  const { daemons, sharing, replace, isBack, order: params } = await start(BYTES);
+  const { daemons, sharing, replace, isBack, order: submit } = await start(BYTES);
   await replace('alice', { from: 'manifest' });
   daemons.kill('charlie');
   await daemons.start('alice');
   await settled();
   await assert.rejects(ask(daemons, 'bob', sharing), /waits until its other holders agree/);
   const removal = { remove: ['charlie'], lost: ['charlie'] };
-  await assert.rejects(params('bob', 'reshare', removal), /waits until its other holders agree/);
-  await params('alice', 'reshare', removal);
+  await assert.rejects(submit('bob', 'reshare', removal), /waits until its other holders agree/);
+  await submit('alice', 'reshare', removal);
   await until(() => isBack('alice'), 'the release');
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
 });
@@ -341,10 +341,10 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
     { name: 'small', operation: 'sign', chain: 1, asset: 'ETH', perDay: '1', approvals: 0 },
     { name: 'holders', operation: 'reshare', approvals: 0 },
   );
-  const { daemons, key, replace, order: params } = await start(TREASURY, { policy: rules });
+  const { daemons, key, replace, order: submit } = await start(TREASURY, { policy: rules });
   const fields = { type: 'eip1559', chainId: 1, to: PAYEE, gas: 21_000n, maxFeePerGas: 1n } as const;
   const items = [{ message: hexToBytes(serializeTransaction({ ...fields, value: parseEther('0.7') })) }];
-  await params('alice', 'sign', { items, quorum: ['alice', 'bob'] });
+  await submit('alice', 'sign', { items, quorum: ['alice', 'bob'] });
   const [lost, bob] = [daemons.at('alice'), daemons.at('bob')];
   lost.context.keys.freezer.freeze(key, new Date());
   lost.context.statements.prohibitions.suspend('ann', true);
@@ -354,10 +354,10 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
   await until(() => !recoveryStateOf(keystore).awaitsAnswerFrom('bob'), 'the answer');
   const alice = await daemons.restart('alice');
   await settled();
-  await params('bob', 'reshare', { lost: ['alice'] });
+  await submit('bob', 'reshare', { lost: ['alice'] });
   assert.ok(bob.context.statements.suspended.has('ann'));
   assert.ok(alice.context.keys.freezer.unfreeze(key));
-  await assert.rejects(params('alice', 'sign', { items, quorum: ['alice', 'charlie'] }), /in 24 hours/);
+  await assert.rejects(submit('alice', 'sign', { items, quorum: ['alice', 'charlie'] }), /in 24 hours/);
 });
 
 test('peers without shares do not cause a recovered key to be deleted, but its operator can erase it', async () => {
@@ -397,7 +397,7 @@ test('a recovered deletion erases the share only if the holders that agree satis
 });
 
 test('a quorum with mutual trust can change attributes on its own only while the other holders have no share', async () => {
-  const { daemons, key, replace, termsAt: attributesAt, isBack, order: params } = await start(BYTES);
+  const { daemons, key, replace, termsAt: attributesAt, isBack, order: submit } = await start(BYTES);
   for (const [self, peer] of [
     ['alice', 'bob'],
     ['bob', 'alice'],
@@ -406,7 +406,7 @@ test('a quorum with mutual trust can change attributes on its own only while the
     await daemons.start(self);
     await until(() => isBack(self), 'the release');
   }
-  await params('alice', 'terms', { name: 'first' });
+  await submit('alice', 'terms', { name: 'first' });
   assert.equal(attributesAt('charlie').name, 'first');
   await replace('charlie', { from: 'nothing' });
   await daemons.start('charlie');
@@ -414,6 +414,6 @@ test('a quorum with mutual trust can change attributes on its own only while the
     () => ['alice', 'bob'].every((self) => daemons.at(self).daemon.epochs.differs('charlie', key)),
     'the report',
   );
-  await params('alice', 'terms', { name: 'second' });
+  await submit('alice', 'terms', { name: 'second' });
   assert.equal(attributesAt('bob').name, 'second');
 });

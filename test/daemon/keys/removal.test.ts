@@ -19,7 +19,7 @@ after(() => key[Symbol.dispose]());
 /** Removes bob by a resharing, and returns the epoch of the new sharing. */
 async function removeBob(holders: Holders, self = 'alice'): Promise<number> {
   await holders.loseBob();
-  const { epoch } = (await holders.order(self, 'reshare', WITHOUT_BOB)).sharing!;
+  const { epoch } = (await holders.runOperation(self, 'reshare', WITHOUT_BOB)).sharing!;
   for (const party of HONEST) {
     assert.equal(holders.epochs(party), String(epoch));
     assert.deepEqual(holders.key(party)!.successors, []);
@@ -46,21 +46,21 @@ for (const self of HONEST)
       HONEST.map((party) => stateAt(holders, party)),
       ['disabled', 'enabled'],
     );
-    const { message } = await failure(holders.order('charlie', 'terms', { state: 'enabled' }));
+    const { message } = await failure(holders.runOperation('charlie', 'terms', { state: 'enabled' }));
     assert.match(message, /alice has newer attributes for the key \w+: ask at alice/);
-    await holders.order('alice', 'terms', { state: 'enabled' });
+    await holders.runOperation('alice', 'terms', { state: 'enabled' });
     await holders.assertSigns();
     await assertAgreement(holders.daemons);
   });
 
 test('a party that is gone cannot prevent the others from cancelling a deletion', async () => {
   const holders = await key.start({}, [...HOLDERS, 'dave']);
-  await holders.order('bob', 'delete', {});
+  await holders.runOperation('bob', 'delete', {});
   const toDave = { lost: ['bob'], policy: { and: [...HONEST, 'dave'] } };
   assert.throws(() => holders.request('alice', 'reshare', toDave), /is to be deleted/);
   await removeBob(holders);
   assert.equal(stateAt(holders, 'charlie'), 'pending-deletion');
-  await holders.order('alice', 'terms', { state: 'enabled' });
+  await holders.runOperation('alice', 'terms', { state: 'enabled' });
   await holders.assertSigns();
 });
 
@@ -78,7 +78,7 @@ test('an attribute number that was pushed to its limit at one party blocks chang
   await changeHalf(holders, withNumber(maxRevisionAt(clock.now())));
   await removeBob(holders);
   clock.pass(1000);
-  await holders.order('alice', 'terms', { state: 'enabled' });
+  await holders.runOperation('alice', 'terms', { state: 'enabled' });
   await holders.assertSigns();
 });
 
@@ -90,7 +90,7 @@ test('a resharing cannot give a new holder an attribute number so high that no c
   const number = maxRevisionAt(clock.now()) + 3_600;
   await holders.run('bob', { ...honest, terms: { ...honest.terms, number } });
   clock.pass(1000);
-  await holders.order('dave', 'terms', { state: 'disabled' });
+  await holders.runOperation('dave', 'terms', { state: 'disabled' });
   assert.equal(stateAt(holders, 'alice'), 'disabled');
 });
 
@@ -115,7 +115,7 @@ test('a sharing whose epoch bob has pushed to the limit is erased with the other
 test('a leaving party also erases a sharing that has the same epoch as the new one', async () => {
   const holders = await key.start();
   holders.attempt(1000);
-  await holders.order('alice', 'reshare', { policy: { and: ['alice', 'bob'] } });
+  await holders.runOperation('alice', 'reshare', { policy: { and: ['alice', 'bob'] } });
   assert.deepEqual(
     HOLDERS.map((self) => holders.epochs(self)),
     ['1000', '1000', ''],
@@ -129,7 +129,7 @@ test('a refresh uses a higher epoch than all unconfirmed resharings, so that non
   holders
     .at('charlie')
     .keystore.addSuccessor(makeSharing({ ...holders.sharing, policy, epoch: 500 }, history));
-  await holders.order('alice', 'refresh', {});
+  await holders.runOperation('alice', 'refresh', {});
   assert.deepEqual([holders.epochs('charlie'), holders.key('charlie')!.successors], ['501', []]);
 });
 
@@ -159,10 +159,10 @@ test('the parties keep track of a new holder that may have a share from a reshar
 
 test('a party that was offline and becomes a holder again takes the attributes of the current holders', async () => {
   const holders = await key.start({}, ['alice', 'bob']);
-  await holders.order('alice', 'reshare', { policy: { and: ['alice', 'bob'] } });
-  await holders.order('alice', 'terms', { name: 'treasury', kinds: ['text'], state: 'disabled' });
+  await holders.runOperation('alice', 'reshare', { policy: { and: ['alice', 'bob'] } });
+  await holders.runOperation('alice', 'terms', { name: 'treasury', kinds: ['text'], state: 'disabled' });
   await holders.daemons.start('charlie');
-  await holders.order('alice', 'reshare', { policy: { threshold: 2, of: HOLDERS } });
+  await holders.runOperation('alice', 'reshare', { policy: { threshold: 2, of: HOLDERS } });
   assert.deepEqual(holders.key('charlie')!.terms, holders.key('alice')!.terms);
 });
 
@@ -181,7 +181,7 @@ test('an attribute number that was accepted under a wrong clock does not block l
   holders
     .at('alice')
     .keystore.changeAttributes(keyId, { ...attributes, state: 'disabled', number: 0xffffffff });
-  await holders.order('alice', 'terms', { state: 'enabled' });
+  await holders.runOperation('alice', 'terms', { state: 'enabled' });
   await holders.assertSigns();
 });
 
@@ -190,7 +190,7 @@ test('refuses to reshare from an unconfirmed sharing at the epoch limit of the s
   const attempt = holders.attempt(1000);
   holders.keepConfirmations();
   holders.at('bob').keystore.confirmSharing(attempt.keyId, attempt.shid);
-  const { message } = await failure(holders.order('bob', 'reshare', {}));
+  const { message } = await failure(holders.runOperation('bob', 'reshare', {}));
   assert.match(message, /has not seen epoch 1000 confirmed/);
   await removeBob(holders);
 });
@@ -199,7 +199,7 @@ test('many interrupted refreshes do not hide the confirmed sharing', async () =>
   const holders = await key.start({}, [...HOLDERS, 'dave']);
   for (let epoch = 1; epoch <= 20; epoch += 1) holders.attempt(epoch, HONEST);
   await holders.loseBob();
-  await holders.order('alice', 'reshare', { lost: ['bob'], policy: { and: [...HONEST, 'dave'] } });
+  await holders.runOperation('alice', 'reshare', { lost: ['bob'], policy: { and: [...HONEST, 'dave'] } });
   assert.deepEqual(
     [...HONEST, 'dave'].map((self) => holders.epochs(self)),
     ['21', '21', '21'],
@@ -229,15 +229,15 @@ test('a party also checks the interrupted attempts that do not fit into its mess
     makeSharing({ ...holders.sharing, policy, publicShares: ofOthers, epoch: 1 }, history!),
   );
   for (let epoch = 2; epoch <= 20; epoch += 1) holders.attempt(epoch, ['charlie']);
-  const { message } = await failure(holders.order('alice', 'reshare', {}));
+  const { message } = await failure(holders.runOperation('alice', 'reshare', {}));
   assert.match(message, /dave, erin are not here, and could use their shares of epoch 1/);
 });
 
 test('interrupted refreshes cannot fill the disk, and a resharing removes their shares', async () => {
   const holders = await key.start();
   for (let epoch = 1; epoch <= MAX_INTERRUPTED_REFRESHES; epoch += 1) holders.attempt(epoch, ['alice']);
-  const { message } = await failure(holders.order('bob', 'refresh', {}));
+  const { message } = await failure(holders.runOperation('bob', 'refresh', {}));
   assert.match(message, /alice keeps the shares of 200 interrupted refreshes: run reshare/);
   await removeBob(holders);
-  await holders.order('alice', 'refresh', {});
+  await holders.runOperation('alice', 'refresh', {});
 });

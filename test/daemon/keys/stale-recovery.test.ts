@@ -77,7 +77,7 @@ for (const [what, attributes] of Object.entries({ false: FORGED, right: REAL }))
   test(`${what} attributes that were signed with an old share are replaced by those of the holders`, async () => {
     const holders = await start();
     const old = knownAtAlice(holders);
-    await holders.order('alice', 'refresh', {});
+    await holders.runOperation('alice', 'refresh', {});
     const name = manifestName('alice', old.sharing.keyId);
     const folder = folderOf({
       [name]: manifestFile(old, { attributes }),
@@ -106,7 +106,7 @@ test('an imported key that is recovered from an old and then a new copy gets its
     });
   };
   const old = await copy();
-  await holders.order('alice', 'refresh', { key: printId(keyId) });
+  await holders.runOperation('alice', 'refresh', { key: printId(keyId) });
   const copies = [old, await copy()];
   const { epoch } = knownAtAlice(holders, keyId).sharing;
   const { cluster } = holders.at('alice').context;
@@ -144,7 +144,7 @@ test('backs up no share to a recovery key that may have been replaced, until the
   assert.match(status().problems!.join(), /may have been replaced.*backup setup/);
   await until(() => folderAtBob() === 'failing', 'the report');
   await holders.assertSigns();
-  await failure(holders.order('bob', 'refresh', {}));
+  await failure(holders.runOperation('bob', 'refresh', {}));
   assert.deepEqual(
     HOLDERS.map((self) => holders.epochs(self)),
     ['0', '0', '0'],
@@ -152,7 +152,7 @@ test('backs up no share to a recovery key that may have been replaced, until the
   const backup = { to: publicPemOf(A), file: join(configured, 'asked.backup') };
   const context = { ...alice.context, beforeBackup: alice.context.backups.before };
   await assert.rejects(createBackup({ backup }, context), /may have been replaced/);
-  await holders.order('bob', 'reshare', {});
+  await holders.runOperation('bob', 'reshare', {});
   assert.deepEqual([holders.epochs('alice'), recipients()], ['1', []]);
 
   const again = await holders.daemons.restart('alice', {
@@ -174,7 +174,7 @@ test('backs up no share to a recovery key that may have been replaced, until the
   ]);
   assert.deepEqual([left, again.daemon.backups.problems(), recipients()], [[], [], [params.recipient]]);
   await until(() => folderAtBob() === 'ready', 'the last report');
-  await holders.order('bob', 'refresh', {});
+  await holders.runOperation('bob', 'refresh', {});
 });
 
 test("needs no confirmation if the settings name the backups' recovery key, or if that key is changed later", async () => {

@@ -31,7 +31,7 @@ const killPointOf = (sent: Sent): string => `${nameOf(sent)} from ${sent.from} t
 
 /** Makes one payment, and kills `victim` at the frame that `killPoint` describes. */
 async function payThroughKill(payments: Payments, receiver: string, victim: PartyName, killPoint: string) {
-  const before = payments.sums();
+  const before = payments.spendTotals();
   payments.sent = [];
   const killed = payments.killAt(victim, (sent) => killPointOf(sent) === killPoint);
   const payment = await payments.pay(receiver);
@@ -49,8 +49,8 @@ async function payThroughKill(payments: Payments, receiver: string, victim: Part
   for (const [i, self] of payments.daemons.homes.parties.entries()) {
     const isSigner = quorum.includes(self);
     assert.equal(payments.logs(payment)[i], isSigner ? 'signing done' : '');
-    assert.equal(payments.sums()[i]! - before[i]!, isSigner ? 1 : 0);
-    assert.ok(payments.sharesOf(self).size <= 1);
+    assert.equal(payments.spendTotals()[i]! - before[i]!, isSigner ? 1 : 0);
+    assert.ok(payments.partialSignaturesOf(self).size <= 1);
   }
   for (const sent of payments.sent) if (nameOf(sent) === SHARE) assert.ok(receivers.includes(sent.to));
 }

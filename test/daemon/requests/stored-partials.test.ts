@@ -139,7 +139,7 @@ onKeys(
     await payments.start('bob');
     await payments.rest();
     assert.deepEqual(payments.logs(payment), ['signing done', 'signing undecided', 'signing done']);
-    assert.deepEqual(payments.sums(), [1, 1, 1]);
+    assert.deepEqual(payments.spendTotals(), [1, 1, 1]);
     payments.assertOneSignature(payment);
     await assertAgreement(payments.daemons);
   },
@@ -170,7 +170,7 @@ onKeys('a restarted initiator remembers the attempt that it has abandoned', asyn
   await payments.start('alice', payment);
   await payments.rest();
   assert.deepEqual(payments.logs(payment), ['signing done', 'signing undecided', 'signing done']);
-  assert.equal(payments.sharesOf('charlie').size, 1);
+  assert.equal(payments.partialSignaturesOf('charlie').size, 1);
 });
 
 onKeys(
@@ -187,7 +187,7 @@ onKeys(
     await payments.start('bob');
     await payments.rest();
     assert.deepEqual(payments.logs(payment), ['signing undecided', 'failed', '']);
-    assert.deepEqual(payments.sums(), [1, 0, 0]);
+    assert.deepEqual(payments.spendTotals(), [1, 0, 0]);
   },
 );
 
@@ -216,7 +216,7 @@ onKeys(
     await payments.start('bob');
     await payments.rest();
     assert.deepEqual(payments.logs(payment), ['failed', 'signing undecided', '']);
-    assert.deepEqual(payments.sums(), [0, 1, 0]);
+    assert.deepEqual(payments.spendTotals(), [0, 1, 0]);
   },
 );
 
@@ -264,7 +264,7 @@ onKeys(
     table.put(payment.id, { ...entry, items: [{ ...entry.items[0], ...other }] });
     await payments.start('alice', payment);
     await assertFails(payments, payment, 'undecided', isOfEcdsa(payments) ? /nonce point 1/ : /nonces 1/);
-    assert.equal(payments.sharesOf('alice').size, 0);
+    assert.equal(payments.partialSignaturesOf('alice').size, 0);
   },
   'Ed25519',
 );
@@ -286,7 +286,7 @@ for (const stop of ['rejection', 'rejection that only the gate sees', 'freeze'])
     payments.trap = (sent) => void (sends('alice', 'ready')(sent) && sent.to === 'bob' && act());
     await payments.start('alice', payment);
     await payments.rest();
-    assert.equal(payments.sharesOf('bob').size, 0);
+    assert.equal(payments.partialSignaturesOf('bob').size, 0);
     assert.equal(payments.logs(payment)[1], 'signing undecided');
   });
 
@@ -359,7 +359,7 @@ onKeys(
     await payments.rest();
     assert.equal(payment.ends.length, 2);
     payments.assertOneSignature(payment);
-    assert.equal(payments.sharesOf('bob').size, 1);
+    assert.equal(payments.partialSignaturesOf('bob').size, 1);
   },
   'BIP-340',
 );
@@ -386,7 +386,7 @@ onKeys(
     restore();
     await payments.start('bob');
     await assertFails(payments, payment, 'undecided', /bob has no stored partial/);
-    assert.equal(payments.sharesOf('alice').size, 1);
+    assert.equal(payments.partialSignaturesOf('alice').size, 1);
   },
 );
 
@@ -404,7 +404,7 @@ onKeys(
     );
     await payments.rest();
     assert.deepEqual(payments.logs(payment), ['signing failed', 'signing undecided', '']);
-    assert.deepEqual(payments.sums(), [0, 1, 0]);
+    assert.deepEqual(payments.spendTotals(), [0, 1, 0]);
   },
   'Ed25519',
 );
@@ -425,13 +425,13 @@ for (const victim of ['alice', 'bob'])
       await killed;
       if (victim === 'alice') {
         await payments.start(victim);
-        assert.equal(payments.sums()[0], 0, 'an unsigned amount is taken back');
+        assert.equal(payments.spendTotals()[0], 0, 'an unsigned amount is taken back');
         payments.daemons.kill(victim);
       }
       await payments.start(victim, payment);
       await payments.rest();
       assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
-      assert.deepEqual(payments.sums(), [1, 1, 0]);
+      assert.deepEqual(payments.spendTotals(), [1, 1, 0]);
     },
   );
 
@@ -448,7 +448,7 @@ onKeys(
     const payment = await payments.pay('alice', false);
     await until(() => alice.end.signal.aborted, 'the kill');
     await payments.start('alice');
-    assert.deepEqual([payments.logs(payment)[0], payments.sums()[0]], ['failed', 1]);
+    assert.deepEqual([payments.logs(payment)[0], payments.spendTotals()[0]], ['failed', 1]);
   },
 );
 
@@ -471,7 +471,7 @@ onKeys('a partial signature with `isGiven` but no `signing` record is not releas
   await payments.start('alice', payment);
   await payments.rest();
   assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
-  assert.deepEqual(payments.sums(), [1, 1, 0]);
+  assert.deepEqual(payments.spendTotals(), [1, 1, 0]);
 });
 
 onKeys(
@@ -515,7 +515,7 @@ onKeys(
     await payments.rest();
     assert.deepEqual(payments.logs(kept), ['signing done', 'signing done', '']);
     assert.deepEqual(payments.logs(other), ['signing failed', 'signing undecided', '']);
-    assert.deepEqual(payments.sums(), [2, 3, 0]);
+    assert.deepEqual(payments.spendTotals(), [2, 3, 0]);
     payments.assertOneSignature(kept);
   },
   'Ed25519',

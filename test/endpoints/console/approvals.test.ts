@@ -32,7 +32,7 @@ async function install(text: string): Promise<void> {
   }
   for (const self of PARTIES)
     await until(
-      async () => (await daemons.order(self, 'approval-policy', {})).hash === hash,
+      async () => (await daemons.call(self, 'approval-policy', {})).hash === hash,
       `${self} has the new policy`,
     );
 }
@@ -48,7 +48,7 @@ const signed = (kind: 'ethereum' | 'text', message: Uint8Array) =>
   daemons.request('alice', 'sign', { quorum: ['alice', 'bob'], items: [{ kind, message }] });
 
 const visit = async (person: Approver, party: string): Promise<void> =>
-  person.open((await daemons.order(party, 'console', {})).link);
+  person.open((await daemons.call(party, 'console', {})).link);
 
 before(async () => {
   if (NO_BROWSER) return;
@@ -93,7 +93,7 @@ test('three approvers create passkeys and use each at two consoles', { skip: NO_
     await person.confirmPasskey();
   }
   const { text = '', enrolments } = await until(async () => {
-    const known = await daemons.order('charlie', 'approval-policy', {});
+    const known = await daemons.call('charlie', 'approval-policy', {});
     const confirmed = known.enrolments.filter(({ confirmedAt }) => confirmedAt.includes('bob'));
     return confirmed.length === 3 ? known : undefined;
   }, 'charlie knows all three');
@@ -203,7 +203,7 @@ test('paging and search reach each of many open requests, and each can be approv
   await ann.decide('Approve', /bill 7\./);
   assert.notEqual(await results[6], 'rejected');
   await page.getByText('No open request matches the search.').waitFor();
-  await daemons.order('bob', 'reject', { from: 'alice' });
+  await daemons.call('bob', 'reject', { from: 'alice' });
   await Promise.all(results);
   assert.deepEqual(faults, []);
 });
@@ -238,21 +238,21 @@ test('approvals that a malicious console obtains count only for that one console
   }
   for (const approval of stolen) {
     await assert.rejects(
-      daemons.order('bob', 'give-approval', { id: text, approval }),
+      daemons.call('bob', 'give-approval', { id: text, approval }),
       /signed another request/,
     );
-    const { decision } = await daemons.order('bob', 'give-approval', { id: theft, approval });
+    const { decision } = await daemons.call('bob', 'give-approval', { id: theft, approval });
     assert.equal(decision, 'waiting');
   }
   for (const self of ['alice', 'bob']) {
     const { given, verdicts } = await until(async () => {
-      const explained = await daemons.order(self, 'explain', { id: theft });
+      const explained = await daemons.call(self, 'explain', { id: theft });
       return explained.given.length === 2 ? explained : undefined;
     }, `${self} has both approvals`);
     assert.deepEqual([...new Set(given.map(({ console }) => console))], ['alice']);
     assert.deepEqual(verdicts.find(({ rule }) => rule === 'payments')?.state, 'waits');
   }
-  for (const id of [theft, text]) await daemons.order('bob', 'reject', { id });
+  for (const id of [theft, text]) await daemons.call('bob', 'reject', { id });
   for (const { status } of await ended) assert.equal(status, 'rejected');
 });
 

@@ -12,7 +12,7 @@ import { Authenticator } from '../../support/approvals/approvals.js';
 import { Approver } from '../../support/approvals/approvers.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { seriousFaults } from '../../support/programs/axe.js';
+import { seriousViolations } from '../../support/programs/axe.js';
 import { NO_BROWSER } from '../../support/programs/browser.js';
 import { until } from '../../support/until.js';
 
@@ -74,7 +74,7 @@ before(async () => {
       { name: 'this file', operation: 'approvals', approvals: 2 },
     ],
   });
-  for (const self of PARTIES) await daemons.order(self, 'install-approvals', { text });
+  for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text });
   await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
   ann = await Approver.arrive('ann', faults, DEVICES.ann);
   ben = await Approver.arrive('ben', faults, DEVICES.ben);
@@ -86,7 +86,7 @@ before(async () => {
 async function assertUsable(page: Page): Promise<void> {
   await page.setViewportSize({ width: 390, height: 800 });
   assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
-  assert.deepEqual(await seriousFaults(page), []);
+  assert.deepEqual(await seriousViolations(page), []);
   await page.setViewportSize({ width: 1280, height: 800 });
 }
 
@@ -117,7 +117,7 @@ async function carryThrough(title: RegExp, isInForce: (text: string) => boolean)
   for (const person of [ann, ben]) await person.decide('Approve', title);
   for (const self of PARTIES)
     await until(
-      async () => isInForce((await daemons.order(self, 'approval-policy', {})).text!),
+      async () => isInForce((await daemons.call(self, 'approval-policy', {})).text!),
       `in force at ${self}`,
     );
   return read;
@@ -181,13 +181,13 @@ test("the forms add a token, and a contract from a compiler's artifact file", {
 
 test('an approver is added by fingerprint, then suspended and removed', { skip: NO_BROWSER }, async () => {
   const cleo = await Approver.arrive('cleo', faults);
-  await cleo.open((await daemons.order('alice', 'console', {})).link);
+  await cleo.open((await daemons.call('alice', 'console', {})).link);
   await cleo.makePasskey();
   await cleo.page.getByText('Only a signed-in approver can propose changes').waitFor();
-  await cleo.open((await daemons.order('bob', 'console', {})).link);
+  await cleo.open((await daemons.call('bob', 'console', {})).link);
   await cleo.confirmPasskey();
   await cleo.page.context().close();
-  const { fingerprint } = (await daemons.order('bob', 'approval-policy', {})).enrolments[0]!;
+  const { fingerprint } = (await daemons.call('bob', 'approval-policy', {})).enrolments[0]!;
   await fillIn('Add cleo…', {});
   await ann.page.getByRole('checkbox', { name: 'treasury' }).check();
   await click('Preview change');
@@ -206,7 +206,7 @@ test('an approver is added by fingerprint, then suspended and removed', { skip: 
   await ann.page.getByText('suspended by alice').waitFor();
   await until(
     async () =>
-      (await daemons.order('charlie', 'approval-policy', {})).people.some(({ suspended }) => suspended),
+      (await daemons.call('charlie', 'approval-policy', {})).people.some(({ suspended }) => suspended),
     'cleo is suspended at charlie',
   );
   await click('Remove cleo');
@@ -219,10 +219,10 @@ test('a signed-in approver can enrol only under their own name, and the form pre
   const { page } = ann;
   const spare = new Authenticator();
   for (const self of ['bob', 'charlie']) {
-    const { hash } = await daemons.order(self, 'approval-policy', {});
+    const { hash } = await daemons.call(self, 'approval-policy', {});
     const decided = { person: 'ben', decision: 'approved', until: Date.now(), policy: hash! } as const;
     const proof = spare.approve(enrolmentId('ben', spare.passkey), decided, { origin: origins.get(self)! });
-    const link = new URL((await daemons.order(self, 'console', {})).link);
+    const link = new URL((await daemons.call(self, 'console', {})).link);
     const post = (path: string, body: object, session = ''): Promise<Response> =>
       fetch(link.origin + path, {
         method: 'POST',
@@ -254,7 +254,7 @@ test('a key is found by its address, frozen, and unfrozen through a proposal', {
   skip: NO_BROWSER,
 }, async () => {
   const { page } = ann;
-  const { ethereum } = await daemons.order('alice', 'public-key', {});
+  const { ethereum } = await daemons.call('alice', 'public-key', {});
   await ann.goTo('Keys');
   await page.getByLabel('Find keys').fill('nothing');
   await page.keyboard.press('Enter');
@@ -274,7 +274,7 @@ test('a key is found by its address, frozen, and unfrozen through a proposal', {
   await click('Submit request');
   for (const person of [ann, ben]) await person.decide('Approve', /freeze/);
   await until(
-    async () => (await daemons.order('bob', 'keys', {})).keys[0]!.frozen === undefined,
+    async () => (await daemons.call('bob', 'keys', {})).keys[0]!.frozen === undefined,
     'the key is free',
   );
 });

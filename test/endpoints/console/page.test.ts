@@ -22,7 +22,7 @@ async function openPage(context: BrowserContext, link: string, faults: string[])
   return page;
 }
 
-const linkOf = async (party: string): Promise<string> => (await daemons.order(party, 'console', {})).link;
+const linkOf = async (party: string): Promise<string> => (await daemons.call(party, 'console', {})).link;
 
 before(async () => {
   if (NO_BROWSER) return;

@@ -57,7 +57,7 @@ function ask(
 
 /** Creates a sign-in link, and returns its secret. */
 async function newLink(): Promise<string> {
-  const { link } = await daemons.order('alice', 'console', {});
+  const { link } = await daemons.call('alice', 'console', {});
   const [, origin, secret] = /^(.+)\/#([\w-]{43})$/.exec(link)!;
   assert.equal(origin, `http://localhost:${port}`);
   return secret!;
@@ -206,7 +206,7 @@ test('serves HTTPS, and reloads the certificate on SIGHUP', async () => {
   assert.match((await daemons.run('bob', 'serve')).stderr, /console-key.pem is open to other users/);
   chmodSync(join(state, 'console-key.pem'), 0o600);
   await daemons.start('bob');
-  const { link } = await daemons.order('bob', 'console', {});
+  const { link } = await daemons.call('bob', 'console', {});
   assert.ok(link.startsWith(`https://localhost:${securePort}/#`));
 
   const ca = readFileSync(join(cwd, 'certs', 'rootCA.pem'));

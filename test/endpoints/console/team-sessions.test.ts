@@ -50,20 +50,20 @@ test('200 approvers are signed in at once, and each sees how many requests wait 
     all.map(({ state }) => [state.person, state.waiting, state.waitingForMe]),
     names.map((name, at) => [name, 1, at < 2 ? 1 : 0]),
   );
-  await team.daemons.order('bob', 'reject', { from: 'alice' });
+  await team.daemons.call('bob', 'reject', { from: 'alice' });
   await ended;
 });
 
 test('a suspension ends a session, even during a long poll', async () => {
   const [waiting, other] = [await team.session('bob', 'person1'), await team.session('bob', 'ann')];
-  const suspend = () => team.daemons.order('alice', 'suspend', { person: 'person1', on: true });
+  const suspend = () => team.daemons.call('alice', 'suspend', { person: 'person1', on: true });
   assert.equal(await endOfPolling(waiting, suspend), 403);
   assert.equal(await statusOf(other), 200);
 });
 
 test('lifting a suspension does not restore an ended session', async () => {
   const session = await team.session('bob', 'person2');
-  for (const on of [true, false]) await team.daemons.order('bob', 'suspend', { person: 'person2', on });
+  for (const on of [true, false]) await team.daemons.call('bob', 'suspend', { person: 'person2', on });
   assert.equal(await statusOf(session), 403);
   assert.equal(await statusOf(await team.session('bob', 'person2')), 200);
 });

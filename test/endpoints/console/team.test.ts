@@ -8,7 +8,7 @@ import type { Page } from 'playwright-core';
 import { Approver } from '../../support/approvals/approvers.js';
 import { Team } from '../../support/approvals/team.js';
 import { PAYEE, STRANGER } from '../../support/corpus/ethereum.js';
-import { seriousFaults } from '../../support/programs/axe.js';
+import { seriousViolations } from '../../support/programs/axe.js';
 import { NO_BROWSER, PAGE_TITLES } from '../../support/programs/browser.js';
 
 const BROWSER = { skip: NO_BROWSER };
@@ -27,7 +27,7 @@ before(async () => {
 
 /** Asserts that axe-core finds no serious accessibility problem, and that nothing overflows the window. */
 async function assertUsable(page: Page): Promise<void> {
-  assert.deepEqual(await seriousFaults(page), []);
+  assert.deepEqual(await seriousViolations(page), []);
   const beyond =
     "[document.documentElement, ...document.querySelectorAll('dialog')].some((each) => each.scrollWidth > each.clientWidth)";
   assert.equal(await page.evaluate(beyond), false);
@@ -88,7 +88,7 @@ test(
     await page.getByRole('heading', { name: 'Requests', level: 1 }).click();
     assert.equal(await page.locator('.news').textContent(), '');
 
-    await ben.open((await team.daemons.order('bob', 'console', {})).link);
+    await ben.open((await team.daemons.call('bob', 'console', {})).link);
     await ben.page.getByRole('button', { name: 'Approve' }).click();
     await ben.page.getByRole('button', { name: 'Approve with passkey' }).click();
     await ben.page.getByLabel('Your name').waitFor();
@@ -203,7 +203,7 @@ test('a long history is split into pages', BROWSER, async () => {
   await ann.goTo('Requests');
   await page.getByText('27 requests are waiting for you.').waitFor();
   for (const { id } of await team.daemons.requests('alice'))
-    await team.daemons.order('alice', 'cancel', { id });
+    await team.daemons.call('alice', 'cancel', { id });
   await ended;
   assert.equal((await found(page, { text: 'bulk' })).length, 25);
   await page.getByRole('button', { name: 'Older' }).click();
@@ -238,7 +238,7 @@ test('signing out, or being suspended, clears all data from the screen', BROWSER
   await page.getByRole('button', { name: 'Sign out' }).click();
   await page.getByRole('heading', { name: 'Sign in' }).waitFor();
   await ann.signIn(team.origins.alice);
-  await team.daemons.order('bob', 'suspend', { person: 'ann', on: true });
+  await team.daemons.call('bob', 'suspend', { person: 'ann', on: true });
   await page.getByText('You are signed out.').waitFor();
   assert.equal(await page.getByRole('navigation').count(), 0);
   await page.getByLabel('Your name').fill('ann');
@@ -248,7 +248,7 @@ test('signing out, or being suspended, clears all data from the screen', BROWSER
 
 test('a suspended approver can freeze a key from the sign-in page', BROWSER, async () => {
   const { page, name } = await Approver.arrive('person9', faults, team.people.get('person9'));
-  await team.daemons.order('alice', 'suspend', { person: name, on: true });
+  await team.daemons.call('alice', 'suspend', { person: name, on: true });
   await page.goto(team.origins.alice);
   await page.getByLabel('Your name').fill(name);
   await page.getByRole('button', { name: 'Freeze a key…' }).click();

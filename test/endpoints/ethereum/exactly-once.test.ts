@@ -34,7 +34,7 @@ const daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
 }));
 await daemons.startAll();
 await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
-const { accessKeyId, secretAccessKey } = await daemons.order('alice', 'add-client', {
+const { accessKeyId, secretAccessKey } = await daemons.call('alice', 'add-client', {
   name: 'tools',
   keys: ['treasury'],
   may: ['sign'],

@@ -18,7 +18,13 @@ import { transactionField } from '#src/storage/audit/fields.js';
 import { CSV_HEAD, csvRows } from '#src/storage/history/csv.js';
 import { nobody } from '../../support/daemons/daemons.js';
 import { APPROVED } from '../../support/daemons/durable.js';
-import { CHAIN, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
+import {
+  CHAIN,
+  type EndpointCallOptions,
+  JsonRpcEndpoint,
+  PAYEE,
+  REJECTED,
+} from '../../support/daemons/json-rpc.js';
 import { startAnvil } from '../../support/programs/anvil.js';
 import { until } from '../../support/until.js';
 
@@ -92,7 +98,7 @@ beforeEach(async () => {
   await anvil.fund(account.from);
 });
 
-const pay = (value: number, fields: object = {}, way: Way = {}) =>
+const pay = (value: number, fields: object = {}, way: EndpointCallOptions = {}) =>
   endpoint.call('eth_sendTransaction', [{ from: account.from, to: PAYEE, value, ...fields }], {
     at: account.at,
     ...way,
@@ -107,7 +113,7 @@ const GWEI = 1_000_000_000;
 const fees = (gwei: number) => ({ maxFeePerGas: gwei * GWEI, maxPriorityFeePerGas: gwei * GWEI });
 
 /** Makes a payment whose first send gets no definite response, and returns its request id. */
-async function queued(way?: Way): Promise<string> {
+async function queued(way?: EndpointCallOptions): Promise<string> {
   faults[SEND] ??= 'context deadline exceeded';
   const { error } = await pay(1, {}, way);
   assert.equal(error?.code, -32005);

@@ -10,7 +10,13 @@ import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { nobody } from '../../support/daemons/daemons.js';
 import { APPROVED } from '../../support/daemons/durable.js';
-import { type Answer, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
+import {
+  type Answer,
+  type EndpointCallOptions,
+  JsonRpcEndpoint,
+  PAYEE,
+  REJECTED,
+} from '../../support/daemons/json-rpc.js';
 import { until } from '../../support/until.js';
 
 const endpoint = await JsonRpcEndpoint.open();
@@ -40,7 +46,7 @@ beforeEach(async () => {
   made = pair.made;
 });
 
-const pay = (value: number, fields: object = {}, way: Way = {}) =>
+const pay = (value: number, fields: object = {}, way: EndpointCallOptions = {}) =>
   endpoint.call('eth_sendTransaction', [{ from: account.from, to: PAYEE, value, ...fields }], {
     at: account.at,
     ...way,

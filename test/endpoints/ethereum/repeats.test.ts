@@ -6,7 +6,13 @@ import { beforeEach, test } from 'node:test';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { PROMPT_MILLIS } from '#src/service/ethereum/retries.js';
 import { APPROVED } from '../../support/daemons/durable.js';
-import { type Answer, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
+import {
+  type Answer,
+  type EndpointCallOptions,
+  JsonRpcEndpoint,
+  PAYEE,
+  REJECTED,
+} from '../../support/daemons/json-rpc.js';
 import { until } from '../../support/until.js';
 
 const endpoint = await JsonRpcEndpoint.open();
@@ -30,10 +36,10 @@ const fieldsOf = (value: number, fields: object = {}) => ({
   value,
   ...fields,
 });
-const pay = (value: number, fields?: object, way: Way = {}) =>
+const pay = (value: number, fields?: object, way: EndpointCallOptions = {}) =>
   endpoint.call('eth_sendTransaction', [fieldsOf(value, fields)], { at: account.at, ...way });
 const paid = () => node.of(account.from).map(({ nonce, value }) => `${nonce}: ${value}`);
-const pendingNonce = async (way?: Way) =>
+const pendingNonce = async (way?: EndpointCallOptions) =>
   Number(await endpoint.result('eth_getTransactionCount', [account.from, 'pending'], way));
 
 /** Makes a call, advances the clock by `millis`, and then lets bob approve the request. */

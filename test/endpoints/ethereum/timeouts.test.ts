@@ -46,7 +46,7 @@ await Promise.all([
   daemons.approve(['bob']),
 ]);
 await daemons.atRest();
-const client = await daemons.order('alice', 'add-client', {
+const client = await daemons.call('alice', 'add-client', {
   name: 'tools',
   keys: ['treasury'],
   may: ['sign'],
@@ -58,7 +58,7 @@ async function plan(): Promise<Job[][]> {
   const accounts: Job[][] = [];
   for (let [n, paid] = [0, 0]; paid < PAYMENTS; n += 1) {
     const path = `0/${n % ACCOUNTS}`;
-    const from = (await daemons.order('alice', 'public-key', { key: 'treasury', path })).ethereum as Address;
+    const from = (await daemons.call('alice', 'public-key', { key: 'treasury', path })).ethereum as Address;
     await anvil.fund(from);
     const tool = (['ethers', 'viem', 'cast'] as const)[n % 3]!;
     // As the manual says, a rerun of cast must pass its nonce, and so must an application that times out
@@ -91,7 +91,7 @@ async function approveSlowly(signal: AbortSignal): Promise<number> {
       if (!due.has(id)) due.set(id, Date.now() + draw(`approval ${due.size}`, 0, 20_000));
       if (due.get(id)! > Date.now() || !waitingFor.includes('bob')) continue;
       // The request may have ended meanwhile.
-      if ((await daemons.order('bob', 'approve', { id }).catch(() => undefined)) === undefined) continue;
+      if ((await daemons.call('bob', 'approve', { id }).catch(() => undefined)) === undefined) continue;
       if (++approved % KILL_EVERY !== 5) continue;
       await daemons.kill('alice');
       await daemons.start('alice');

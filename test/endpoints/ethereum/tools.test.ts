@@ -43,7 +43,7 @@ before(async () => {
     daemons.approve(['bob']),
   ]);
   await daemons.atRest();
-  secret = (await daemons.order('alice', 'add-client', { name: 'tools', keys: ['treasury'], may: ['sign'] }))
+  secret = (await daemons.call('alice', 'add-client', { name: 'tools', keys: ['treasury'], may: ['sign'] }))
     .secretAccessKey;
 });
 after(() => node?.stop());
@@ -53,7 +53,7 @@ let accounts = 0;
 async function newScene(): Promise<{ readonly from: string; readonly url: string; readonly to: string }> {
   accounts += 1;
   const path = `0/${accounts}`;
-  const from = (await daemons.order('alice', 'public-key', { key: 'treasury', path })).ethereum!;
+  const from = (await daemons.call('alice', 'public-key', { key: 'treasury', path })).ethereum!;
   await node.fund(from);
   return {
     from,
@@ -114,7 +114,7 @@ async function approving(
         if (waitingFor.includes('bob') && !read.has(id)) {
           // This can fail and is then retried, because bob lists a request while it is still decoding it, but
           // accepts a decision only afterwards.
-          const approved = await daemons.order('bob', 'approve', { id }).catch(() => undefined);
+          const approved = await daemons.call('bob', 'approve', { id }).catch(() => undefined);
           if (approved !== undefined) read.set(id, summary);
         }
       await sleep(100);
@@ -168,7 +168,7 @@ test('cast retries when it is told to, and prints a rejection', async () => {
   await approving(patient);
   assert.deepEqual([await balanceOf(to), requestsMade() - made], [5, 1]);
   const rejected = cast(url, ...args);
-  await daemons.order('bob', 'reject', { id: (await daemons.waiting('bob')).id, reason: 'not this month' });
+  await daemons.call('bob', 'reject', { id: (await daemons.waiting('bob')).id, reason: 'not this month' });
   assert.match((await rejected).output, /error code 4001: .*not this month/);
 });
 

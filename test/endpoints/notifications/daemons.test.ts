@@ -54,7 +54,7 @@ async function configure(self: string, fields: object): Promise<void> {
 }
 
 async function decide(id: string, person: string, reason?: string): Promise<void> {
-  const { hash } = await team.daemons.order('alice', 'approval-policy', {});
+  const { hash } = await team.daemons.call('alice', 'approval-policy', {});
   const decision = reason ? 'rejected' : 'approved';
   const decided = {
     person,
@@ -64,7 +64,7 @@ async function decide(id: string, person: string, reason?: string): Promise<void
     ...(reason && { reason }),
   } as const;
   const approval = team.people.get(person)!.approve(id, decided, { origin: team.origins.alice });
-  await team.daemons.order('alice', 'give-approval', { id, approval });
+  await team.daemons.call('alice', 'give-approval', { id, approval });
 }
 
 before(async () => {

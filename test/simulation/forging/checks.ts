@@ -23,7 +23,7 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Resul
   const history = new History(plan, await beginningOf(plan), told);
   const { world } = history;
   const { curve, parties, policy, liar, isOld } = plan;
-  world.tell(
+  world.log(
     'plan',
     `${liar} lies, among ${parties}, about ${isOld ? 'an old' : 'a'} key of ${formatPolicy(policy)} on ${curve}`,
   );
@@ -51,7 +51,7 @@ const whyNot = ({ error }: Asked): string => error?.message ?? 'the request neve
 async function* faultsOfKey(history: History): AsyncGenerator<string, undefined> {
   const { honest, plan, first, world } = history;
   const holders = honest.filter(({ self }) => first.parties.includes(self));
-  for (const machine of honest) world.tell(machine.self, () => `holds ${stateOf(history, machine)}`);
+  for (const machine of honest) world.log(machine.self, () => `holds ${stateOf(history, machine)}`);
 
   for (const machine of holders)
     if (!history.keyAt(machine)?.sharings.length) yield `${machine.self} has lost its share`;
@@ -101,12 +101,12 @@ async function* isDone(
   machines: readonly Machine[],
   fault: string,
   operation: OperationName,
-  orderAt: (machine: Machine) => object,
+  paramsAt: (machine: Machine) => object,
 ): AsyncIterable<string> {
   const key = printId(history.first.keyId);
   const refusals: string[] = [];
   for (const machine of machines) {
-    const asked = await history.carryOut(machine.self, operation, { key, ...orderAt(machine) });
+    const asked = await history.carryOut(machine.self, operation, { key, ...paramsAt(machine) });
     if (asked.outcome !== undefined) return;
     refusals.push(`at ${machine.self}: ${whyNot(asked)}`);
   }

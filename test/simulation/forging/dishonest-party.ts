@@ -70,7 +70,7 @@ export class DishonestParty implements Distortion {
   readonly #falseRecords = new Set<string>();
   #conduct = HONEST;
   /** The random source that chooses the rounds in which to fall silent and to lie during the current step. */
-  #places = new Dice(0);
+  #roundDice = new Dice(0);
   /** For each session: the round from which this party is silent, and the peers to which it stops sending. */
   readonly #cuts = new Map<string, { readonly place: string; readonly peers: readonly PartyName[] }>();
   /** The pairs of session and peer for which the silence has begun. */
@@ -93,7 +93,7 @@ export class DishonestParty implements Distortion {
   /** Sets the behaviour for the next step. The same `seed` selects the same rounds for silence and lies. */
   behave(conduct: Conduct, seed: number): void {
     this.#conduct = conduct;
-    this.#places = new Dice(seed);
+    this.#roundDice = new Dice(seed);
     this.requesters.clear();
   }
 
@@ -115,14 +115,14 @@ export class DishonestParty implements Distortion {
       const place = frame.kind === 'round' ? placeOf({ step: frame.step, name: frame.round }) : frame.kind;
       if (cut?.place === place && cut.peers.includes(to)) {
         this.#silent.add(line);
-        this.#tell(() => `is silent towards ${to} from ${place} on`);
+        this.#log(() => `is silent towards ${to} from ${place} on`);
       }
       if (this.#silent.has(line)) return [];
       // Schnorr messages are also changed at the wire level. Only at this level can one peer get different
       // nonces than the others, or get a response that fits no schema.
       if (!isOfSchnorr(frame) || !this.#conduct.lies || !world.dice.oneIn(8)) return [sent];
       this.lies.push(roundOf(frame));
-      this.#tell(() => `changes its message to ${to} in ${place}`);
+      this.#log(() => `changes its message to ${to} in ${place}`);
       return [withOtherContent(frame)];
     }
     const subject = frame.subject as ControlSubject;
@@ -152,8 +152,8 @@ export class DishonestParty implements Distortion {
     if (machine.life !== undefined) this.#proofs.readStore(machine.life.context.store, keyId);
   }
 
-  #tell(what: () => string): void {
-    this.#around.world.tell(this.#around.plan.liar, what);
+  #log(what: () => string): void {
+    this.#around.world.log(this.#around.plan.liar, what);
   }
 
   // --- Control messages
@@ -220,7 +220,7 @@ export class DishonestParty implements Distortion {
   }
 
   #frame(to: PartyName, subject: ControlSubject, body: PlainData): Uint8Array {
-    this.#tell(() => `tells ${to} ${subject} ${show(body)}`);
+    this.#log(() => `tells ${to} ${subject} ${show(body)}`);
     return encodeFrame({ kind: 'control', subject, body: encode(body) });
   }
 
@@ -237,7 +237,7 @@ export class DishonestParty implements Distortion {
   async ask(honest: OperationRequest, isForged: boolean): Promise<void> {
     const { context } = this.#around.machine.life!;
     const { self, clock, signal } = context;
-    const tellAll = (subject: ControlSubject, body: PlainData): void => {
+    const sendToAll = (subject: ControlSubject, body: PlainData): void => {
       for (const peer of this.#peers) this.#send(peer, subject, body);
     };
     const operation = operationOf(honest.operation);
@@ -247,16 +247,16 @@ export class DishonestParty implements Distortion {
     const isAccepted = this.#mostly((forged) => participantsOf(requestSchema.parse(forged)) !== undefined);
     if (isForged)
       plain = this.#guarded(() => this.forger.change(operation.request, plain, 'content', isAccepted));
-    tellAll('request', { content: plain });
+    sendToAll('request', { content: plain });
     const request = describeRequest(self, requestSchema.parse(plain));
     const { content } = request;
     const id = fromHex(request.id)!;
     const participants = participantsOf(content) ?? operation.participants(honest, context);
     const messages = (await operation.decode?.(content, context)) ?? [];
     await pause(clock, ANSWER_MILLIS, signal);
-    tellAll('reserve', { id, turn: 1, on: true });
+    sendToAll('reserve', { id, turn: 1, on: true });
     await pause(clock, RESERVE_MILLIS, signal);
-    tellAll('begin', { requests: [{ id, attempt: 1 }], exclusive: true, presignatures: [] });
+    sendToAll('begin', { requests: [{ id, attempt: 1 }], exclusive: true, presignatures: [] });
     const valid = {
       ...request,
       participants,
@@ -280,7 +280,7 @@ export class DishonestParty implements Distortion {
       () => true,
       () => false,
     );
-    tellAll('end', { id, state: done ? 'done' : 'failed', code: '', reason: '' });
+    sendToAll('end', { id, state: done ? 'done' : 'failed', code: '', reason: '' });
   }
 
   // --- Sessions
@@ -288,7 +288,7 @@ export class DishonestParty implements Distortion {
   #session<T>(honest: WithSession, options: SessionOptions, body: (run: Run) => Promise<T>): Promise<T> {
     const { operation, rounds, parties } = options;
     const { cuts, lies } = this.#conduct;
-    const dice = this.#places;
+    const dice = this.#roundDice;
     const parts = rounds.flatMap(({ broadcast, direct }) => [broadcast ?? [], direct ?? []].flat());
     this.#guarded(() => parts.forEach(checkKnown));
     // Usually leave the session that agrees on a sharing undisturbed. Otherwise the operation would never get
@@ -300,8 +300,8 @@ export class DishonestParty implements Distortion {
     const withEchoes = rounds.flatMap((round) =>
       round.echo === 'own' ? [round, echoRound(round)] : [round],
     );
-    const places = ['hello', 'hello echo', ...withEchoes.map(placeOf)];
-    const place = dice.pick(places.slice(-dice.pick([1, 1, 1, 2, 3, places.length])));
+    const roundNames = ['hello', 'hello echo', ...withEchoes.map(placeOf)];
+    const place = dice.pick(roundNames.slice(-dice.pick([1, 1, 1, 2, 3, roundNames.length])));
     const peers = parties.filter((name) => this.#peers.includes(name));
     const some = dice.below(5) < 3 ? peers : [dice.pick(peers)];
     if (cuts) this.#cuts.set(operation, { place, peers: some });
@@ -320,7 +320,7 @@ export class DishonestParty implements Distortion {
       return isDeepStrictEqual(told.descriptor, descriptor) && told.sharings.some(isHeld);
     });
     const forged = this.forger.change(HELLO, { descriptor, sharings: held }, 'hello', agrees);
-    this.#tell(() => `says in its hello ${show(forged)}`);
+    this.#log(() => `says in its hello ${show(forged)}`);
     return { ...options, ...HELLO.safeParse(forged).data };
   }
 
@@ -333,23 +333,24 @@ export class DishonestParty implements Distortion {
       if (lie === undefined || schema === undefined || placeOf(round) !== placeOf(lie)) return message;
       const plain = plainOf(encodeAs(schema, message));
       const forged = this.#guarded(() => this.forger.change(schema as Schema, plain, placeOf(round)));
-      this.#tell(() => `says in ${placeOf(round)} ${show(forged)}`);
+      this.#log(() => `says in ${placeOf(round)} ${show(forged)}`);
       const said = unlessRefused(() => decodeAs(schema, encode(forged), round.maxBytes));
       if (said !== undefined && !isDeepStrictEqual(forged, plain)) this.lies.push(placeOf(round));
       return said ?? message;
     };
-    const toldEach = <M>(round: AnyRound, schema: z.ZodType<M> | undefined, messages: PeerMap<M>) =>
+    const forgeEach = <M>(round: AnyRound, schema: z.ZodType<M> | undefined, messages: PeerMap<M>) =>
       peerMap(messages.keys(), (peer) =>
         deceived.includes(peer) ? told(round, schema, messages.get(peer)!) : messages.get(peer)!,
       );
     const changed: Partial<Run> = {
       broadcast: (round, message) => run.broadcast(round, told(round, round.broadcast, message)),
-      exchange: (round, messages, from) => run.exchange(round, toldEach(round, round.direct, messages), from),
+      exchange: (round, messages, from) =>
+        run.exchange(round, forgeEach(round, round.direct, messages), from),
       broadcastAndExchange: (round, message, direct) =>
         run.broadcastAndExchange(
           round,
           told(round, round.broadcast, message),
-          toldEach(round, round.direct, direct),
+          forgeEach(round, round.direct, direct),
         ),
       check: async () => {},
       compare: () => {},

@@ -89,28 +89,28 @@ export class Cluster {
   }
 
   /** Starts a request at `party`. The returned object is filled in when the request finishes. */
-  ask(party: PartyName, operation: OperationName, order: object): Asked {
+  ask(party: PartyName, operation: OperationName, params: object): Asked {
     const asked: Asked = {};
     const { life } = this.machines.get(party)!;
     if (life === undefined) return asked;
     const user = new AbortController();
     this.world.after(PATIENCE_MILLIS, () => user.abort(new MpcError('INTERRUPTED', 'the user has gone')));
     const carryOut = async (): Promise<OperationOutcome> => {
-      const content = operationOf(operation).requestOf(order as never, life.context);
+      const content = operationOf(operation).requestOf(params as never, life.context);
       this.approved.get(party)!.push(content);
       return await life.daemon.ask(content, { emit: () => {}, signal: user.signal });
     };
-    this.world.tell(party, `is asked to ${operation}`);
+    this.world.log(party, `is asked to ${operation}`);
     carryOut().then(
       (outcome) => {
         asked.outcome = outcome;
-        this.world.tell(party, `${operation} is done`);
+        this.world.log(party, `${operation} is done`);
       },
       (cause: unknown) => {
         // If the machine has stopped in the meantime, the requester gets no answer.
         if (life.end.signal.aborted) return;
         asked.error = asMpcError(cause);
-        this.world.tell(party, `${operation} fails: ${asked.error.message}`);
+        this.world.log(party, `${operation} fails: ${asked.error.message}`);
         // Ignore `BUG` at the dishonest party. It skips the checks of partial signatures, so its daemon
         // cannot identify the cause of an invalid signature.
         if (asked.error.code === 'BUG' && party !== this.plan.liar)
@@ -245,7 +245,7 @@ export class History extends Cluster {
     await this.pass(3_000);
     if (this.plan.isBrisk) await this.#warmUp();
     for (const step of this.plan.steps) {
-      this.world.tell('plan', () => JSON.stringify(step).replaceAll('"', ''));
+      this.world.log('plan', () => JSON.stringify(step).replaceAll('"', ''));
 
       for (
         let time = 0, grown = -2;
@@ -269,7 +269,7 @@ export class History extends Cluster {
         await this.pass(3_000);
       }
     }
-    this.world.tell(machine.self, 'goes away for good');
+    this.world.log(machine.self, 'goes away for good');
     machine.kill();
     for (const each of this.honest) each.crash = undefined;
     await this.pass(REST_MILLIS);
@@ -306,36 +306,36 @@ export class History extends Cluster {
         return;
       }
       case 'ask': {
-        const order = { key: printId(this.first.keyId), ...this.#orderOf(step.operation, dice) };
+        const params = { key: printId(this.first.keyId), ...this.#paramsOf(step.operation, dice) };
         // Send the request through the dishonest party's real daemon, because only the daemon gives a request
         // a head start.
         const isByDaemon = this.plan.isBrisk && step.operation === 'sign' && !step.isForged;
-        if (isByDaemon && dice.oneIn(6)) this.#rush(step.party, order);
+        if (isByDaemon && dice.oneIn(6)) this.#rush(step.party, params);
         else if (step.party === liar && !isByDaemon)
-          this.#askAsLiar(step.operation, order, step.isForged).catch(() => {});
-        else this.ask(step.party, step.operation, order);
+          this.#askAsLiar(step.operation, params, step.isForged).catch(() => {});
+        else this.ask(step.party, step.operation, params);
         return await this.pass(step.overlaps ? dice.pick([100, 17_100]) : REST_MILLIS);
       }
     }
   }
 
   /** Starts two requests that need more presignatures than one refill of the pool creates. */
-  #rush(party: PartyName, order: object): void {
+  #rush(party: PartyName, params: object): void {
     const item = () => ({ message: this.world.dice.bytes(8) });
     for (let i = 0; i < 2; i += 1)
-      this.ask(party, 'sign', { ...order, items: Array.from({ length: 40 }, item) });
+      this.ask(party, 'sign', { ...params, items: Array.from({ length: 40 }, item) });
   }
 
   /**
    * Runs a request as the dishonest party. The promise rejects if that party's own state does not allow the
    * request.
    */
-  async #askAsLiar(operation: OperationName, order: object, isForged: boolean): Promise<void> {
+  async #askAsLiar(operation: OperationName, params: object, isForged: boolean): Promise<void> {
     const { context } = this.machines.get(this.plan.liar)!.life!;
-    await this.liar.ask(operationOf(operation).requestOf(order as never, context), isForged);
+    await this.liar.ask(operationOf(operation).requestOf(params as never, context), isForged);
   }
 
-  #orderOf(operation: OperationName, dice: Dice): object {
+  #paramsOf(operation: OperationName, dice: Dice): object {
     const attributes: ParamsOf<'terms'>[] = [
       { state: 'disabled' },
       { state: 'enabled' },

@@ -196,20 +196,20 @@ export class Adversary implements Distortion {
       type.endsWith('suspension')
         ? this.#claims.has('nobody is suspended')
         : type.endsWith('freeze') && this.#claims.has('nothing is frozen');
-    const told = truth.filter((each) => !isDenied(each));
+    const sent = truth.filter((each) => !isDenied(each));
     for (const each of this.#heard.filter(isDenied).slice(-4))
       if (each.type === 'suspension' || each.type === 'operator-freeze')
-        told.push(signedBy(identity, { ...each, type: 'lifting', of: each.type, nonce: '0'.repeat(32) }));
+        sent.push(signedBy(identity, { ...each, type: 'lifting', of: each.type, nonce: '0'.repeat(32) }));
     const own = { author: this.#party, number: 1 };
     for (const subject of APPROVERS) {
       if (this.#claims.has('everybody is suspended'))
-        told.push(signedBy(identity, { type: 'suspension', subject, ...own }));
+        sent.push(signedBy(identity, { type: 'suspension', subject, ...own }));
       const nonce = dice.pick(['1', '2']).repeat(32);
       if (this.#claims.has('nobody is suspended'))
-        told.push(signedBy(identity, { type: 'lifting', of: 'suspension', subject, nonce, ...own }));
+        sent.push(signedBy(identity, { type: 'lifting', of: 'suspension', subject, nonce, ...own }));
     }
-    if (first) told.push(...inventions(this.#cluster, this.#party, [...this.#claims]));
-    return this.#heard.length === 0 ? told : [...told, dice.pick(this.#heard)];
+    if (first) sent.push(...inventions(this.#cluster, this.#party, [...this.#claims]));
+    return this.#heard.length === 0 ? sent : [...sent, dice.pick(this.#heard)];
   }
 
   #falsified(value: unknown): unknown {

@@ -34,7 +34,7 @@ export async function succeeds(cluster: Cluster, party: string, command: Promise
     return true;
   } catch (cause) {
     const { code, message } = asMpcError(cause);
-    cluster.world.tell(party, `answers ${code}: ${message}`);
+    cluster.world.log(party, `answers ${code}: ${message}`);
     if (code === 'BUG') cluster.note({ type: 'broke', party, reason: `reports a bug: ${message}` });
     return false;
   }

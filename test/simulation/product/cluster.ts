@@ -111,7 +111,7 @@ export class Cluster implements Disposable {
       if (!this.knownPolicies.has(text)) this.agreedPolicy = text;
       this.knownPolicies.add(text);
     }
-    this.world.tell(party, () => `* ${type} ${JSON.stringify({ ...fields, file: undefined })}`);
+    this.world.log(party, () => `* ${type} ${JSON.stringify({ ...fields, file: undefined })}`);
   }
 
   /** Lets simulated time pass until `work` is done. */

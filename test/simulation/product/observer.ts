@@ -109,9 +109,9 @@ export class Observer {
     const { life, self } = this.#machine;
     const cluster = this.#cluster;
     for (const { party, name, subject, by } of standing(cluster, 'freeze')) {
-      const isTold =
+      const isReported =
         life && by === undefined && freezesOf(life.context.store).isByPeer(party, cluster.idOf(subject));
-      if (isTold && party !== self && this.#isNew(name, true)) this.#heard(name);
+      if (isReported && party !== self && this.#isNew(name, true)) this.#heard(name);
     }
   }
 

@@ -118,7 +118,7 @@ export class Site {
               });
           },
           heard: (_, from, subject) => {
-            world.tell(name, `hears ${subject} from ${from}`);
+            world.log(name, `hears ${subject} from ${from}`);
             if (subject === 'statements') this.#observer.heardStatements();
           },
         },
@@ -302,7 +302,7 @@ export class Site {
       const { signal } = new AbortController();
       const job = { folder, found, key: privateKeyOf(number), signal, compute, tell: () => {} };
       const outcome = await recoverInto(store, cluster, job, trusted);
-      this.#cluster.world.tell(party, `recovers: ${JSON.stringify(outcome)}`);
+      this.#cluster.world.log(party, `recovers: ${JSON.stringify(outcome)}`);
       if (outcome.recovered.length > 0)
         this.#cluster.note({ type: 'recovered', party, recoveryKey: number, isStale });
       if (outcome.left.length === 0) return;
@@ -349,7 +349,7 @@ export class Site {
       clients,
       status: async () => describeStatus({ ...about, schedule }),
     });
-    const schedule = scheduleOf(service, (reason) => this.#cluster.world.tell(this.name, `warns: ${reason}`));
+    const schedule = scheduleOf(service, (reason) => this.#cluster.world.log(this.name, `warns: ${reason}`));
     const shared = { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) };
     const client = (): ClientSession | undefined => {
       const [first] = clients.describe();
@@ -369,7 +369,7 @@ export class Site {
   exit(how: string, cause: unknown): void {
     const { world } = this.#cluster;
     const { code, message } = asMpcError(cause);
-    world.tell(this.name, `${how}: ${message}`);
+    world.log(this.name, `${how}: ${message}`);
     if (!message.includes('EIO'))
       this.#cluster.note({ type: 'broke', party: this.name, reason: `${how}: ${code}: ${message}` });
     world.after(0, () => this.machine.kill());

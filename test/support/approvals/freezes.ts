@@ -59,5 +59,5 @@ export function liftingOf(
 export const isFrozen = ({ keystore }: TestDaemon, key: string): boolean => freezesOf(keystore).isFrozen(key);
 
 /** Delivers these freezes to the daemon, as statements from `peer`. */
-export const tellFrozen = (daemon: TestDaemon, peer: string, ...freezes: ApproverFreeze[]): void =>
+export const relayFreezes = (daemon: TestDaemon, peer: string, ...freezes: ApproverFreeze[]): void =>
   relay(peer, daemon, ...freezes.map((freeze) => ({ type: 'freeze', freeze }) as const));

@@ -59,7 +59,7 @@ export const firstUseAt = (daemon: TestDaemon, person: string, authenticator: Au
 type Party = keyof typeof CONSOLES;
 
 const policyAt = async (daemons: DaemonProcesses, party: Party): Promise<string> =>
-  (await daemons.order(party, 'approval-policy', {})).hash!;
+  (await daemons.call(party, 'approval-policy', {})).hash!;
 
 /** Like {@link firstUseAt}, for a daemon that runs as a process. */
 export const firstUseAtProcess = async (
@@ -84,12 +84,12 @@ export async function decideAtProcess(
   );
   const policy = await policyAt(daemons, party);
   const decision = { person, decision: 'approved', until: Date.now() + HOUR, policy } as const;
-  const { people } = await daemons.order(party, 'approval-policy', {});
+  const { people } = await daemons.call(party, 'approval-policy', {});
   const liftings = people.find(({ name }) => name === person)?.liftings;
   const approval = PEOPLE[person].approve(id, decision, { origin: CONSOLES[party] }, liftings);
   // Retry, because the daemon lists a request shortly before it accepts decisions on that request.
   const isTaken = () =>
-    daemons.order(party, 'give-approval', { id, approval }).then(
+    daemons.call(party, 'give-approval', { id, approval }).then(
       () => true,
       (error) => {
         if (error.message === 'there is no open request of that id') return false;

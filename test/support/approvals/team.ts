@@ -81,7 +81,7 @@ export class Team {
       writeFileSync(join(this.daemons.stateOf(self), APPROVALS_FILE), text, { mode: 0o600 });
       this.daemons.at(self).child.kill('SIGHUP');
       await until(
-        async () => (await this.daemons.order(self, 'approval-policy', {})).hash === hash,
+        async () => (await this.daemons.call(self, 'approval-policy', {})).hash === hash,
         `${self} has the policy`,
       );
     }

@@ -15,7 +15,7 @@ export type Part = 'broadcast' | 'direct';
  * Identifies a message of a session by its step and round. The message can be a broadcast or a direct
  * message.
  */
-export interface MessagePlace {
+export interface RoundAddress {
   readonly step: string;
   readonly round: string;
 }
@@ -23,7 +23,7 @@ export interface MessagePlace {
 /**
  * For one round: the function that changes the cheater's message, for each receiver that gets a changed one.
  */
-export interface Forged extends MessagePlace {
+export interface Forged extends RoundAddress {
   readonly instead: ReadonlyMap<PartyName, (honest: RoundFrame) => RoundFrame>;
 }
 
@@ -52,7 +52,7 @@ export const MESSAGE_LIMIT = 1 << 24;
 const ECHO = ' echo';
 const RIDES_ON: Readonly<Record<string, string>> = { 'presign/open': 'commit', 'schnorr/ready': 'nonces' };
 
-export const keyOf = ({ step, round }: MessagePlace): string => `${step}/${round}`;
+export const keyOf = ({ step, round }: RoundAddress): string => `${step}/${round}`;
 
 type Views = Map<string, Map<PartyName, Uint8Array>>;
 

@@ -19,7 +19,7 @@ import type * as mod from '#src/crypto/zk/mod.js';
 import type * as prm from '#src/crypto/zk/prm.js';
 
 /** Returns a Paillier key for an arbitrary modulus, without using its factors. */
-export const strangerKey = (N: bigint): PaillierKey => ({
+export const keyWithoutFactors = (N: bigint): PaillierKey => ({
   N,
   NN: N * N,
   pow: (base, exponent) => modPow(base, exponent, N),

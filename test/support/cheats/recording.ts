@@ -6,7 +6,7 @@ import { decode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { decodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
 import type { Intercept } from '../protocol/memory-network.js';
-import { keyOf, MESSAGE_LIMIT, type MessagePlace, type Part } from './cheat.js';
+import { keyOf, MESSAGE_LIMIT, type Part, type RoundAddress } from './cheat.js';
 
 export interface Sent {
   readonly from: PartyName;
@@ -29,12 +29,12 @@ export class Recording {
     return this.#sent.filter((sent) => sent.from === from && sent.to === to);
   }
 
-  find(place: MessagePlace, from: PartyName, to: PartyName): Sent | undefined {
+  find(place: RoundAddress, from: PartyName, to: PartyName): Sent | undefined {
     return this.between(from, to).find(({ frame }) => keyOf(frame) === keyOf(place));
   }
 
   /** Returns the decoded part of a message, or undefined if there is no such message or part. */
-  part(place: MessagePlace, part: Part, from: PartyName, to: PartyName): PlainData | undefined {
+  part(place: RoundAddress, part: Part, from: PartyName, to: PartyName): PlainData | undefined {
     const body = this.find(place, from, to)?.frame[part];
     return body ? decode(body, MESSAGE_LIMIT) : undefined;
   }

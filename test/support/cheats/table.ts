@@ -22,14 +22,14 @@ import {
   perform,
   VICTIM,
 } from './attacks.js';
-import { type Cheat, forge, keyOf, MESSAGE_LIMIT, type MessagePlace, type Part } from './cheat.js';
+import { type Cheat, forge, keyOf, MESSAGE_LIMIT, type Part, type RoundAddress } from './cheat.js';
 import { commitmentTo } from './commitments.js';
 import { mutationsOf } from './mutations.js';
 import { ABSENT, type Absent, at, leafPaths, samePlain, withAt } from './plain.js';
 import { Recording } from './recording.js';
 import { CHEAT, type Scenario } from './scenarios.js';
 
-export interface Field extends MessagePlace, SchemaField {
+export interface Field extends RoundAddress, SchemaField {
   readonly part: Part;
   readonly schema: z.ZodType;
 }
@@ -184,7 +184,7 @@ export class Table {
   }
 
   /** Returns the parties that receive the cheater's message in this round. */
-  receivers(place: MessagePlace): readonly PartyName[] {
+  receivers(place: RoundAddress): readonly PartyName[] {
     return this.#scenario.parties
       .filter((party) => party !== CHEAT)
       .filter((to) => this.#recording.find(place, CHEAT, to));
@@ -194,7 +194,7 @@ export class Table {
    * Returns the fields that the cheater sent in the honest run. For a list, only the first and the last item
    * are included.
    */
-  sentFields(place: MessagePlace): readonly string[] {
+  sentFields(place: RoundAddress): readonly string[] {
     const [to = ''] = this.receivers(place);
     return PARTS.flatMap((part) => {
       const value = this.#recording.part(place, part, CHEAT, to);
@@ -349,7 +349,7 @@ export class Table {
   }
 
   /** Returns the attacks on the whole message that the cheater sends to the victim in this round. */
-  wholeRows(place: MessagePlace): readonly WholeRow[] {
+  wholeRows(place: RoundAddress): readonly WholeRow[] {
     const sent = this.#recording.between(CHEAT, VICTIM);
     const index = sent.findIndex(({ frame }) => keyOf(frame) === keyOf(place));
     const message = sent[index];

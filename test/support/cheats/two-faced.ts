@@ -43,10 +43,10 @@ export function twoFaced(parties: readonly PartyName[], { cheat, victim, lie }: 
   return (from, to, bytes) => {
     const frame = decodeFrame(bytes);
     if (frame.kind !== 'round') return undefined;
-    const told = from === cheat && to === victim ? { ...frame, ...lie(frame) } : frame;
+    const delivered = from === cheat && to === victim ? { ...frame, ...lie(frame) } : frame;
     const place = `${frame.step}/${frame.round}`;
     note(from, place, from, frame.broadcast);
-    note(to, place, from, told.broadcast);
-    return [encodeFrame(from === cheat ? coveredUp(told, to) : told)];
+    note(to, place, from, delivered.broadcast);
+    return [encodeFrame(from === cheat ? coveredUp(delivered, to) : delivered)];
   };
 }

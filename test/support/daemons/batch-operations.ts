@@ -66,7 +66,10 @@ export const epochsAt = ({ keystore }: TestDaemon): Record<string, number> =>
   );
 
 /** Returns the problems that `audit verify` finds in the logs of these parties. */
-export async function faultsOf(daemons: Daemons, parties: readonly string[]): Promise<readonly string[]> {
+export async function auditProblemsOf(
+  daemons: Daemons,
+  parties: readonly string[],
+): Promise<readonly string[]> {
   for (const self of parties) daemons.linesOf(self);
   const logs = parties.map((self) => join(daemons.homes.folderOf(self), AUDIT_FILE));
   const { faults } = await verifyLogs(logs, { peopleChecker: () => new RecordedApprovals() });

@@ -155,11 +155,7 @@ export class DaemonProcesses {
   }
 
   /** Runs a command through the control socket of `self`. Throws if the daemon answers with an error. */
-  order<N extends CommandName>(
-    self: PartyName,
-    name: N,
-    params: CommandParams<N>,
-  ): Promise<CommandResult<N>> {
+  call<N extends CommandName>(self: PartyName, name: N, params: CommandParams<N>): Promise<CommandResult<N>> {
     return runCommand({ socket: this.socketOf(self) }, name, params);
   }
 
@@ -174,12 +170,12 @@ export class DaemonProcesses {
   }
 
   status(self: PartyName): Promise<Status> {
-    return this.order(self, 'status', {});
+    return this.call(self, 'status', {});
   }
 
   /** Returns the open requests at `self`. */
   async requests(self: PartyName): Promise<readonly RequestDescription[]> {
-    return (await this.order(self, 'requests', {})).requests;
+    return (await this.call(self, 'requests', {})).requests;
   }
 
   /**
@@ -206,7 +202,7 @@ export class DaemonProcesses {
   async approve(parties: readonly PartyName[]): Promise<void> {
     for (const self of parties) {
       const { id } = await this.waiting(self);
-      await this.order(self, 'approve', { id });
+      await this.call(self, 'approve', { id });
     }
   }
 

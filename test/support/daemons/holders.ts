@@ -85,7 +85,7 @@ export class Holders {
     await settled();
   }
 
-  async order<N extends OperationName>(
+  async runOperation<N extends OperationName>(
     self: PartyName,
     name: N,
     params: ParamsOf<N>,

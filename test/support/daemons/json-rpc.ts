@@ -34,7 +34,7 @@ export interface Answer {
   };
 }
 
-export interface Way {
+export interface EndpointCallOptions {
   /** The part of the URL after `/v1/ethereum/`. */
   readonly at?: string | undefined;
   /** A request id. If it is set, `DELETE /v1/requests/ID` is sent instead of the JSON-RPC call. */
@@ -123,9 +123,9 @@ export class JsonRpcEndpoint {
    * alice has started to handle that call.
    */
   arrival<T>(call: () => Promise<T>): { readonly answer: Promise<T>; readonly arrived: Promise<unknown> } {
-    const ordering = mock.method(Transactions.prototype, 'submit');
-    const arrived = until(() => ordering.mock.callCount(), 'the call arrives').finally(() =>
-      ordering.mock.restore(),
+    const submitSpy = mock.method(Transactions.prototype, 'submit');
+    const arrived = until(() => submitSpy.mock.callCount(), 'the call arrives').finally(() =>
+      submitSpy.mock.restore(),
     );
     return { answer: call(), arrived };
   }
@@ -142,33 +142,50 @@ export class JsonRpcEndpoint {
     return this.logged.filter((line) => line.includes('"status"')).length;
   }
 
-  async post(body: string, way?: Way): Promise<{ readonly status: number; readonly text: string }> {
-    const response = await this.begin(body, way);
+  async post(
+    body: string,
+    options?: EndpointCallOptions,
+  ): Promise<{ readonly status: number; readonly text: string }> {
+    const response = await this.begin(body, options);
     return { status: response.statusCode!, text: (await response.toArray()).join('') };
   }
 
   /** Sends an HTTP request, and returns the response without reading its body. */
-  begin(body: string, way: Way = {}): Promise<IncomingMessage> {
-    const { at = String(CHAIN), client = this.client, signal, withdraws } = way;
+  begin(body: string, options: EndpointCallOptions = {}): Promise<IncomingMessage> {
+    const { at = String(CHAIN), client = this.client, signal, withdraws } = options;
     const [method, path] = withdraws
       ? ['DELETE', `/v1/requests/${withdraws}`]
       : ['POST', `/v1/ethereum/${at}`];
-    const headers = { authorization: `Bearer ${client.accessKeyId}.${secretText(client)}`, ...way.headers };
-    const place = { host: '127.0.0.1', port: this.port, servername: 'localhost', ca: this.authority.cert };
+    const headers = {
+      authorization: `Bearer ${client.accessKeyId}.${secretText(client)}`,
+      ...options.headers,
+    };
+    const target = { host: '127.0.0.1', port: this.port, servername: 'localhost', ca: this.authority.cert };
     return new Promise((resolve, reject) => {
-      const sent = request({ ...place, method, path, headers, signal }, resolve).on('error', reject);
-      sent.end(body, () => way.hangsUp && sent.destroy());
+      const sent = request({ ...target, method, path, headers, signal }, resolve).on('error', reject);
+      sent.end(body, () => options.hangsUp && sent.destroy());
     });
   }
 
-  async call(method: string, params: readonly unknown[] = [], way?: Way): Promise<Answer> {
-    const { status, text } = await this.post(JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }), way);
+  async call(
+    method: string,
+    params: readonly unknown[] = [],
+    options?: EndpointCallOptions,
+  ): Promise<Answer> {
+    const { status, text } = await this.post(
+      JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }),
+      options,
+    );
     assert.equal(status, 200, text);
     return JSON.parse(text);
   }
 
-  async result(method: string, params: readonly unknown[] = [], way?: Way): Promise<string> {
-    const { result, error } = await this.call(method, params, way);
+  async result(
+    method: string,
+    params: readonly unknown[] = [],
+    options?: EndpointCallOptions,
+  ): Promise<string> {
+    const { result, error } = await this.call(method, params, options);
     assert.equal(error, undefined);
     return result!;
   }

@@ -187,7 +187,7 @@ export class Payments implements Disposable {
   }
 
   /** Returns each party's spend total, as stored on its disk. */
-  sums(): number[] {
+  spendTotals(): number[] {
     return this.daemons.homes.parties.map((self) => {
       const { policy } = this.daemons.at(self).context.policyApprovals.file;
       const spending = new Spending(folderOnDisk(this.daemons.homes.folderOf(self)));
@@ -196,7 +196,7 @@ export class Payments implements Disposable {
   }
 
   /** Returns the distinct partial signatures that `self` has sent. */
-  sharesOf(self: PartyName): Set<string> {
+  partialSignaturesOf(self: PartyName): Set<string> {
     const frames = this.sent.filter(sends(self, SHARE)).map(({ frame }) => frame);
     return new Set(frames.flatMap((frame) => (frame.kind === 'round' ? [toHex(frame.direct!)] : [])));
   }
@@ -212,10 +212,10 @@ export class Payments implements Disposable {
         .flatMap((record) => (record.event === 'done' ? (record.signatures ?? []) : []))
         .map((signature) => ({ self, signature })),
     );
-    const told = ends.flatMap((end) => (end.state === 'done' ? (end.outcome.signatures ?? []) : []));
+    const reported = ends.flatMap((end) => (end.state === 'done' ? (end.outcome.signatures ?? []) : []));
     const all = new Set([
       ...logged.map(({ signature }) => signature),
-      ...told.map(({ bytes }) => toHex(bytes)),
+      ...reported.map(({ bytes }) => toHex(bytes)),
     ]);
     assert.equal(all.size, 1);
     const key = this.sharing.publicKey.toUncompressed();

@@ -54,7 +54,7 @@ export const refusalWith =
  * An offset into data whose length is not known yet. Small offsets are the most frequent, because headers are
  * at the start.
  */
-const place = fc.oneof(fc.nat(48), fc.nat());
+const anyOffset = fc.oneof(fc.nat(48), fc.nat());
 
 /** Boundary values for lengths and counts, encoded in 1, 2, 4 or 8 bytes. */
 const extreme = fc
@@ -119,7 +119,7 @@ const changeOf = (at: number, length: number, other: number, inserted: Uint8Arra
 const change: fc.Arbitrary<Change> = fc
   .tuple(
     fc.nat(7),
-    place,
+    anyOffset,
     fc.oneof(fc.nat(8), fc.nat(2000)),
     fc.nat(),
     fc.oneof(extreme, cborHead, fc.uint8Array({ maxLength: 40 })),
@@ -174,10 +174,10 @@ export const plainData: fc.Arbitrary<PlainData> = fc.letrec<{ plain: PlainData }
 })).plain;
 
 /** Returns the path of every node in a tree of arrays and objects, starting with the root. */
-function placesOf(tree: unknown, path: readonly PropertyKey[] = []): (readonly PropertyKey[])[] {
+function pathsOf(tree: unknown, path: readonly PropertyKey[] = []): (readonly PropertyKey[])[] {
   if (typeof tree !== 'object' || tree === null || tree instanceof Uint8Array) return [path];
   const entries: [PropertyKey, unknown][] = Array.isArray(tree) ? [...tree.entries()] : Object.entries(tree);
-  return [path, ...entries.flatMap(([name, item]) => placesOf(item, [...path, name]))];
+  return [path, ...entries.flatMap(([name, item]) => pathsOf(item, [...path, name]))];
 }
 
 /** Returns a copy of `tree` in which `edit` has been applied to the value at `path`. */
@@ -235,8 +235,8 @@ export const spoiledData = <T>(honest: fc.Arbitrary<T>, value: fc.Arbitrary<T>):
     .tuple(honest, fc.array(fc.tuple(fc.nat(), edit(value)), { minLength: 1, maxLength: 3 }))
     .map(([tree, edits]) =>
       edits.reduce((spoilt, [at, each]) => {
-        const places = placesOf(spoilt);
-        return edited(spoilt, places[at % places.length]!, each);
+        const paths = pathsOf(spoilt);
+        return edited(spoilt, paths[at % paths.length]!, each);
       }, tree),
     );
 

@@ -100,7 +100,7 @@ async function within(millis: number, event: Promise<unknown>): Promise<void> {
   time.abort();
 }
 
-const told = (kill: Kill | undefined): string => (kill ? ` (${Object.values(kill).join(' ')})` : '');
+const describeKill = (kill: Kill | undefined): string => (kill ? ` (${Object.values(kill).join(' ')})` : '');
 
 export class KilledParties {
   readonly #cwd: string;
@@ -255,7 +255,9 @@ export class KilledParties {
       assert.ok(FAIR_ENDS.includes(status), stderr);
     }
     const ended = await all;
-    const ends = processes.map(({ self }, at) => `${self}${told(victims.get(self))} ${ended[at]!.status}`);
+    const ends = processes.map(
+      ({ self }, at) => `${self}${describeKill(victims.get(self))} ${ended[at]!.status}`,
+    );
     const more = again.length > 0 ? `, ${again.map(({ self }) => self).join()} started again` : '';
     this.history.push(`${args.join(' ')}: ${ends.join(', ')}${more}, within ${millis} ms`);
     return ended;

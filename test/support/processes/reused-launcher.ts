@@ -9,7 +9,7 @@ import { PassThrough } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { useStoredPrimes } from './stored-primes-job.js';
 
-export interface Order {
+export interface CommandInvocation {
   readonly args: readonly string[];
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
@@ -101,7 +101,7 @@ async function isBusy(): Promise<boolean> {
   return true;
 }
 
-async function run({ args, cwd, env, storedPrimes, input, marker }: Order): Promise<Outcome> {
+async function run({ args, cwd, env, storedPrimes, input, marker }: CommandInvocation): Promise<Outcome> {
   const undo = [process, process.stdout, process.stderr].map(listenersKept);
   if (storedPrimes) undo.push(useStoredPrimes(args));
   process.chdir(cwd);
@@ -126,5 +126,5 @@ shareThread();
 noteTimers();
 // This variable is set by ../shortcuts.ts.
 if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined) await import('../shortcuts.js');
-process.on('message', async (order: Order) => process.send?.(await run(order)));
+process.on('message', async (invocation: CommandInvocation) => process.send?.(await run(invocation)));
 process.on('disconnect', () => exit());

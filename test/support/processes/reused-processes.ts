@@ -9,7 +9,7 @@ import type { Readable } from 'node:stream';
 import { after } from 'node:test';
 import { TORTURE } from '../torture.js';
 import type { CommandOptions, Ended } from './command.js';
-import type { Order, Outcome } from './reused-launcher.js';
+import type { CommandInvocation, Outcome } from './reused-launcher.js';
 
 const REUSED_LAUNCHER = new URL('./reused-launcher.js', import.meta.url);
 
@@ -40,8 +40,8 @@ export function runReused(args: readonly string[], options: CommandOptions): Pro
     Object.values(others).some((value) => value !== undefined) ||
     Object.keys(env).some((name) => name.startsWith('NODE_') && env[name] !== process.env[name]);
   if (!isReusing || isSpecial) return undefined;
-  const order = { args, cwd: String(cwd), env: { ...env }, storedPrimes, input, marker: randomUUID() };
-  return run(idle.pop() ?? launch(), order);
+  const invocation = { args, cwd: String(cwd), env: { ...env }, storedPrimes, input, marker: randomUUID() };
+  return run(idle.pop() ?? launch(), invocation);
 }
 
 function launch(): ChildProcess {
@@ -63,11 +63,11 @@ async function end(child: ChildProcess): Promise<void> {
   await closed;
 }
 
-async function run(child: ChildProcess, order: Order): Promise<Ended> {
+async function run(child: ChildProcess, invocation: CommandInvocation): Promise<Ended> {
   const [stdout, stderr, { status, isClean }] = await Promise.all([
-    textBefore(order.marker, child.stdout!),
-    textBefore(order.marker, child.stderr!),
-    outcomeOf(child, order),
+    textBefore(invocation.marker, child.stdout!),
+    textBefore(invocation.marker, child.stderr!),
+    outcomeOf(child, invocation),
   ]);
   if (isClean) idle.push(child);
   else await end(child);
@@ -75,14 +75,14 @@ async function run(child: ChildProcess, order: Order): Promise<Ended> {
 }
 
 /** Sends a command to the process, and waits until the command has finished or the process has exited. */
-function outcomeOf(child: ChildProcess, order: Order): Promise<Outcome> {
+function outcomeOf(child: ChildProcess, invocation: CommandInvocation): Promise<Outcome> {
   return new Promise((resolve) => {
     const died = (status: number | null) => resolve({ status, isClean: false });
     child.once('exit', died).once('message', (outcome: Outcome) => {
       child.off('exit', died);
       resolve(outcome);
     });
-    child.send(order);
+    child.send(invocation);
   });
 }
 

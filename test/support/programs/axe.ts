@@ -13,7 +13,7 @@ interface Violation {
  * Returns the serious and critical accessibility violations of the page, in both the light and the dark
  * colour scheme.
  */
-export async function seriousFaults(page: Page): Promise<string[]> {
+export async function seriousViolations(page: Page): Promise<string[]> {
   // Inject axe-core through the debugger. The content security policy would block a script element, but does
   // not apply to the debugger.
   await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));

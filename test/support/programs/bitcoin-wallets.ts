@@ -14,7 +14,7 @@ export const lacksWallets = (): string | false =>
   "Debian's python3-electrum or python3-pip is not here";
 
 export interface Wallets {
-  readonly ask: <Answer>(order: object) => Promise<Answer>;
+  readonly ask: <Answer>(command: object) => Promise<Answer>;
   readonly close: () => void;
 }
 
@@ -36,8 +36,8 @@ export function startWallets(): Wallets {
   });
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   return {
-    ask: async (order) => {
-      child.stdin.write(`${JSON.stringify(order)}\n`);
+    ask: async (command) => {
+      child.stdin.write(`${JSON.stringify(command)}\n`);
       const { value, done } = await lines.next();
       if (done) throw new Error('wallets.py has ended');
       const answer = JSON.parse(value);

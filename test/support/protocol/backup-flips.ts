@@ -125,7 +125,7 @@ function assertFileRefused(file: Uint8Array, i: number): void {
 }
 
 /** Parts for which the whole altered file is verified, with their first and last byte altered. */
-const WHOLE_WAY = new Set(either(['z 29'], ['seeds', 'c 0', 'z 0', 'c 29', 'z 29']));
+const FULLY_VERIFIED_PARTS = new Set(either(['z 29'], ['seeds', 'c 0', 'z 0', 'c 29', 'z 29']));
 
 /**
  * The distance between two altered bytes. It is less than 32, so every point and scalar is hit. It is odd, so
@@ -147,7 +147,7 @@ export function flipBytes(file: Uint8Array): number {
       assert.ok(refused(flipped(bytes, i)), `${name}, byte ${i}`);
       covered[offset + i] = 1;
     }
-    if (!WHOLE_WAY.has(name)) continue;
+    if (!FULLY_VERIFIED_PARTS.has(name)) continue;
     assertFileRefused(file, offset);
     assertFileRefused(file, offset + bytes.length - 1);
   }

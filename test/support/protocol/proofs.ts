@@ -185,12 +185,16 @@ export function assertSchemaBounds<P extends object>(
 ): void {
   assert.deepEqual(Object.keys(bits).sort(), Object.keys(proof).sort());
   for (const [name, value] of Object.entries(proof)) {
-    const place = (v: unknown) => ({ ...proof, [name]: Array.isArray(value) ? value.with(0, v) : v }) as P;
+    const withValue = (v: unknown) =>
+      ({ ...proof, [name]: Array.isArray(value) ? value.with(0, v) : v }) as P;
     const first: unknown = Array.isArray(value) ? value[0] : value;
     const power = 2n ** BigInt(bits[name as keyof P]);
     const [largest, tooLarge] = typeof first === 'number' ? [1, 2] : [power - 1n, power];
-    assert.doesNotThrow(() => encodeAs(schema, place(largest)), `${name} of ${bits[name as keyof P]} bits`);
-    assert.throws(() => encodeAs(schema, place(tooLarge)), `${name} too long`);
+    assert.doesNotThrow(
+      () => encodeAs(schema, withValue(largest)),
+      `${name} of ${bits[name as keyof P]} bits`,
+    );
+    assert.throws(() => encodeAs(schema, withValue(tooLarge)), `${name} too long`);
     const { [name as keyof P]: _, ...rest } = proof;
     assert.throws(() => encodeAs(schema, rest as P), `${name} missing`);
   }

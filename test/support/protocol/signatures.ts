@@ -14,7 +14,7 @@ import type { Sharing } from '#src/protocol/key-share.js';
 export const NOBLE = { 'P-256': p256, secp256k1 } as const;
 
 /** A public key, in the form that events and results report. */
-export interface ToldKey {
+export interface ReportedKey {
   readonly curve: string;
   /** The key in uncompressed SEC 1 form, in hex. */
   readonly publicKey: string;
@@ -22,7 +22,7 @@ export interface ToldKey {
 
 /** Whether OpenSSL accepts the signature (hex) of SHA-256 of `message`. */
 export function isSigned(
-  { curve, publicKey }: ToldKey,
+  { curve, publicKey }: ReportedKey,
   message: string | Uint8Array,
   signature: string,
   dsaEncoding: 'der' | 'ieee-p1363' = 'der',

@@ -120,7 +120,7 @@ export async function decide(
   [person, authenticator]: readonly [string, Authenticator],
   reason?: string,
 ): Promise<void> {
-  const { hash } = await daemons.order(self, 'approval-policy', {});
+  const { hash } = await daemons.call(self, 'approval-policy', {});
   const decision = reason === undefined ? 'approved' : 'rejected';
   const decided = {
     person,
@@ -131,7 +131,7 @@ export async function decide(
   } as const;
   const approval = authenticator.approve(id, decided, { origin: CONSOLES[self] });
   const isTaken = () =>
-    daemons.order(self, 'give-approval', { id, approval }).catch((error) => {
+    daemons.call(self, 'give-approval', { id, approval }).catch((error) => {
       if (error.message !== 'there is no open request of that id') throw error;
     });
   await until(isTaken, `${self} takes the decision of ${person}`);
@@ -177,9 +177,9 @@ async function cutOff(daemons: DaemonProcesses, self: string, key: string): Prom
 
 /** Leaves three freezes on the key: one by an operator, one by an approver, and one that has been lifted. */
 async function freeze(daemons: DaemonProcesses, key: string): Promise<void> {
-  const { hash } = await daemons.order('alice', 'approval-policy', {});
+  const { hash } = await daemons.call('alice', 'approval-policy', {});
   const byCleo = () =>
-    daemons.order('alice', 'give-freeze', {
+    daemons.call('alice', 'give-freeze', {
       freeze: signedFreeze('cleo', { key, policy: hash! }, CONSOLES.alice),
     });
   await byCleo();
@@ -189,25 +189,25 @@ async function freeze(daemons: DaemonProcesses, key: string): Promise<void> {
   await lifted;
   await daemons.atRest();
   await byCleo();
-  await daemons.order('alice', 'freeze', { key });
+  await daemons.call('alice', 'freeze', { key });
 }
 
 /** Adds clients that together use all fields, and lets one of them request a transaction over JSON-RPC. */
 async function serveClients(daemons: DaemonProcesses, api: string): Promise<void> {
   // This client makes no request, so its webhook is never called.
-  await daemons.order('alice', 'add-client', {
+  await daemons.call('alice', 'add-client', {
     name: 'shop',
     keys: ['ecdsa'],
     may: ['sign'],
     path: ['7/*'],
     webhook: 'https://shop.invalid/ends',
   });
-  const { accessKeyId, secretAccessKey } = await daemons.order('alice', 'add-client', {
+  const { accessKeyId, secretAccessKey } = await daemons.call('alice', 'add-client', {
     name: 'tools',
     keys: ['ecdsa'],
     may: ['sign', 'keygen'],
   });
-  const { ethereum: from } = await daemons.order('alice', 'public-key', { key: 'ecdsa' });
+  const { ethereum: from } = await daemons.call('alice', 'public-key', { key: 'ecdsa' });
   const fees = { gas: '0x5208', maxFeePerGas: '0x64', maxPriorityFeePerGas: '0x1' };
   const params = [{ from, to: PAYEE, value: '0x1', nonce: '0x0', ...fees }];
   const post = async (path: string, body: object, headers = {}): Promise<string> => {
@@ -242,8 +242,7 @@ export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string
   for (const self of PARTIES)
     daemons.install(self, fileURLToPath(import.meta.resolve('./dying-launcher.js')));
   await daemons.startAll();
-  for (const self of PARTIES)
-    await daemons.order(self, 'install-approvals', { text: JSON.stringify(policy) });
+  for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text: JSON.stringify(policy) });
   await daemons.request('alice', 'keygen', {
     name: 'ecdsa',
     curve: 'secp256k1',
@@ -299,11 +298,11 @@ export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string
   // charlie is down, so alice still has to send him this rejection.
   const rejected = await ask(daemons, 'alice', ...paymentOf(daemons, '0.1'));
   await decide(daemons, 'alice', rejected, ['ann', PEOPLE.ann], 'paid already');
-  await daemons.order('alice', 'request-state', { id: rejected, wait: 60_000 });
+  await daemons.call('alice', 'request-state', { id: rejected, wait: 60_000 });
   const waiting = await ask(daemons, 'alice', ...paymentOf(daemons, '0.2', { nonce: 1 }));
   await decide(daemons, 'alice', waiting, ['ann', PEOPLE.ann]);
 
-  const orders = [
+  const commands = [
     ['clients', {}],
     ['history', { key: 'ecdsa' }],
     ['kept-request', { id: paid }],
@@ -311,8 +310,8 @@ export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string
     ['request-state', { id: rejected }],
   ] as const;
   const answers = [];
-  for (const [name, params] of orders)
-    answers.push([name, params, await daemons.order('alice', name, params)] as const);
+  for (const [name, params] of commands)
+    answers.push([name, params, await daemons.call('alice', name, params)] as const);
   const ecdsa = await cutOff(daemons, 'alice', 'ecdsa');
   await daemons.stopAll();
 

@@ -111,13 +111,13 @@ export class OldCluster implements Disposable {
       });
     }
     await this.start();
-    for (const self of PARTIES) await this.order(self, 'install-approvals', { text: JSON.stringify(policy) });
+    for (const self of PARTIES) await this.call(self, 'install-approvals', { text: JSON.stringify(policy) });
     await this.untilAll('status', ({ approvalPolicy }) => approvalPolicy.otherAt.length === 0);
   }
 
   /** Adds a client at alice that may sign with the key `treasury`, and returns its bearer token. */
   async addClient(name: string): Promise<string> {
-    const added = await this.order('alice', 'add-client', { name, keys: ['treasury'], may: ['sign'] });
+    const added = await this.call('alice', 'add-client', { name, keys: ['treasury'], may: ['sign'] });
     return `${added.accessKeyId}.${added.secretAccessKey}`;
   }
 
@@ -175,7 +175,7 @@ export class OldCluster implements Disposable {
     return (await this.product.ask(self, { do: name, ...params })).findLast(({ event }) => event !== 'end');
   }
 
-  async order(self: Party, name: string, params: object = {}): Promise<Answer> {
+  async call(self: Party, name: string, params: object = {}): Promise<Answer> {
     const answer = await this.try(self, name, params);
     assert.notEqual(answer.event, 'error', `${name} at ${self}: ${answer.message}`);
     return answer;
@@ -184,7 +184,7 @@ export class OldCluster implements Disposable {
   /** Waits until every party's answer to the command `name` satisfies `isWanted`. */
   async untilAll(name: string, isWanted: (answer: Answer) => boolean): Promise<void> {
     for (const self of PARTIES)
-      await until(async () => isWanted(await this.order(self, name)), `${isWanted} at ${self}`, 300);
+      await until(async () => isWanted(await this.call(self, name)), `${isWanted} at ${self}`, 300);
   }
 
   atRest(): Promise<void> {
@@ -194,10 +194,14 @@ export class OldCluster implements Disposable {
   /** Requests a signature from alice over HTTPS as a client, and returns the response. */
   async askAsClient(token: string, body: object, waits = true): Promise<Answer> {
     const port = Number(JSON.parse(this.product.read('state/alice/settings.json')).api.address.split(':')[1]);
-    const way = { headers: { authorization: `Bearer ${token}` }, ca: this.product.read('certs/ca.pem') };
-    let reply = await this.product.fetch(port, '/v1/sign', { ...way, body });
+    const options = { headers: { authorization: `Bearer ${token}` }, ca: this.product.read('certs/ca.pem') };
+    let reply = await this.product.fetch(port, '/v1/sign', { ...options, body });
     while (waits && reply.status === 202)
-      reply = await this.product.fetch(port, `/v1/requests/${JSON.parse(reply.text).request}?wait=30s`, way);
+      reply = await this.product.fetch(
+        port,
+        `/v1/requests/${JSON.parse(reply.text).request}?wait=30s`,
+        options,
+      );
     return JSON.parse(reply.text);
   }
 
@@ -206,10 +210,10 @@ export class OldCluster implements Disposable {
    * open one. Returns the daemon's answer.
    */
   async approve(self: Party, person: string, authenticator: Authenticator, wanted?: string): Promise<Answer> {
-    const { hash: policy } = await this.order(self, 'approval-policy');
+    const { hash: policy } = await this.call(self, 'approval-policy');
     const decided = { person, decision: 'approved', until: Date.now() + 3_600_000, policy } as const;
     return await until(async () => {
-      const { requests } = await this.order(self, 'requests');
+      const { requests } = await this.call(self, 'requests');
       const id = wanted ?? requests.find(({ state }: Answer) => state === 'waiting')?.id;
       const approval = id && authenticator.approve(id, decided, { origin: CONSOLES[self] });
       const answer = id && (await this.try(self, 'give-approval', { id, approval }));
@@ -224,7 +228,7 @@ export class OldCluster implements Disposable {
    */
   async refusals({ shop, removed }: Outside['tokens']): Promise<Record<string, string>> {
     const pay = (message: Buffer) => () => this.askAsClient(shop, signing('treasury', message));
-    const orders = {
+    const calls = {
       'more than the day has left': pay(ether('0.3')),
       'the same through charlie, whom only the sum of bob stops': () =>
         this.try('charlie', 'sign', signing('treasury', ether('0.3'), ['bob', 'charlie'])),
@@ -239,7 +243,7 @@ export class OldCluster implements Disposable {
       'a client that was removed': () => this.askAsClient(removed, signing('treasury', ether('0.1'))),
     };
     const codes: Record<string, string> = {};
-    for (const [what, ask] of Object.entries(orders)) {
+    for (const [what, ask] of Object.entries(calls)) {
       const answer = await ask();
       assert.ok(answer.code, `${what}: ${JSON.stringify(answer)}`);
       codes[what] = answer.code;

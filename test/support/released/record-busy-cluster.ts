@@ -53,10 +53,10 @@ await cluster.install(policy, {
   bob: { backup: { to: '../../safe/recovery-bob.pub.pem' } },
 });
 for (const [name, attributes] of Object.entries(KEYS))
-  await cluster.order('alice', 'keygen', { name, ...attributes });
+  await cluster.call('alice', 'keygen', { name, ...attributes });
 await cluster.atRest();
 await cluster.run('backup create --all --self alice');
-await cluster.order('alice', 'refresh', { key: 'treasury' });
+await cluster.call('alice', 'refresh', { key: 'treasury' });
 await cluster.atRest();
 await cluster.run('backup create --all --out safe/bob --self bob');
 
@@ -68,19 +68,19 @@ const paid = await paying;
 assert.ok(paid.signatures, JSON.stringify(paid));
 await cluster.atRest();
 
-const { hash } = await cluster.order('alice', 'approval-policy');
-const { keyId } = await cluster.order('alice', 'public-key', { key: 'notes' });
-await cluster.order('alice', 'give-freeze', {
+const { hash } = await cluster.call('alice', 'approval-policy');
+const { keyId } = await cluster.call('alice', 'public-key', { key: 'notes' });
+await cluster.call('alice', 'give-freeze', {
   freeze: signedFreeze('cleo', { key: keyId, policy: hash }, CONSOLES.alice),
 });
-await cluster.order('bob', 'freeze', { key: 'login' });
+await cluster.call('bob', 'freeze', { key: 'login' });
 await cluster.untilAll('keys', ({ keys }) => keys.filter(({ frozen }: Answer) => frozen).length === 2);
-await cluster.order('charlie', 'suspend', { person: 'cleo', on: true });
+await cluster.call('charlie', 'suspend', { person: 'cleo', on: true });
 await cluster.untilAll('approval-policy', ({ people }) => people.some(({ suspended }: Answer) => suspended));
 
 const open = {
   payment: (await cluster.askAsClient(token, payment('waiting', true), false)).request,
-  unfreeze: (await cluster.order('alice', 'unfreeze', { key: 'notes', detach: true })).id,
+  unfreeze: (await cluster.call('alice', 'unfreeze', { key: 'notes', detach: true })).id,
 };
 for (const id of Object.values(open)) {
   assert.ok(id);
@@ -95,7 +95,7 @@ const commands: (readonly [string, object])[] = [
 ];
 const answers = [];
 for (const [name, fields] of commands)
-  answers.push([name, fields, await cluster.order('alice', name, fields)] as const);
+  answers.push([name, fields, await cluster.call('alice', name, fields)] as const);
 await cluster.interrupt();
 
 const passkeys = { ann: PEOPLE.ann.save(), bea: PEOPLE.bea.save(), cleo: PEOPLE.cleo.save() };

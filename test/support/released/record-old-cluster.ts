@@ -45,7 +45,7 @@ using cluster = new OldCluster(resolve(checkout));
  */
 async function approved(name: string, params: object, ...people: (keyof typeof PEOPLE)[]): Promise<Answer> {
   await cluster.atRest();
-  const result = cluster.order('alice', name, params);
+  const result = cluster.call('alice', name, params);
   for (const [at, person] of people.entries()) await cluster.approve(PARTIES[at]!, person, PEOPLE[person]);
   return await result;
 }
@@ -54,11 +54,11 @@ async function approved(name: string, params: object, ...people: (keyof typeof P
 async function enrol(person: string): Promise<Authenticator> {
   const authenticator = new Authenticator();
   const { passkey } = authenticator;
-  const { hash: policy } = await cluster.order('alice', 'approval-policy');
+  const { hash: policy } = await cluster.call('alice', 'approval-policy');
   const decided = { person, decision: 'approved', until: Date.now() + 3_600_000, policy } as const;
   for (const self of ['alice', 'bob'] as const) {
     const proof = authenticator.approve(enrolmentId(person, passkey), decided, { origin: CONSOLES[self] });
-    await cluster.order(self, 'enrol', { person, passkey, proof });
+    await cluster.call(self, 'enrol', { person, passkey, proof });
     await cluster.untilAll('approval-policy', ({ enrolments }) => enrolments.length > 0);
   }
   return authenticator;
@@ -72,35 +72,35 @@ await approved('refresh', { key: 'treasury' });
 const dora = await enrol('dora');
 const second = {
   ...first,
-  previous: (await cluster.order('alice', 'approval-policy')).hash,
+  previous: (await cluster.call('alice', 'approval-policy')).hash,
   people: { ...first.people, dora: { passkeys: [dora.passkey] } },
   groups: { treasury: ['ann', 'bea', 'cleo', 'dora'] },
 };
 const { hash } = await approved('approvals', { text: JSON.stringify(second) }, 'ann', 'bea').then(() =>
-  cluster.order('alice', 'approval-policy'),
+  cluster.call('alice', 'approval-policy'),
 );
 await cluster.untilAll('approval-policy', (policy) => policy.hash === hash);
 await enrol('erik');
 
 const tokens = { shop: await cluster.addClient('shop'), removed: await cluster.addClient('removed') };
-await cluster.order('alice', 'remove-client', { name: 'removed' });
+await cluster.call('alice', 'remove-client', { name: 'removed' });
 const results = [
   await cluster.askAsClient(tokens.shop, signing('treasury', ether('0.5'))),
   await cluster.askAsClient(tokens.shop, signing('treasury', ether('0.3', { nonce: 1 }))),
   await approved('sign', signing('treasury', dollars(1_000n)), 'cleo', 'bea'),
   await approved('sign', signing('login', 'before the upgrade')),
 ];
-await cluster.order('alice', 'suspend', { person: 'cleo', on: true });
+await cluster.call('alice', 'suspend', { person: 'cleo', on: true });
 await cluster.untilAll('approval-policy', ({ people }) => people.some(({ suspended }: Answer) => suspended));
 
 const outside: Outside = {
   passkeys: { ann: PEOPLE.ann.save(), bea: PEOPLE.bea.save(), cleo: PEOPLE.cleo.save(), dora: dora.save() },
   tokens,
   keys: {
-    treasury: await cluster.order('alice', 'public-key', { key: 'treasury' }),
-    login: await cluster.order('alice', 'public-key', { key: 'login' }),
+    treasury: await cluster.call('alice', 'public-key', { key: 'treasury' }),
+    login: await cluster.call('alice', 'public-key', { key: 'login' }),
   },
-  policy: await cluster.order('alice', 'approval-policy'),
+  policy: await cluster.call('alice', 'approval-policy'),
   signatures: results.map(({ signatures }) => signatures[0].der),
   refusals: await cluster.refusals(tokens),
 };

@@ -102,13 +102,12 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   // not point into the checkout.
   const backUp = async (self: string, key: string, name: string): Promise<void> => {
     const backup = { to: readRecipientText(join(folder, `${self}.to`)), file: join(daemons.cwd, name) };
-    await daemons.order(self, 'backup', { key, backup });
+    await daemons.call(self, 'backup', { key, backup });
     cpSync(backup.file, join(folder, name));
   };
   for (const self of PARTIES) daemons.configure(self, settings(self));
   await daemons.startAll();
-  for (const self of PARTIES)
-    await daemons.order(self, 'install-approvals', { text: JSON.stringify(policy) });
+  for (const self of PARTIES) await daemons.call(self, 'install-approvals', { text: JSON.stringify(policy) });
 
   await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
   await daemons.request('bob', 'refresh', { key: 'treasury' });
@@ -136,18 +135,18 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   await daemons.request('alice', 'delete', { key: 'moved', days: 365 });
 
   await daemons.atRest();
-  const { hash: previous } = await daemons.order('alice', 'approval-policy', {});
+  const { hash: previous } = await daemons.call('alice', 'approval-policy', {});
   const changed = daemons.request('charlie', 'approvals', { text: JSON.stringify({ ...policy, previous }) });
   await decideAtProcess(daemons, 'alice', 'ann');
   await decideAtProcess(daemons, 'bob', 'bea');
   await changed;
-  await daemons.order(
+  await daemons.call(
     'alice',
     'enrol',
     await firstUseAtProcess(daemons, 'alice', 'dora', new Authenticator()),
   );
-  await daemons.order('alice', 'suspend', { person: 'cleo', on: true });
-  await daemons.order('alice', 'add-client', { name: 'shop', keys: ['wallet'], may: ['sign'] });
+  await daemons.call('alice', 'suspend', { person: 'cleo', on: true });
+  await daemons.call('alice', 'add-client', { name: 'shop', keys: ['wallet'], may: ['sign'] });
   await daemons.atRest();
   await daemons.stopAll();
 

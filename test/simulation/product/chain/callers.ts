@@ -10,8 +10,8 @@ import type { Observation } from '../model/trace.js';
 import type { Step } from '../plan.js';
 import { GWEI } from './chain.js';
 import { PATIENT, type Patience, type RpcAnswer } from './endpoint.js';
+import type { Fees, Payment } from './intended-payments.js';
 import { hexOf, USUAL_TIP } from './node.js';
-import type { Fees, Payment } from './orders.js';
 
 /**
  * The optional fields of a call, which the caller may leave to the daemon. `nonce` also records where the
@@ -86,7 +86,7 @@ export class Callers {
   async speedUp(id: string, approveAfter: number | undefined): Promise<void> {
     const { payment, nonce } = this.#transactionOf(id);
     const fees = this.#cluster.endpoint.orders.feesFor({ ...payment, approveAfter }, doubled(payment));
-    await this.#order(payment, { nonce: this.#advised(nonce), fees });
+    await this.#sendTransaction(payment, { nonce: this.#advised(nonce), fees });
   }
 
   /** Replaces the transaction of request `id` with a transfer of 0 ETH to the account itself. */
@@ -139,7 +139,7 @@ export class Callers {
       }
       if (choices.nonce?.from === 'advice')
         choices = { ...choices, nonce: this.#advised(choices.nonce.value) };
-      const { result, error } = (await this.#order(payment, choices, step)) ?? {};
+      const { result, error } = (await this.#sendTransaction(payment, choices, step)) ?? {};
       const isPrevious = previous !== undefined && error?.message.includes(previous) === true;
       // Query the hash, as tools do. Once the client has done so, the daemon treats an identical call as a
       // new payment.
@@ -181,10 +181,14 @@ export class Callers {
       reverts: false,
       approveAfter: 500,
     });
-    await this.#order(payment, { nonce: this.#advised(nonce), fees: orders.feesFor(payment, fees), cancels });
+    await this.#sendTransaction(payment, {
+      nonce: this.#advised(nonce),
+      fees: orders.feesFor(payment, fees),
+      cancels,
+    });
   }
 
-  async #order(
+  async #sendTransaction(
     { number: payment, to, value }: Payment,
     { nonce, fees, cancels }: Choices,
     patience: Patience = PATIENT,
@@ -197,8 +201,8 @@ export class Callers {
     cluster.note({ type: 'ordered', party, call, payment, nonce, tip, cancels });
     const numbers = Object.entries({ value, ...fees, ...(nonce && { nonce: nonce.value }) });
     const fields = Object.fromEntries(numbers.map(([name, number]) => [name, hexOf(number)]));
-    const order = { from: endpoint.orders.account, to, ...fields };
-    const answer = await endpoint.call('eth_sendTransaction', [order], patience);
+    const params = { from: endpoint.orders.account, to, ...fields };
+    const answer = await endpoint.call('eth_sendTransaction', [params], patience);
     if (answer === undefined) return undefined;
     const { result: hash, error } = answer;
     const code = error?.data?.code;

@@ -17,8 +17,8 @@ import { Disconnected, type Running, type Site } from '../site.js';
 import { Chain } from './chain.js';
 import { endpointOf } from './draws.js';
 import { urlOf } from './http.js';
+import { IntendedPayments } from './intended-payments.js';
 import { Node } from './node.js';
-import { Orders } from './orders.js';
 
 // Load the libraries now. Loading takes real time, which must not pass during a simulated run.
 await preload('chains');
@@ -48,7 +48,7 @@ export class Endpoint {
   readonly party: string;
   readonly chain: Chain;
   readonly node: Node;
-  readonly orders: Orders;
+  readonly orders: IntendedPayments;
   /** Set to true when the run's final phase begins. Callers get no answers after that. */
   isClosed = false;
   readonly #cluster: Cluster;
@@ -58,7 +58,7 @@ export class Endpoint {
     this.#cluster = cluster;
     this.party = endpointOf(cluster.plan);
     this.chain = new Chain(cluster, this.party);
-    this.orders = new Orders(cluster);
+    this.orders = new IntendedPayments(cluster);
     this.node = new Node(cluster, this.chain, this.orders);
   }
 
@@ -150,7 +150,7 @@ export class Endpoint {
         nodes: [{ chain: 1, url: urlOf(this.node.serverFor(party), end.signal) }],
         most: 1_000,
         failed: (error) => this.#failed(running, error),
-        warn: ({ message }) => world.tell(party, `warns: ${message}`),
+        warn: ({ message }) => world.log(party, `warns: ${message}`),
       });
       this.#served.set(running, endpoint);
     } catch (error) {

@@ -8,7 +8,7 @@ import type { Cluster } from '../cluster.js';
 import { SECOND, type Step } from '../plan.js';
 import { type Chain, type ChainTransaction, FINAL_DEPTH, GWEI, type MinedTransaction } from './chain.js';
 import type { Reply, Server } from './http.js';
-import type { Orders, RawFields } from './orders.js';
+import type { IntendedPayments, RawFields } from './intended-payments.js';
 
 export const USUAL_TIP = GWEI;
 
@@ -28,7 +28,7 @@ class RpcError extends Error {
 export class Node {
   readonly #cluster: Cluster;
   readonly #chain: Chain;
-  readonly #orders: Orders;
+  readonly #orders: IntendedPayments;
   /** The active failures, each with the number of the block in which it began. */
   readonly #faults = new Map<Step<Fault>, number>();
   /** The transactions that the node still shows although the sequencer has lost them, keyed by nonce. */
@@ -39,7 +39,7 @@ export class Node {
    */
   readonly #kept: ChainTransaction[] = [];
 
-  constructor(cluster: Cluster, chain: Chain, orders: Orders) {
+  constructor(cluster: Cluster, chain: Chain, orders: IntendedPayments) {
     this.#cluster = cluster;
     this.#chain = chain;
     this.#orders = orders;
@@ -68,10 +68,7 @@ export class Node {
       if (world.time < pauseUntil) this.#cluster.note({ type: 'hurried', party, method });
       travel(() => {
         const given = this.#replyTo(method, params);
-        world.tell(
-          'node',
-          () => `${method} ${JSON.stringify(params).slice(0, 90)}: ${JSON.stringify(given)}`,
-        );
+        world.log('node', () => `${method} ${JSON.stringify(params).slice(0, 90)}: ${JSON.stringify(given)}`);
         if (given === undefined) return;
         travel(() => {
           const seconds = 'headers' in given ? Number(given.headers['retry-after'] ?? 0) : 0;

@@ -27,7 +27,7 @@ export interface Fees {
 /** The fields of a decoded transaction. All transactions are of type 2, because the chain has a base fee. */
 export type RawFields = Fees & { readonly nonce: bigint; readonly to: string; readonly value: bigint };
 
-export class Orders {
+export class IntendedPayments {
   /** The address of the treasury, once a caller has asked for it. */
   account: string | undefined;
   readonly #cluster: Cluster;
