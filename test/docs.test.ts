@@ -339,8 +339,8 @@ test('each function in "The way of a payment" is declared in the file that it li
     assert.equal(Number(number), index + 1);
     const [, , path] = [...first.matchAll(link)][0] ?? [];
     assert.ok(path, `step ${number} links to no function`);
-    // A function without a link is in the file of its row. Its `#` or a capital letter tells it from the names
-    // of messages and records.
+    // A function without a link is in the file of its row. Its `#` or a capital letter tells it from the
+    // names of messages and records.
     for (const name of matches(text.replace(link, ''), /`(#\w+|[a-z]*[A-Z][A-Za-z]*)`/g))
       assert.ok(declares(path, name), `${path}: ${name}`);
   }

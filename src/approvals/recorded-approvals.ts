@@ -78,8 +78,8 @@ export class RecordedApprovals {
    */
   readonly #liftings = new Map<string, Map<PartyName, string>>();
   /**
-   * `#previousHash` is the hash of the previous record. `#isLogComplete` is true if the log has been read without gaps from
-   * its first record.
+   * `#previousHash` is the hash of the previous record. `#isLogComplete` is true if the log has been read
+   * without gaps from its first record.
    */
   #previousHash: string | undefined;
   #isLogComplete = false;

@@ -85,8 +85,8 @@ const LIMIT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
  * Returns how much a failed field adds to a rule's distance from the request. A field in
  * {@link SUBJECT_FIELDS} adds `MAX_REASONS`, and most other fields add 1.
  *
- * `namesCalledContract` is true if the rule names the contract that the request calls. Such a rule was probably written
- * for this request, so a failure of `asset` or `allow` adds only 1.
+ * `namesCalledContract` is true if the rule names the contract that the request calls. Such a rule was
+ * probably written for this request, so a failure of `asset` or `allow` adds only 1.
  */
 function weightOf(field: ConditionFailure['field'], namesCalledContract: boolean): number {
   // A rule with an infinite distance is left out of the explanation. Clients see the explanation, and must

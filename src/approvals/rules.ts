@@ -251,9 +251,9 @@ function notApproved(judged: readonly EvaluatedRule[]): PolicyEvaluation {
   const sorted = judged
     .filter(({ distance = 0 }) => Number.isFinite(distance))
     .toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
-  // `subjectMismatches` counts the essential fields, such as `function`, in which a rule differs from the request.
-  // Always list the rules that differ in only one such field, because the requester may have had such a rule
-  // in mind.
+  // `subjectMismatches` counts the essential fields, such as `function`, in which a rule differs from the
+  // request. Always list the rules that differ in only one such field, because the requester may have had
+  // such a rule in mind.
   const maxMismatches = Math.max(1, subjectMismatches(sorted[0]?.distance ?? 0));
   const nearest = sorted.filter(({ distance = 0 }) => subjectMismatches(distance) <= maxMismatches);
   return {

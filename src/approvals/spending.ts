@@ -245,8 +245,8 @@ export class Spending {
   /**
    * Returns this party's own entries, for a peer that has lost its state folder. Only entries that still
    * count at the time `agreed` are included. `agreed` can be earlier than `now` while the peers have not
-   * confirmed this party's clock. If there are more than `maxEntries` entries, the entries of each rule are merged
-   * into one.
+   * confirmed this party's clock. If there are more than `maxEntries` entries, the entries of each rule are
+   * merged into one.
    */
   recent(now: Date, maxEntries: number, agreed = now.getTime()): readonly SpendEntry[] {
     const time = now.getTime();

@@ -28,7 +28,8 @@ function missingText({ keys, complete, missing }: BackupStatusReport, maxNamedKe
 }
 
 /**
- * Returns the lines that `status` prints about backups. At most `maxNamedKeys` keys are named as lacking a backup.
+ * Returns the lines that `status` prints about backups. At most `maxNamedKeys` keys are named as lacking a
+ * backup.
  */
 export function backupStatusLines(backups: BackupStatusReport, maxNamedKeys?: number): string[] {
   const { keys, missing, problems = [], hints = [] } = backups;

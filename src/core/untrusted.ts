@@ -60,8 +60,8 @@ function shortened(safe: string, max: number): string {
 }
 
 /**
- * If the length limit is at least `MIN_LIMIT_FOR_WORD_CUT` characters, `shortened` cuts the text at a space. It cuts inside
- * a word only if there is no space within the last `LONGEST_WORD` characters before the limit.
+ * If the length limit is at least `MIN_LIMIT_FOR_WORD_CUT` characters, `shortened` cuts the text at a space.
+ * It cuts inside a word only if there is no space within the last `LONGEST_WORD` characters before the limit.
  */
 const MIN_LIMIT_FOR_WORD_CUT = 200;
 const LONGEST_WORD = 70;

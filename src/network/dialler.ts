@@ -32,8 +32,8 @@ export class Dialler {
   readonly #sockets = new Set<TLSSocket>();
 
   /**
-   * `route` returns the peer's current address, and is called before each connection attempt. `handshake` runs
-   * the handshake on a connected socket, and attaches the resulting connection to `link`.
+   * `route` returns the peer's current address, and is called before each connection attempt. `handshake`
+   * runs the handshake on a connected socket, and attaches the resulting connection to `link`.
    */
   constructor(
     link: Link,

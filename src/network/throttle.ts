@@ -35,8 +35,8 @@ export class Throttle<T> {
 
   /**
    * Writes `item` now, or holds it back. `name` is the item's category. The caller must limit the number of
-   * different categories, because each one uses memory. `onLimitReached` is called when the category first exceeds its
-   * limit in a time window.
+   * different categories, because each one uses memory. `onLimitReached` is called when the category first
+   * exceeds its limit in a time window.
    */
   push(name: string, item: T, onLimitReached?: () => void): void {
     const timeWindow = this.#windows.get(name) ?? this.#begin(name);

@@ -101,9 +101,9 @@ function resultForCaller(
 }
 
 /**
- * Returns the error that ended a request, in the form that the caller may see. `choosesIdempotencyKeys` is true if the
- * caller chooses its own idempotency keys, so that the advice to use a new one makes sense. It is false for
- * Ethereum JSON-RPC clients.
+ * Returns the error that ended a request, in the form that the caller may see. `choosesIdempotencyKeys` is
+ * true if the caller chooses its own idempotency keys, so that the advice to use a new one makes sense. It is
+ * false for Ethereum JSON-RPC clients.
  */
 function errorForCaller(
   { end, facts, state }: DurableRequest,

@@ -24,8 +24,8 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /**
- * Runs the batch operation `name`. Calls `onSubmitted` with the id of the batch's request once that request is
- * submitted, or with an empty id if no key needs the operation. Throws if any key remains unprocessed.
+ * Runs the batch operation `name`. Calls `onSubmitted` with the id of the batch's request once that request
+ * is submitted, or with an empty id if no key needs the operation. Throws if any key remains unprocessed.
  */
 export async function handleBatchOperation(
   parts: ServiceParts,

@@ -17,8 +17,8 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /**
- * Runs an operation on keys, and returns its result. Calls `onSubmitted` with the request id as soon as the request
- * is submitted to the other parties.
+ * Runs an operation on keys, and returns its result. Calls `onSubmitted` with the request id as soon as the
+ * request is submitted to the other parties.
  *
  * If the request is durable from the start, this function returns undefined and the request continues in the
  * background. Its result is stored in the journal (the daemon's database on disk), where the caller can fetch

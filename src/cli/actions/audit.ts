@@ -232,8 +232,8 @@ const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(['reason', 'note', 'rules'
 
 /**
  * Returns `value` as JSON. A line break before a non-ASCII character is written as `\u{a}` instead of `\n`.
- * Otherwise the Latin `n` would join the next word, and `escapeKeepingLetters` would escape that word for mixing
- * scripts.
+ * Otherwise the Latin `n` would join the next word, and `escapeKeepingLetters` would escape that word for
+ * mixing scripts.
  */
 const textOf = (value: unknown): string =>
   JSON.stringify(value).replace(/\\\\|\\n(?=[^ -~])/g, (found) => (found === '\\n' ? '\\u{a}' : found));

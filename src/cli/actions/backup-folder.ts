@@ -209,8 +209,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     for (const manifest of all) {
       const { file, sharing } = manifest;
       const hasBackup = allBackups.get(keyId)?.some(({ backup }) => isSameSharing(backup.subject, sharing));
-      // If the authoritative manifest (`authoritative`) has no matching backup, report that. If no manifest is
-      // authoritative, check every manifest in this way, because any of them may name the current share.
+      // If the authoritative manifest (`authoritative`) has no matching backup, report that. If no manifest
+      // is authoritative, check every manifest in this way, because any of them may name the current share.
       if (!hasLeft(manifest) && !hasBackup && (authoritative ?? manifest) === manifest)
         damaged.push({ file, keyId, reason: `its backup of epoch ${sharing.epoch} is missing or damaged` });
       else if (

@@ -312,9 +312,9 @@ async function recoverAll(
     for (const each of allOf(backups).filter((file) => !hasShare(file))) {
       const [cannotOpenReason, error] = [reasonCannotOpen(each.backup, key), errors.get(each.backup)];
       const reason = error ? withHint(error) : cannotOpenReason;
-      // An old folder may contain backups that are encrypted to a former recovery key (`cannotOpenReason`), or that
-      // name parties which have left the cluster (`CONFIG`). If such a backup is not among the newest of its
-      // key, report it as skipped, not as a failure.
+      // An old folder may contain backups that are encrypted to a former recovery key (`cannotOpenReason`),
+      // or that name parties which have left the cluster (`CONFIG`). If such a backup is not among the newest
+      // of its key, report it as skipped, not as a failure.
       const isOld = earlier.includes(each) && (cannotOpenReason !== undefined || error?.code === 'CONFIG');
       (isOld ? skipped : left).push({
         file: each.file,

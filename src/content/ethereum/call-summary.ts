@@ -226,8 +226,8 @@ export function headline(steps: readonly DecodedCall[], scene: CallContext): Sum
 }
 
 /**
- * Formats the total that is paid in each asset, the native coin first. `namedCalls` holds calls that the summary
- * already names. If no other call pays anything, returns an empty string.
+ * Formats the total that is paid in each asset, the native coin first. `namedCalls` holds calls that the
+ * summary already names. If no other call pays anything, returns an empty string.
  *
  * Funds that only pass through an account are counted once. For example, if A transfers 5 to B, and B then
  * pays 5 to C, the total is 5.

@@ -73,9 +73,9 @@ export async function decodeTransaction(
 }
 
 /**
- * Decodes the authorizations and the call of a transaction. `messageFacts` holds the decoded fields that apply to
- * the whole transaction, and is copied into each inner call. Throws a `CONTENT` error if any call cannot be
- * decoded.
+ * Decodes the authorizations and the call of a transaction. `messageFacts` holds the decoded fields that
+ * apply to the whole transaction, and is copied into each inner call. Throws a `CONTENT` error if any call
+ * cannot be decoded.
  */
 function decodeCalls(
   transaction: ParsedTransaction,

@@ -150,8 +150,8 @@ export function decodeUserOperation(
 }
 
 /**
- * Builds the result from the decoded calls. `messageFacts` holds the decoded fields that apply to the whole message,
- * and is copied into each call. `fee` is the warning about a high fee, if there is one.
+ * Builds the result from the decoded calls. `messageFacts` holds the decoded fields that apply to the whole
+ * message, and is copied into each call. `fee` is the warning about a high fee, if there is one.
  */
 function meaningOf(
   { steps, fields, riskFlags }: CallDecoder,

@@ -19,7 +19,10 @@ export interface CallWrapper {
    * may be the target of a delegatecall.
    */
   readonly sort: 'account' | 'library' | 'other';
-  /** Extracts the inner calls. `wrapperCall` is the call of the wrapper, and `values` are its decoded arguments. */
+  /**
+   * Extracts the inner calls. `wrapperCall` is the call of the wrapper, and `values` are its decoded
+   * arguments.
+   */
   readonly open: (values: readonly unknown[], wrapperCall: RawCall, scene: CallContext) => WrapperContents;
 }
 

@@ -339,8 +339,8 @@ export class ApprovalExchange {
   }
 
   /**
-   * Runs `handle`, the handler of a peer's message. The messages of one peer are handled one at a time, with a
-   * short pause between them. Otherwise a peer could keep the disk busy with a flood of messages.
+   * Runs `handle`, the handler of a peer's message. The messages of one peer are handled one at a time, with
+   * a short pause between them. Otherwise a peer could keep the disk busy with a flood of messages.
    */
   async #inTurn(peer: PartyName, handle: () => void): Promise<void> {
     const { clock, signal } = this.#options.context;
@@ -353,7 +353,9 @@ export class ApprovalExchange {
     this.#handleOrDrop(peer, handle);
   }
 
-  /** Runs `handle`, the handler of a peer's message. If the message is invalid, logs a warning and drops it. */
+  /**
+   * Runs `handle`, the handler of a peer's message. If the message is invalid, logs a warning and drops it.
+   */
   #handleOrDrop(peer: PartyName, handle: () => void): void {
     try {
       handle();

@@ -302,9 +302,10 @@ export class Chooser {
       return false;
     }
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
-    // A durable request can also use a quorum whose parties are not all connected (`quorumWithDisconnected`). If a party was
-    // excluded after a failure, the request moves to that quorum and waits for it. If a party refused, the
-    // request waits only briefly (see below), in case the disconnected parties are just restarting.
+    // A durable request can also use a quorum whose parties are not all connected (`quorumWithDisconnected`).
+    // If a party was excluded after a failure, the request moves to that quorum and waits for it. If a party
+    // refused, the request waits only briefly (see below), in case the disconnected parties are just
+    // restarting.
     const quorumWithDisconnected = own.isDurable ? quorumTracker.findQuorum(() => true) : undefined;
     const other =
       quorumTracker.findQuorum(isUp) ??

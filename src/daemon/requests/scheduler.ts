@@ -311,8 +311,8 @@ export class Scheduler {
     const isPoolEmpty = kind !== undefined && ready() === 0;
     if (isPoolEmpty && mode === 'prepared') pool.setRunDry(kind, true);
     // If the pool is empty, the parties are far apart and a refill of the pool is running, wait for the
-    // refill. If the pool is still empty, the session must create its own presignatures. Only `maxParallelSessions`
-    // sessions may do that at a time, so the session waits for its `turn`.
+    // refill. If the pool is still empty, the session must create its own presignatures. Only
+    // `maxParallelSessions` sessions may do that at a time, so the session waits for its `turn`.
     if (isPoolEmpty && mode === 'prepared' && maxParallelSessions > 1)
       await pool.refilled(
         kind,

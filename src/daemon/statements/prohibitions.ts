@@ -635,8 +635,8 @@ export class Prohibitions {
 
   /**
    * Counts a change against the rate limit of the entry's author. If the limit is exceeded and `mayDefer` is
-   * true, throws `FORBIDDEN`, so that the statement is deferred. Callers set `mayDefer` only for a lifting, or
-   * for a prohibition that has no new effect. So the limit never delays a prohibition that matters.
+   * true, throws `FORBIDDEN`, so that the statement is deferred. Callers set `mayDefer` only for a lifting,
+   * or for a prohibition that has no new effect. So the limit never delays a prohibition that matters.
    */
   #rateLimit({ of, author, subject }: ProhibitionEntry, mayDefer: boolean): void {
     this.#count(of === 'suspension' ? author : `${author} ${subject}`, author, mayDefer);

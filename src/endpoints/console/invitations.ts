@@ -61,8 +61,8 @@ export interface InvitationView extends Invitation {
 }
 
 /**
- * Enrols a passkey from a console session, without an invitation link. `signedInApprover` is the approver who has
- * signed in, or undefined if an operator's sign-in link opened the session.
+ * Enrols a passkey from a console session, without an invitation link. `signedInApprover` is the approver who
+ * has signed in, or undefined if an operator's sign-in link opened the session.
  *
  * The enrolment counts as invited by the operator only if no approver has that name yet. The user of a
  * sign-in link can choose any name, and could otherwise pose as an existing approver.

@@ -63,8 +63,9 @@ class ExpiringTokens<T> {
   ) {}
 
   /**
-   * Stores `value` under a new token, and returns the token. At most `maxInGroup` values of one group are kept: if
-   * the group is full, its oldest value is removed. `isInGroup` selects the values in the new value's group.
+   * Stores `value` under a new token, and returns the token. At most `maxInGroup` values of one group are
+   * kept: if the group is full, its oldest value is removed. `isInGroup` selects the values in the new
+   * value's group.
    */
   add(value: T, maxInGroup: number, isInGroup: (other: T) => boolean = () => true): string {
     const others = [...this.#kept].filter(([, each]) => isInGroup(each.value));
@@ -140,8 +141,9 @@ export class ConsoleSessions {
   }
 
   /**
-   * Opens a session for an approver, and returns its secret. If the approver already has `MAX_SESSIONS_PER_APPROVER` sessions,
-   * the oldest of them ends. The sessions of other approvers are not affected.
+   * Opens a session for an approver, and returns its secret. If the approver already has
+   * `MAX_SESSIONS_PER_APPROVER` sessions, the oldest of them ends. The sessions of other approvers are not
+   * affected.
    */
   openFor(holder: SignedInApprover): string {
     return this.#sessions.add(

@@ -23,8 +23,8 @@ import { parse } from '../../service/parse.js';
 import type { RequestSignature } from './authenticate.js';
 
 /**
- * How many of the characters in `JSON_STRUCTURE_BYTES` a JSON body may contain. This limits the number of fields, array
- * entries and nesting levels. A body with many more could keep the daemon busy for seconds.
+ * How many of the characters in `JSON_STRUCTURE_BYTES` a JSON body may contain. This limits the number of
+ * fields, array entries and nesting levels. A body with many more could keep the daemon busy for seconds.
  */
 const MAX_JSON_STRUCTURE_BYTES = 2_000;
 

@@ -20,8 +20,8 @@ import type { JournalTable } from '../../storage/journal/journal.js';
 import { RetrySchedule } from './backlog.js';
 
 /**
- * The maximum number of concurrent delivery attempts per client. `MAX_TOTAL_ATTEMPTS` limits the total for all
- * clients. Even when that total is reached, each client may still run one attempt.
+ * The maximum number of concurrent delivery attempts per client. `MAX_TOTAL_ATTEMPTS` limits the total for
+ * all clients. Even when that total is reached, each client may still run one attempt.
  */
 const MAX_ATTEMPTS_PER_CLIENT = 4;
 const MAX_TOTAL_ATTEMPTS = 64;

@@ -98,7 +98,8 @@ export function confirmedOf(key: StoredKey): Sharing {
  *
  * A backup does not contain the key's attributes, so a key that is not yet stored gets default attributes. If
  * `needsAttributes` is set, a daemon does not sign with the key until the real attributes are known.
- * `newestRecoveryKey` is the fingerprint of the recovery key that the share's newest backup uses (see replaced-key.ts).
+ * `newestRecoveryKey` is the fingerprint of the recovery key that the share's newest backup uses (see
+ * replaced-key.ts).
  *
  * Throws `BACKUP` if the backup belongs to another party, or if its share is already stored or superseded.
  * Throws `CONFIG` if the key's parties are not all in the cluster.

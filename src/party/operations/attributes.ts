@@ -227,8 +227,8 @@ export function keptState(key: StoredKey): AttributesRequest['state'] {
  * revision number of the change is not higher than that of this party's attributes.
  *
  * There is one exception. After an interrupted attempt, this party may already have applied the change. The
- * numbers are then equal, and `isAlreadyApplied` returns true. The party takes part again, so that the others can
- * finish.
+ * numbers are then equal, and `isAlreadyApplied` returns true. The party takes part again, so that the others
+ * can finish.
  */
 export function holdersOf(
   { key, number }: Pick<AttributeChange, 'key' | 'number'>,

@@ -260,8 +260,8 @@ function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly
 }
 
 /**
- * Describes for approvers who holds a key before and after a resharing. `interruptedParties` lists the parties that may
- * have got a share in an earlier, interrupted resharing.
+ * Describes for approvers who holds a key before and after a resharing. `interruptedParties` lists the
+ * parties that may have got a share in an earlier, interrupted resharing.
  */
 export function holderRows(
   before: Policy,

@@ -476,8 +476,8 @@ export class Transactions {
     using _ending = await lockForEnding(this.#service, last.head.owner, last.request);
     if (nonce >= BigInt(last.head.nonce) || !isWaiting(last)) return;
     last.moving = this.#move(last, nonce);
-    // Ignore an error here. `#waitForSignature` also awaits this promise, and the moved transaction then fails with
-    // that error.
+    // Ignore an error here. `#waitForSignature` also awaits this promise, and the moved transaction then
+    // fails with that error.
     await last.moving.catch(() => {});
   }
 

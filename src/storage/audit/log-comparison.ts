@@ -70,8 +70,8 @@ interface LoggedAttempt {
 interface LoggedRequest {
   facts: ComparedFields;
   /**
-   * The values of the decoded fields in {@link RECIPIENT_FIELDS}, for all messages. Set only if the logs record decoded
-   * fields.
+   * The values of the decoded fields in {@link RECIPIENT_FIELDS}, for all messages. Set only if the logs
+   * record decoded fields.
    */
   payees?: Map<string, string>;
   /** The location of the first record that mentions the request. */

@@ -177,7 +177,8 @@ export class AuditLog implements Disposable {
   }
 
   /**
-   * The last {@link MAX_RECENT_RECORDS} records, oldest first, without those that were carried over from an earlier file.
+   * The last {@link MAX_RECENT_RECORDS} records, oldest first, without those that were carried over from an
+   * earlier file.
    */
   get newest(): readonly AuditRecord[] {
     return this.#newest;

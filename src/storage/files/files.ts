@@ -283,8 +283,8 @@ export const writeNewFile = (path: string, contents: string | Uint8Array, mode: 
   );
 
 /**
- * Atomically writes the file at `path`, replacing any existing file. If `preservedPath` is given, the old file is
- * preserved under that name. Returns `preservedPath` if a file was preserved.
+ * Atomically writes the file at `path`, replacing any existing file. If `preservedPath` is given, the old
+ * file is preserved under that name. Returns `preservedPath` if a file was preserved.
  *
  * Throws `FILE` if writing fails or if `preservedPath` exists. The old file is then still in place.
  */
@@ -312,8 +312,8 @@ export const moveInPlace = (from: string, path: string, preservedPath?: string):
   });
 
 /**
- * If a file exists at `path`, gives it the second name `preservedPath`. Uses a hard link, or a copy if the file system
- * has no hard links.
+ * If a file exists at `path`, gives it the second name `preservedPath`. Uses a hard link, or a copy if the
+ * file system has no hard links.
  */
 function preserveOldFile(path: string, preservedPath: string | undefined): string | undefined {
   if (preservedPath === undefined || !exists(path)) return undefined;
@@ -338,7 +338,8 @@ export const removeFile = (path: string): void =>
   });
 
 /**
- * Renames the file at `path` to `preservedPath`, which must not exist. Returns false if there is no file at `path`.
+ * Renames the file at `path` to `preservedPath`, which must not exist. Returns false if there is no file at
+ * `path`.
  */
 export const setAside = (path: string, preservedPath: string): boolean =>
   exists(path) &&

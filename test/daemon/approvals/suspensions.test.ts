@@ -464,7 +464,8 @@ test('a crash at any step of the migration from people.json loses no suspension'
     writeFileSync(join(folder, 'people.json'), JSON.stringify({ version: 2, uses: {}, suspensions }), {
       mode: 0o600,
     });
-    // Repeat the part of the start that migrates the file, because only synchronous code can get a faulty disk.
+    // Repeat the part of the start that migrates the file, because only synchronous code can get a faulty
+    // disk.
     Object.assign(policyApprovals, {
       people: new Enrolments(daemons.at('bob').context, folderOnDisk(folder)),
     });

@@ -69,8 +69,8 @@ export class RequestResumer {
   }
 
   /**
-   * Starts to resume the requests. Resolves when all are resumed, or after {@link STARTUP_WAIT_MILLIS} if that
-   * comes first. Any remaining requests are then resumed in the background. Never rejects.
+   * Starts to resume the requests. Resolves when all are resumed, or after {@link STARTUP_WAIT_MILLIS} if
+   * that comes first. Any remaining requests are then resumed in the background. Never rejects.
    */
   begin(entries: readonly CatalogueEntry[]): Promise<void> {
     const { clock } = this.#options.context;
