@@ -24,7 +24,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an edit may leave a rule impossible',
     file: 'approvals/edits',
-    edits: [['rule.approvals > most', 'false']],
+    edits: [['rule.approvals > eligibleCount', 'false']],
     test: 'approvals/edits',
     named: 'rejects a removal that would make a rule impossible to satisfy or lock the policy',
   },

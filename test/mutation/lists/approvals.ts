@@ -87,7 +87,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a program that others can change is run',
     file: 'daemon/approvals/program',
-    edits: [['checkUserProgram(user);', ';']],
+    edits: [['checkUserProgram(userProgram);', ';']],
     test: 'daemon/approvals/approval',
     named: 'rejects the request if the hook cannot be run',
   },

@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a request of an earlier format is signed in a later one',
     file: 'storage/audit/recorded-ids',
-    edits: [['ADVANCING.has(record.event)', 'false']],
+    edits: [['SIGNED_OR_DONE_EVENTS.has(record.event)', 'false']],
     test: 'approvals/rewritten-logs',
     named: 'reports a request without a nonce, unless the whole log has an earlier format',
   },
@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a change without its nonce counts as proved',
     file: 'storage/audit/verify',
-    edits: [['&& isTied', '']],
+    edits: [['&& isBoundToText', '']],
     test: 'approvals/rewritten-logs',
     named: 'the approvals of a payment cannot be reused for a policy change',
   },
@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a decision under an unknown policy is passed over',
     file: 'approvals/recorded-approvals',
-    edits: [['return this.#isWhole', 'return false']],
+    edits: [['return this.#isLogComplete', 'return false']],
     test: 'approvals/rewritten-logs',
     named: 'detects a decision that refers to an approval policy which is not in the log',
   },

@@ -19,8 +19,8 @@ export const mutants: readonly Mutant[] = [
     [
       'one attached wei makes a call a payment of ETH',
       'content/ethereum/listed-call',
-      '...movementFacts(movement),',
-      "...(value > 0n && { asset: 'ETH', amount: coinAmount(value) }), ...movementFacts(movement),",
+      '...paymentFacts(payment),',
+      "...(value > 0n && { asset: 'ETH', amount: coinAmount(value) }), ...paymentFacts(payment),",
     ],
     ['transferFrom counts for its caller', 'content/ethereum/call', 'owner === account', 'true'],
     ['a rule for a token allows attached coin', 'approvals/limit-conditions', 'hasCoin(facts)', 'false'],

@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'programs approve grave readings',
     ...ofPrograms,
-    edits: [['lacking.length === 0', 'true']],
+    edits: [['unlistedFlags.length === 0', 'true']],
     named: 'a hook and "auto" can approve a high-risk message only if approveAlso lists all its risk',
   },
   {

@@ -58,7 +58,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'equal orders at the same time make a request each',
     file: REQUESTS,
-    edits: [['this.#turns.set(name, turn);', ';']],
+    edits: [['this.#callLocks.set(name, turn);', ';']],
     test: IDEMPOTENCY,
     named: 'calls with the same idempotency key and content are one request, whatever their spelling',
   },
@@ -128,7 +128,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a stored rejection names the rules for other keys',
     file: 'service/durable',
-    edits: [['? withoutOtherKeys(error, end?.isByRules)', '? error']],
+    edits: [['? withoutRulesForOtherKeys(error, end?.isByRules)', '? error']],
     test: HTTPS,
     named: "a client can cancel its request, and each error includes the request's state",
   },

@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a signed-in approver enrols under any name',
     file: 'endpoints/console/invitations',
-    edits: [['checkOwnName(person, holder);', '']],
+    edits: [['checkOwnName(person, signedInApprover);', '']],
     test: 'cli/new-passkeys',
     named: 'under another name',
   },

@@ -69,8 +69,8 @@ export const mutants: readonly Mutant[] = [
     name: 'a process forgets a void set-up',
     file: 'party/loaded-setups',
     edits: [
-      ['this.#void.has(id) ||', ''],
-      ['if (this.#void.has(printId(id)))', 'if (false)'],
+      ['this.#invalidIds.has(id) ||', ''],
+      ['if (this.#invalidIds.has(printId(id)))', 'if (false)'],
     ],
     test: 'daemon/presignatures/void-setups',
     named: 'an invalidated setup that cannot be erased is not used again, even if the audit log does',
@@ -78,7 +78,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a set-up is read that has just become void',
     file: 'party/loaded-setups',
-    edits: [['if (this.#void.has(printId(id)))', 'if (false)']],
+    edits: [['if (this.#invalidIds.has(printId(id)))', 'if (false)']],
     test: 'daemon/presignatures/void-setups',
     named: 'an operation does not load a setup that was invalidated after the operation had chosen it',
   },
@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the next file of the log forgets a void set-up',
     file: 'storage/audit/request-tracker',
-    edits: [['...this.#void.values(),', '']],
+    edits: [['...this.#voidSetups.values(),', '']],
     test: 'daemon/presignatures/void-setups',
     named: 'a setup that cannot be erased stays invalid after a restart, for commands, and in the',
   },

@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a committed operation is reported as failed',
     file: 'daemon/requests/initiator',
-    edits: [["const isUnknown = own.commitState !== 'uncommitted'", 'const isUnknown = false']],
+    edits: [["const isOutcomeUnknown = own.commitState !== 'uncommitted'", 'const isOutcomeUnknown = false']],
     test: 'daemon/requests/gate',
     named: 'unknown outcome',
   },
@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a trusted peer freezes after the recovery',
     file: 'daemon/statements/approver-freezes',
-    edits: [['losses.isHeld(freeze.key) &&', '']],
+    edits: [['recoveryState.isHeld(freeze.key) &&', '']],
     test: 'daemon/freezes/approvers',
     named: 'one trusted peer',
   },

@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
   payment(
     'a caller that has gone counts as told',
     ENDPOINT,
-    ['!present.signal.aborted && socket.writable', 'true'],
+    ['!untilDisconnect.signal.aborted && socket.writable', 'true'],
     'a finished payment in a batch does not count as delivered if the caller disconnects',
   ),
   payment(

@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a date that is not signed counts',
     file: 'endpoints/http/authenticate',
-    edits: [["['host', dated,", "['host',"]],
+    edits: [["['host', dateHeaderName,", "['host',"]],
     test: 'endpoints/kms',
     named: 'a signature may take its timestamp from the Date header',
   },

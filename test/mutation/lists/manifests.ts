@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the manifest of a sharing that is not stored replaces attributes',
     file: 'party/backups/restore',
-    edits: [['isStored && numberOf(', 'numberOf(']],
+    edits: [['isStored && effectiveRevisionOf(', 'effectiveRevisionOf(']],
     test: forgeries,
     named: "recovery from a single file marks the attributes from an old share's manifest as outdated",
   },
@@ -123,7 +123,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the number of a forged manifest keeps the real one out of the folder',
     file: 'party/backups/manifests',
-    edits: [['isSameSharing(present.sharing, manifest.sharing)', 'true']],
+    edits: [['isSameSharing(existing.sharing, manifest.sharing)', 'true']],
     test: forgeries,
     named: 'a running party…superseded sibling',
   },
@@ -144,7 +144,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the number of an unconfirmed manifest outranks healthy holders',
     file: 'daemon/keys/recovery-step',
-    edits: [['isOutranked ?', 'false ?']],
+    edits: [['reportTakesPrecedence ?', 'false ?']],
     test: step,
     named: 'the attributes of an unconfirmed manifest do not override those of a healthy holder',
   },
@@ -174,7 +174,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a recovery does not note the recovery key',
     file: 'party/backups/stored-backup',
-    edits: [['losses.noteRecoveryKey(lastKey);', ';']],
+    edits: [['losses.noteRecoveryKey(newestRecoveryKey);', ';']],
     test: replacedKey,
     named: "records the recovery key of the share's newest backup, even if an older backup was opened",
   },
@@ -195,14 +195,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a second recovery notes no key for a stored share',
     file: 'party/backups/replaced-key',
-    edits: [['recoveryStateOf(store).noteRecoveryKey(useOf(newest.backup).recipient);', '']],
+    edits: [['recoveryStateOf(store).noteRecoveryKey(recoveryKeyUseOf(newest.backup).recipient);', '']],
     test: replacedKey,
     named: 'a second recovery',
   },
   {
     name: 'the backups of a stale recovery hide the newer recovery key',
     file: 'party/backups/replaced-key',
-    edits: [['useOf(backup).recipient !== first?.recipient', 'true']],
+    edits: [['recoveryKeyUseOf(backup).recipient !== first?.recipient', 'true']],
     test: replacedKey,
     named: 'a second recovery',
   },

@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a delay is taken',
     file: 'content/bitcoin/inputs',
-    edits: [['(sequence & DELAY) !== 0', 'false']],
+    edits: [['(sequence & LOCK_LENGTH_MASK) !== 0', 'false']],
     test: 'content/bitcoin-single',
     named: 'rejects a sequence number only if it sets a relative timelock',
   },
@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'inputs of several wallets are taken',
     file: 'content/bitcoin/inputs',
-    edits: [['holder.wallet !== first', 'false']],
+    edits: [['owner.wallet !== first', 'false']],
     test: 'content/bitcoin-multisig',
     named: 'requires all inputs to belong to one listed wallet in which the key is a signer',
   },

@@ -5,7 +5,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a confirmation is taken without a question',
     file: 'daemon/keys/confirmations',
-    edits: [['!this.#asked.has(questionOf(from, keyId))', 'false']],
+    edits: [['!this.#openQuestions.has(questionOf(from, keyId))', 'false']],
     test: 'daemon/keys/forged-records',
     named: 'accepts a confirmation only if it was requested and all its proofs are valid',
   },
@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a party forgets a key without its operator',
     file: 'daemon/keys/confirmations',
-    edits: [['this.#forgotten.has(toHex(told.keyId)) &&', '']],
+    edits: [['this.#keysBeingForgotten.has(toHex(told.keyId)) &&', '']],
     test: 'daemon/keys/forged-records',
     named: 'a party erases its share only for the exact sharing that it approved, and not for a later',
   },
@@ -229,7 +229,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a change of the same number undoes the terms',
     file: 'party/operations/attributes',
-    edits: [['!isMade(stored.terms)', 'false']],
+    edits: [['!isAlreadyApplied(stored.terms)', 'false']],
     test: 'daemon/keys/forged-records',
     named: 'refuses an attribute change that is outdated, or that combines confusable message types',
   },

@@ -49,7 +49,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'holders below the policy have a recovered key erased',
     file: 'daemon/keys/deletions',
-    edits: [['losses.stageOf(id) !== undefined', 'false']],
+    edits: [['recoveryState.stageOf(id) !== undefined', 'false']],
     test,
     named: 'a recovered deletion erases the share only if the holders that agree satisfy the signing',
   },

@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a peer speaks for an approver',
     file: 'daemon/approvals/refusal',
-    edits: [['isProven ?', "refusal.type === 'person' ?"]],
+    edits: [['isOwnPolicyDecision ?', "refusal.type === 'person' ?"]],
     test: 'approvals/refusals',
     named: 'stays legible',
   },

@@ -75,14 +75,14 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/requests/durable/resuming',
     edits: [['ended !== undefined', 'false']],
     test: 'simulation/simulation',
-    named: 'nothing is wrong when',
+    named: 'no invariant is violated when',
   },
   {
     name: 'the cancellation of an unknown request is forgotten',
     file: 'daemon/requests/participant',
     edits: [['this.#cancellations.has(from, id)', 'false']],
     test: 'simulation/simulation',
-    named: 'nothing is wrong when',
+    named: 'no invariant is violated when',
   },
   {
     name: 'the reason of a rejection is not signed',

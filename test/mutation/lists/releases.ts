@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
     edits: [["type.includes(':')", 'false']],
     named: 'other payloads',
   },
-  { name: 'a member may have a twin', ...ofStatements, edits: [['twin !== undefined', 'false']] },
+  { name: 'a member may have a twin', ...ofStatements, edits: [['lookalike !== undefined', 'false']] },
   {
     name: 'a statement may have any payload type',
     ...ofStatements,
@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
   { name: 'jwk may be any key', ...ofHeaders, edits: [['!isSameKey({ kty, crv, x, y }, own)', 'false']] },
   { name: 'jwk may have any member', ...ofHeaders, edits: [['other !== undefined', 'false']] },
   { name: 'x5c may be of any key', ...ofHeaders, edits: [['!isSameKey(keyIn(first), own)', 'false']] },
-  { name: 'a header may have any field', ...ofHeaders, edits: [['!TEXTS.includes(name)', 'false']] },
+  { name: 'a header may have any field', ...ofHeaders, edits: [['!STRING_PARAMETERS.includes(name)', 'false']] },
   {
     name: 'jku is not grave',
     ...ofHeaders,
@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
     ...ofJobs,
     file: 'endpoints/http/jwks',
     edits: [['published.includes(name)', 'true']],
-    named: 'only clients get other sets',
+    named: 'jose verifies a JWT with the published JWKS, and other key sets need authentication',
   },
   {
     name: 'the plug-in verifies every signature',

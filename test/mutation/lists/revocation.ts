@@ -48,7 +48,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a future revocation passes for one',
     ...ofRules,
-    edits: [['isAhead(facts.revokedFrom, judged.now)', 'false']],
+    edits: [['isInFuture(facts.revokedFrom, judged.now)', 'false']],
     named: 'a rule without the status good rejects a revocation that is dated in the future',
   },
   {

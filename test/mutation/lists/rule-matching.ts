@@ -127,7 +127,7 @@ export const mutants: readonly Mutant[] = [
     [
       'a Taproot input may be locked by time',
       'content/bitcoin/inputs',
-      '&& sequence <= DELAY',
+      '&& sequence <= LOCK_LENGTH_MASK',
       '',
       'rejects inputs of other keys, inputs with an invalid amount, and unsupported timelocks',
     ],
@@ -142,8 +142,8 @@ export const mutants: readonly Mutant[] = [
   ...killedBy('content/bitcoin-single', [
     'a SegWit input may be locked by blocks',
     'content/bitcoin/inputs',
-    'isTaproot && sequence <= DELAY',
-    'sequence <= DELAY',
+    'isTaproot && sequence <= LOCK_LENGTH_MASK',
+    'sequence <= LOCK_LENGTH_MASK',
     'rejects a sequence number only if it sets a relative timelock',
   ]),
 ];

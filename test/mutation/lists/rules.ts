@@ -117,14 +117,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the amount is not limited',
     file: 'approvals/limit-conditions',
-    edits: [['sum > unitsOf(most)', "fact !== 'amount' && sum > unitsOf(most)"]],
+    edits: [['sum > unitsOf(limit)', "fact !== 'amount' && sum > unitsOf(limit)"]],
     test: 'approvals/rules',
     named: 'evaluates all messages of a request, and adds up their amounts',
   },
   {
     name: 'the fee is not limited',
     file: 'approvals/limit-conditions',
-    edits: [['sum > unitsOf(most)', "fact !== 'fee' && sum > unitsOf(most)"]],
+    edits: [['sum > unitsOf(limit)', "fact !== 'fee' && sum > unitsOf(limit)"]],
     test: 'approvals/rules',
     named: 'every condition must hold',
   },
@@ -236,7 +236,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a proposed file may have flaws',
     file: 'daemon/approvals/policy-file',
-    edits: [['checkFlawless(policy, NEW);', '']],
+    edits: [['checkFlawless(policy, NEW_POLICY_LABEL);', '']],
     test: 'daemon/approvals/flawed-policy',
     named: 'refuses a flawed policy as a new policy, but accepts it as a missed change',
   },

@@ -157,7 +157,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a recovered key on Ed25519 signs payments as bytes',
     ...recovered,
     file: 'party/backups/recovered-attributes',
-    edits: [['items.some(namesKey)', 'false']],
+    edits: [['items.some(containsSigningKey)', 'false']],
   },
   {
     name: 'a key on Ed25519 whose terms are lost gets the kind bytes for good',

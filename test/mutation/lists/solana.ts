@@ -37,12 +37,12 @@ export const mutants: readonly Mutant[] = [
   ...of(
     'content/solana/instructions',
     'rejects unknown instructions, and known ones with unusual accounts or data',
-    ['payments of others pass', 'payer !== instructionContext.own'],
+    ['payments of others pass', 'payer !== instruction.own'],
     ['a token may have other decimals', 'data[9] !== token.decimals'],
     ['tokens may leave any account', 'source !== associatedAccount(own, mint)'],
-    ['a nonce may be advanced later', 'instructionContext.index > 0'],
+    ['a nonce may be advanced later', 'instruction.index > 0'],
     ['any program may create an account', 'program !== TOKEN_PROGRAM'],
-    ['a memo may name any account', '!instructionContext.message.signers.includes(account)'],
+    ['a memo may name any account', '!instruction.message.signers.includes(account)'],
   ),
   ...of('content/solana/instructions', 'the owner of a token account', [
     'a creation may name any owner',

@@ -24,14 +24,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'swapped titles swap sums',
     file: 'approvals/spend-entries',
-    edits: [['isSame(titled) || ![...accounts.values()].some(isSame)', 'true']],
+    edits: [['isSame(sameNameAccount) || ![...accounts.values()].some(isSame)', 'true']],
     test: 'approvals/spending',
     named: 'amounts of a removed or renamed rule count for every rule with that chain and asset',
   },
   {
     name: 'a rule for another asset takes the sum away',
     file: 'approvals/spend-entries',
-    edits: [['if (titled.asset !== entry.asset)', 'if (false)']],
+    edits: [['if (sameNameAccount.asset !== entry.asset)', 'if (false)']],
     test: 'approvals/spending',
     named: 'amounts of a removed or renamed rule count for every rule with that chain and asset',
   },
@@ -52,7 +52,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rule without a limit takes amounts of version 1 away',
     file: 'approvals/spend-entries',
-    edits: [['!titled?.hasLimit', '!titled']],
+    edits: [['!sameNameAccount?.hasLimit', '!sameNameAccount']],
     test: 'approvals/spending',
     named: 'loads a file of version 1, whose amounts count for every rule if their own rule is gone',
   },

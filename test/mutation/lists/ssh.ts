@@ -74,7 +74,7 @@ export const mutants: readonly Mutant[] = [
     ],
     [
       'an SSH authority names any server',
-      'fitsList(name, list))',
+      'matchesPatternList(name, list))',
       'true)',
       'names a server with a certificate by its known host key, or by the principals that a',
     ],

@@ -22,7 +22,7 @@ export const mutants: readonly Mutant[] = [
     ],
     [
       'an approval may count for ever',
-      '> MAX_MILLIS',
+      '> MAX_VALIDITY_MILLIS',
       '> Infinity',
       'refuses invalid approvals, each with a specific reason',
     ],
@@ -206,7 +206,7 @@ export const mutants: readonly Mutant[] = [
     ],
     [
       'a suspension waits like a lifting',
-      'mayWait && refilledAt',
+      'mayDefer && refilledAt',
       'refilledAt',
       'a peer cannot fill the audit log with suspensions, and its latest statement eventually',
     ],
@@ -397,7 +397,7 @@ export const mutants: readonly Mutant[] = [
     ['a lifted freeze is replayed', '|| freezes.isLifted(freeze)', '', 'cannot be replayed'],
     [
       'a person fills the disk',
-      'full !== undefined',
+      'reachedLimit !== undefined',
       'false',
       'limits the number of freezes per approver, and a lifting frees quota',
     ],

@@ -56,7 +56,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a share is sent again after a rejection',
     file: 'daemon/requests/gate',
-    edits: [['if (rejection) throw', 'if (rejection && !this.#isRepeated) throw']],
+    edits: [['if (rejection) throw', 'if (rejection && !this.#isResend) throw']],
     test,
     named: 'a partial signature is not sent again after a',
   },

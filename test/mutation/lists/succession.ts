@@ -179,7 +179,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a refresh does not follow what was only noted',
     file: 'party/operations/refresh',
-    edits: [['knownOf(keys.stored(keyId))', 'keys.stored(keyId).sharings']],
+    edits: [['knownSharingsOf(keys.stored(keyId))', 'keys.stored(keyId).sharings']],
     test: 'daemon/keys/removal',
     named: 'a refresh uses a higher epoch than all unconfirmed resharings, so that none of them can',
   },
@@ -200,7 +200,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'differing terms keep a party from being removed',
     file: 'party/operations/reshare',
-    edits: [['added.length > 0 && !isWithin', '!isWithin']],
+    edits: [['added.length > 0 && !allowsNoMoreThan', '!allowsNoMoreThan']],
     test: 'daemon/keys/removal',
     named: 'after a half-completed attribute change, … removes bob, and each party keeps its own',
   },
@@ -214,7 +214,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a newcomer stores any number of the terms',
     file: 'party/operations/reshare',
-    edits: [['Math.min(attributes.number, highestNumber(clock.now()))', 'attributes.number']],
+    edits: [['Math.min(attributes.number, maxRevisionAt(clock.now()))', 'attributes.number']],
     test: 'daemon/keys/removal',
     named: 'a resharing cannot give a new holder an attribute number so high that no change can follow',
   },
@@ -242,7 +242,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'approvers are not told of a newcomer that may have a share',
     file: 'party/operations/reshare',
-    edits: [['tried.filter((name) => !parties.includes(name) && isAbsent(name))', '[]']],
+    edits: [['interruptedParties.filter((name) => !parties.includes(name) && isAbsent(name))', '[]']],
     test: 'daemon/keys/removal',
     named: 'the parties keep track of a new holder that may have a share from a resharing that bob',
   },

@@ -69,7 +69,7 @@ const SCHEDULED: readonly Row[] = [
   [
     'all keys wait for approvers',
     SCHEDULE,
-    ['needsApprovers ? attended : automatic', 'attended'],
+    ['needsApprovers ? needingApprovers : automatic', 'needingApprovers'],
     'share one request',
   ],
   [

@@ -12,7 +12,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the domain need not fit its type',
     file: 'content/ethereum/typed-json',
-    edits: [['listOf(defined) !== listOf(usual)', 'false']],
+    edits: [['listOf(defined) !== listOf(derivedMembers)', 'false']],
     test: 'content/ethereum-typed-data',
     named: 'rejects typed data that hides values, or that other libraries would hash differently',
   },

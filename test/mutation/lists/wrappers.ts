@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
     [
       'any listed contract is a delegate',
       'nested',
-      ['move.to)?.delegate !== true', 'move.to) === undefined'],
+      ['rawCall.to)?.delegate !== true', 'rawCall.to) === undefined'],
       'rejects an execTransaction that cannot be decoded',
     ],
     [
@@ -66,19 +66,19 @@ export const mutants: readonly Mutant[] = [
     [
       'a self-call is not grave',
       'leaf',
-      ["riskFlagsOf(action.riskFlags, ['self-calls'])", 'action.riskFlags'],
+      ["riskFlagsOf(effect.riskFlags, ['self-calls'])", 'effect.riskFlags'],
       'every kind of self-call gets the risk flag self-calls',
     ],
     [
       'a batch is no delegatecall',
       'nested',
-      ["isDelegated ? ['delegatecalls'] : []", '[]'],
+      ["isDelegatecall ? ['delegatecalls'] : []", '[]'],
       'the summary of a batch',
     ],
     [
       'coin for a Safe is no call',
       'nested',
-      ['value !== 0n && !isDelegated', 'false'],
+      ['value !== 0n && !isDelegatecall', 'false'],
       'execTransaction shows the call and the signatures, and attached coin is a separate payment',
     ],
     [
@@ -122,7 +122,7 @@ export const mutants: readonly Mutant[] = [
     [
       "a paymaster's gas is free",
       'user-operation',
-      ['+ before + after', ''],
+      ['+ paymasterVerificationGas + paymasterPostOpGas', ''],
       "a user operation has the EntryPoint's digest, and its fee is its total gas cost",
     ],
     [
@@ -154,7 +154,7 @@ export const mutants: readonly Mutant[] = [
     [
       'a call beside an authorization is passed over',
       'decode-transaction',
-      ['data.length === 0 && idle', 'idle'],
+      ['data.length === 0 && placeholderRecipients', 'placeholderRecipients'],
       'treats each authorization in a transaction as a separate inner call',
     ],
   ]),

@@ -117,7 +117,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'X.509: any poison makes a precertificate',
     file: 'content/x509/holder',
-    edits: [['critical.some(', 'read.some(']],
+    edits: [['critical.some(', 'decodedExtensions.some(']],
     test: 'content/certificate-profiles',
     named: 'critical poison',
   },
