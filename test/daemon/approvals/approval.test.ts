@@ -328,5 +328,5 @@ test('a hook gets only the basic decoded fields unless approveAlso lists a risk 
   };
   assert.deepEqual((await inputWith('digests')).facts, { chain: 1 });
   const whole = await inputWith('calls');
-  assert.deepEqual([whole.facts, whole.calls], [{ asset: 'ETH' }, calls]);
+  assert.deepEqual([whole.facts, whole.calls], [{ asset: 'ETH' }, [{ facts: { amount: '5' }, grave: [] }]]);
 });
