@@ -28,8 +28,8 @@ function missingText({ keys, complete, missing }: BackupStatusReport, maxNamedKe
 }
 
 /**
- * Returns the lines that `status` prints about backups. At most `maxNamedKeys` keys are named as lacking a
- * backup.
+ * Returns the lines that `status` prints about backups. The lines name at most `maxNamedKeys` of the keys
+ * that lack a backup.
  */
 export function backupStatusLines(backups: BackupStatusReport, maxNamedKeys?: number): string[] {
   const { keys, missing, problems = [], hints = [] } = backups;
@@ -58,8 +58,9 @@ export async function warnOfMissingBackups(
     warn(`backups are MISSING for ${missingText(backups)}`);
     for (const hint of hints) process.stderr.write(`  hint: ${terminalSafe(withSelf(hint, result.party))}\n`);
   } catch (error) {
-    // The operation has succeeded, so a failed check is only a warning. The error code `USAGE` means that
-    // this party does not hold the key any more, as after some resharings. That needs no warning.
+    // The operation has succeeded, so a failure to check its backups is only a warning. The error code
+    // `USAGE` needs no warning at all. It means that this party no longer holds the key, for example because
+    // a resharing has removed the party.
     if (!(error instanceof MpcError)) throw error;
     if (error.code !== 'USAGE') warn(`the backups could not be checked: ${error.message}`);
   }

@@ -38,15 +38,16 @@ export class BriefNarrator extends Narrator {
         const summary = briefSummary(event.summary, event.key, this.#name(event.key));
         const [line = '', ...note] = super.format({ ...event, summary });
         if (this.#command === undefined) return [line, ...note];
-        // Omit the summary, because the `command` event has already printed it. Print each request only once:
-        // the `request` event is repeated whenever the request is tried with another quorum.
+        // A command is running, and its `command` event has already printed the summary. So print only the id
+        // and the requester. Print them only once: the `request` event is repeated whenever the request is
+        // tried with another quorum.
         const isPrinted = this.#request === event.id;
         this.#request = event.id;
         return isPrinted ? [] : [`Request ${shortId(event.id)} of ${requesterOf(event)}`, ...note];
       }
       case 'decision':
-        // Do not print this party's own rejection. It makes the command fail, and the error message gives the
-        // reason.
+        // In a command, do not print that this party has rejected the request. The rejection makes the
+        // command fail, and the error message gives the reason.
         return this.#command !== undefined && event.decision === 'rejected' && event.peer === undefined
           ? []
           : super.format(event);
@@ -60,6 +61,7 @@ export class BriefNarrator extends Narrator {
       case 'backup-verified':
         return ['✓ Backup created and verified'];
       case 'refreshed':
+        // Drop the second line, which only says that the public key is unchanged.
         return super.format(event).toSpliced(1, 1);
       case 'reshared':
         return [

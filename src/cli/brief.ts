@@ -13,7 +13,10 @@ export const keyLabel = ({
   readonly keyId: string;
 }): string => name ?? keyId.slice(0, 8);
 
-/** Returns the first digits of a request id. Commands that only read a request accept this short form. */
+/**
+ * Returns the first digits of a request id. Commands such as `requests` and `history` accept this short form,
+ * but `approve` and `reject` need the full id.
+ */
 export const shortId = (id: string): string => id.slice(0, 16);
 
 /**
@@ -31,9 +34,9 @@ export function withPolicyWords(text: string): string {
 }
 
 /**
- * Shortens the one-line summary of a request. The signing policy is shown in words. The key id `key` is
- * replaced with `name`, which this party has stored for the key. If the key has no name, its id is not
- * shortened, because approvers base their decision on this text.
+ * Shortens the one-line summary of a request. The signing policy is shown in words, and the key id (`key`) is
+ * replaced with the key's name (`name`). A key without a name keeps its full id, because approvers must see
+ * exactly which key the request uses.
  */
 export const briefSummary = (summary: string, key: string | undefined, name: string | undefined): string =>
   withPolicyWords(key === undefined || name === undefined ? summary : summary.replace(key, name));

@@ -27,9 +27,9 @@ const OF_CEREMONY = [...OF_CLUSTER, '--multiplication', ...TIMES];
 const ALL = [...OF_KEYS, '--multiplication', ...TIMES];
 
 /**
- * Shared flags are declared on a parent command, so all of its subcommands accept them. This table lists the
- * shared flags that have an effect on each command. A subcommand without an entry uses the entry of its
- * parent. A top-level command without an entry uses `ALL`.
+ * A shared flag is declared on a parent command. Every subcommand accepts it, even a subcommand on which it
+ * has no effect. For each command, this table lists the shared flags that do have an effect. A subcommand
+ * without an entry uses the entry of its parent. A top-level command without an entry uses `ALL`.
  */
 const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   run: [...OF_CEREMONY, '--self'],
@@ -80,8 +80,8 @@ export const sharedFlagsOf = (command: Command): readonly string[] =>
   SHARED_FLAGS[pathOf(command)] ?? (command.parent ? sharedFlagsOf(command.parent) : ALL);
 
 /**
- * Returns the options that are declared on the parents of `command` and have an effect on `command`. The
- * other options of the parents are accepted too, but do nothing.
+ * Returns the options that `command` inherits from its parent commands, but only those that have an effect on
+ * it according to `SHARED_FLAGS`.
  */
 export function sharedOptionsOf(command: Command): Option[] {
   const [program, flags] = [programOf(command), sharedFlagsOf(command)];

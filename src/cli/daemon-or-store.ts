@@ -29,13 +29,14 @@ export async function withDaemonOrStore<T>(
   body: (party: PartyKeys) => Promise<T>,
 ): Promise<T> {
   const socket = await findDaemon(access.options, access.self).catch((error) => {
-    // `keys freeze` must work even if the search for the daemon fails, for example because the settings are
-    // damaged. So open the state folder directly. That is safe: if a daemon is running after all, it has
-    // locked the folder, and this command fails.
+    // `isEmergency` is set by `keys freeze`. That command must work even if the search for the daemon fails,
+    // for example because the settings are damaged. So go on as if no daemon were running, and open the state
+    // folder directly. That is safe: a running daemon locks the folder, so opening it would fail.
     if (access.isEmergency) return undefined;
     throw error;
   });
   if (socket !== undefined) return await body(keysAt(socket, access));
+  // --detach, --idempotency-key and --note work only with a daemon, so do not fall back to the state folder.
   const flag = givenSubmitFlag(access.options);
   if (flag !== undefined) {
     const later = await whenDaemonIsUp(access, (found) => found).catch((error) => {
@@ -81,8 +82,8 @@ export const findKeyAt =
 export interface OperationOptions<Params> extends PartyAccess {
   readonly emit: EventSink;
   /**
-   * Builds the final parameters of the operation, if they depend on the key. If this function throws, nothing
-   * is requested.
+   * Builds the final parameters of the operation, if they depend on the key. If `complete` throws, the
+   * operation does not start.
    */
   readonly complete?: ((findKey: FindKey) => Promise<Params>) | undefined;
 }

@@ -18,18 +18,19 @@ export const findDaemon = async (options: SharedOptions, self: PartyName): Promi
   await findDaemonOf(settingsSource(options, self));
 
 /**
- * Returns the control socket of the running daemon, or undefined if no daemon is running. The daemon is found
- * even if its settings file was changed or damaged after it started, because the state folder records where
- * the socket is. Throws if no daemon is found and the setting `control`, which names the socket, cannot be
- * read.
+ * Returns the control socket of the running daemon, or undefined if no daemon is running.
+ *
+ * The setting `control` names the socket, but the state folder also records it. So the daemon is found even
+ * if the settings file was changed or damaged after the daemon started. An unreadable setting is an error
+ * only if no daemon is found through the state folder.
  */
 export async function findDaemonOf(source: SettingsSource): Promise<string | undefined> {
   const configured = async (): Promise<string | undefined> => {
     const socket = loadSetting(source, 'control');
     return (await isDaemonRunning(socket)) ? socket : undefined;
   };
-  // If the user gave --settings, first try the socket that this file names. The file may belong to a daemon
-  // with a different state folder.
+  // If the user gave --settings, first try the socket that the given settings file names. That file may
+  // belong to a daemon with a different state folder.
   const named = source.file && (await configured().catch(() => undefined));
   if (named) return named;
   for (const socket of socketsOf(source.stateFolder)) if (await isDaemonRunning(socket)) return socket;
@@ -51,12 +52,12 @@ export const noDaemon = (self: PartyName): MpcError =>
 const PAUSE_MILLIS = 250;
 
 /**
- * Makes a command's first call to the daemon, by running `ask`. `ask` may run several times, so it must be
+ * Runs `ask`, which makes a command's first call to the daemon. `ask` may run several times, so it must be
  * safe to repeat.
  *
  * With `--connect-timeout`, the call is retried while the daemon is not running. The retries end after
- * `--connect-timeout` or `--timeout`, whichever is shorter. Without `--connect-timeout` there is no retry,
- * because the daemon may never have been started.
+ * `--connect-timeout` or `--timeout`, whichever is shorter. By default there is no retry, so that a user who
+ * has not started the daemon gets the error at once.
  */
 export async function whenDaemonIsUp<T>(
   { self, options, context: { signal } }: PartyAccess,

@@ -38,16 +38,19 @@ const requestContinuesHint = (id: string | undefined, self: PartyName): string =
       `\`ecdsa-mpc requests cancel ${id} --self ${self}\` withdraws it`;
 
 /**
- * Returns the error for an interruption such as Ctrl-C, with a hint that the request continues. `main.ts`
- * prints this error only if its `cause` is the signal's reason. Otherwise it would print the reason itself,
- * which has no hint.
+ * Returns the error for an interruption such as Ctrl-C, with a hint that the request continues. The `cause`
+ * must be the abort reason of the signal. Otherwise `main.ts` would print the abort reason instead of this
+ * error, and the hint would be lost.
  */
 function interrupted(id: string | undefined, { self, context: { signal } }: PartyAccess): MpcError {
   const reason: MpcError = signal.reason;
   return new MpcError(reason.code, reason.message, { hint: requestContinuesHint(id, self), cause: reason });
 }
 
-/** Submits a durable request and prints its id. Nothing else is written to standard output. */
+/**
+ * Submits a durable request and returns without waiting for its result. Standard output gets only the request
+ * id, or one JSON object with `--json`.
+ */
 export async function detach<N extends OperationName>(
   { client, name, params, asking }: OperationSubmission<N>,
   access: PartyAccess,
@@ -75,8 +78,9 @@ export async function requestDurable<N extends OperationName>(
   const began = performance.now();
   let id: string | undefined;
   /**
-   * Whether progress events have shown the user what happened. If not, the result is printed below. There are
-   * no such events if an earlier command has already submitted the request with the same idempotency key.
+   * Whether the user has seen progress events for the request. Without them, this function prints a summary
+   * of the result, except for `sign` and with `--json`. The events are missing if an earlier command
+   * submitted the request with the same idempotency key, or if the connection to the daemon broke.
    */
   let hasReportedProgress = false;
   const emit: EventSink = (event) => {

@@ -40,6 +40,7 @@ export function planConsole(
   const usual = defaultConsole(partiesOf(cluster), self);
   const origin = url === undefined ? undefined : consoleOrigin(self, url);
   const { protocol, hostname, port } = new URL(origin ?? usual.origin);
+  // `direct` is the listening address if browsers connect to the daemon without an HTTPS proxy in between.
   const direct = `${hostname === 'localhost' ? '127.0.0.1' : '0.0.0.0'}:${port || (cert ? 443 : 80)}`;
   const address = consoleListen ?? (cert || protocol === 'http:' ? direct : usual.address);
   const { data, error } = consoleSchema(resolve()).safeParse({ address, origin, cert, key, signIn: true });
@@ -79,6 +80,8 @@ export function setup(url: string | undefined, options: ConsoleOptions): void {
   const planned = planConsole(url, options, cluster);
   const file = inStateFolder(options, APPROVALS_FILE);
   const policy = exists(file) ? parseAcceptedPolicy(readText(file), file) : undefined;
+  // Approvers may still use the console address that the approval policy names. If the new address differs,
+  // keep the old one as the setting `formerConsole`, so that the daemon serves both.
   const inUse = policy?.people.size ? consoleAt(settings, self, policy) : undefined;
   const former = inUse?.origin === planned.origin ? undefined : inUse;
   if (former?.port === planned.port)

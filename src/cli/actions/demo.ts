@@ -26,8 +26,8 @@ import { printLine } from '../ui.js';
 const GRACE_MILLIS = 2_000;
 
 /**
- * An interrupted party is killed after this many milliseconds. This is less than the time that `main.ts`
- * gives the `demo` process itself to stop.
+ * The demo interrupts a party with SIGINT, and kills the party if it is still running after this many
+ * milliseconds. The time must be short, because `main.ts` ends the `demo` process itself soon after Ctrl-C.
  */
 const STOP_MILLIS = 400;
 
@@ -112,13 +112,13 @@ export interface PartyFailure {
   readonly culprits: readonly PartyName[];
   /** The time at which the failure became known, by `performance.now()`. */
   readonly at: number;
-  /** Whether the party was interrupted because another party had failed. */
+  /** Whether the demo had already interrupted this party, for example because another party had failed. */
   readonly stopped: boolean;
 }
 
 /**
- * Error codes that a party may report only because another party has failed first. The later a code is in
- * this list, the more likely it is such a consequence.
+ * Error codes that can be a mere consequence of another party's failure. The later a code is in this list,
+ * the more likely it is such a consequence.
  */
 const CONSEQUENCE_CODES: readonly ErrorCode[] = [
   'INTERRUPTED',
@@ -133,8 +133,11 @@ const CONSEQUENCE_CODES: readonly ErrorCode[] = [
  * earliest.
  */
 export function causeOf(failures: readonly PartyFailure[]): PartyFailure | undefined {
-  // A lower rank is a more likely cause. A party that the demo has stopped gets the highest rank. Any other
-  // party gets -1 if it blames itself, or if its error code is not in `CONSEQUENCE_CODES`.
+  // A lower rank is a more likely cause. The first matching case gives the rank:
+  //
+  // - The demo has stopped the party: the highest rank.
+  // - The party names itself as a culprit, or its error code is not in `CONSEQUENCE_CODES`: rank -1.
+  // - Otherwise: the index of its error code in `CONSEQUENCE_CODES`.
   const rank = ({ party, code, culprits, stopped }: PartyFailure) =>
     stopped ? CONSEQUENCE_CODES.length : culprits.includes(party) ? -1 : CONSEQUENCE_CODES.indexOf(code);
   return [...failures].sort((a, b) => rank(a) - rank(b) || a.at - b.at)[0];
@@ -195,8 +198,9 @@ class PartyProcess {
   }
 
   /**
-   * Handles a line of standard error. The line is either a log line, or part of an error message. The party
-   * also reports such an error as an event on standard output.
+   * Handles a line of standard error, which is either a log line or part of an error message. Error messages
+   * are shown only if `debug` is set, because the party also reports its error as an event on standard
+   * output.
    */
   #onStderrLine(line: string, debug: boolean): void {
     if (line.startsWith('{') || debug) this.display.log(line);

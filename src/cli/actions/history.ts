@@ -44,8 +44,8 @@ async function write(text: string): Promise<void> {
 }
 
 /**
- * Returns the state folder to search. Throws `FILE` if no daemon has ever run in that folder. Otherwise a
- * mistyped folder name would just give an empty result.
+ * Returns the state folder to search. Throws if the folder is missing, or has neither a history nor an audit
+ * log. Without this check, a mistyped folder name would just give an empty result.
  */
 function folderOf(options: SharedOptions): string {
   let folder = options.state;
@@ -89,9 +89,9 @@ export async function history(
       `this is the history of ${party} only, and may be partial: --merge combines the logs of all parties`,
     );
   }
-  // --state names either the state of a request or a state folder. A value that is not a request state is
-  // taken as a folder. A merge needs no folder, but check the folder anyway: otherwise a misspelled request
-  // state would be silently ignored.
+  // The flag --state takes either a request state, such as `done`, or the path of a state folder. So a
+  // misspelled request state arrives here as a folder, in `options.state`. A merge needs no folder, but check
+  // the folder anyway, so that the misspelling is reported.
   if (options.state !== undefined) folderOf(options);
   using mergedHistory = new MergedHistory();
   const { readLedger } = await import('../history-merge.js');

@@ -105,8 +105,9 @@ function curveOf(file: string, read: CurveName | undefined, named: CurveName | u
 }
 
 /**
- * Returns the Bitcoin network that the key file (`read`) or the user (`named`) specifies. Keys of all test
- * networks have the same format, so the user may name any test network for a test key.
+ * Returns the Bitcoin network that the key file (`read`) or the user (`named`) specifies. Throws `USAGE` if
+ * one specifies the main network and the other a test network. If they specify different test networks, the
+ * user's choice wins, because a key file looks the same for all test networks.
  */
 function networkOf(
   file: string,

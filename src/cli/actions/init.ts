@@ -189,8 +189,8 @@ function clusterText(
       cert: `certs/${name}-cert.pem`,
       key: `certs/${name}-key.pem`,
     })),
-    // Always write this field. If it is missing, ECDSA signing uses Paillier encryption instead of oblivious
-    // transfer (`ot`).
+    // Always write this field, so that the default of `init` takes effect: oblivious transfer (`ot`). A
+    // cluster file without the field selects Paillier encryption for ECDSA signing.
     multiplication,
     // The default threshold is one less than the number of parties, so that keys can still sign after the
     // loss of one machine. But it is never less than 2.

@@ -31,10 +31,12 @@ export async function freeze(key: string, options: SharedOptions, context: Comma
 }
 
 /**
- * Lifts a freeze. The operator's own freeze at this party is lifted at once. Lifting an approver's freeze
- * needs a request. The command submits that request instead in two cases:
+ * Lifts a freeze. A key can be frozen by this party's operator, by approvers, or by both.
  *
- * - Only approvers have frozen the key.
+ * By default, the command lifts the operator's freeze, which takes effect at once. An approver's freeze can
+ * be lifted only by a request that must be approved. The command submits such a request instead in two cases:
+ *
+ * - Approvers have frozen the key, and the operator has not.
  * - --id, --detach or --idempotency-key is given.
  */
 export async function unfreeze(

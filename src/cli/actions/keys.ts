@@ -70,8 +70,9 @@ type TaprootDetails = Pick<CommandResult<'public-key'>, 'bitcoin' | 'internalKey
 type ListedKey = KeyDescription & WalletDetails & TaprootDetails;
 
 /**
- * Adds the Bitcoin wallet descriptors to the description of a key, if the key may sign Bitcoin transactions.
- * For a BIP-340 key, also adds the Taproot address, because such a key is used only for Taproot.
+ * Adds the Bitcoin wallet descriptors to the description of a key that may sign Bitcoin transactions. For a
+ * BIP-340 key, also adds the Taproot address. Adds nothing while the share is `pending`, which means that not
+ * all parties have confirmed their shares yet.
  */
 async function withWallet(key: KeyDescription, party: PartyKeys): Promise<ListedKey> {
   if (!key.kinds.includes('bitcoin') || key.share === 'pending') return key;
@@ -88,8 +89,8 @@ const textOf = (lines: readonly LabelledLine[]): string[] =>
   lines.flatMap(([name, value]) => (value === undefined ? [] : `${`${name}:`.padEnd(14)} ${value}`));
 
 /**
- * Returns the line with the key's Bitcoin network. The line is shown only for a test network, because most
- * secp256k1 keys have nothing to do with Bitcoin.
+ * Returns the line with the key's Bitcoin network. The line is omitted for the main network. That network is
+ * the default, so it is also set on keys that have nothing to do with Bitcoin.
  */
 const networkLine = ({ network }: Pick<KeyDescription, 'network'>): LabelledLine => [
   'Network',

@@ -43,8 +43,8 @@ export async function askForWebhook(file: string, signal: AbortSignal, ca?: stri
 }
 
 /**
- * Writes the webhook URL to a file next to the settings file `path`. Adds the name of the URL file to the
- * settings, and returns the path of the URL file.
+ * Saves the webhook. `path` is the settings file. The URL is written to a separate file in the same folder,
+ * and the settings get only the name of that URL file. Returns the path of the URL file.
  */
 export function saveWebhook(
   { url, ca }: ChatWebhook,

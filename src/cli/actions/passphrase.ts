@@ -56,8 +56,8 @@ export async function change(options: PassphraseChangeOptions, context: CommandC
   // state folder has been encrypted with it.
   if (file !== undefined && isPlainFile(file))
     withFile(file, READ_HINT, () => [file, dirname(file)].forEach(syncFolder));
-  // Try the new passphrase first, because an earlier run may have changed the passphrase before it was
-  // interrupted.
+  // An earlier run of this command may have been interrupted after it had changed the passphrase. So first
+  // test whether the new passphrase already opens the state folder.
   using keyFromNewPassphrase = await unlockFolder({ ...access, passphrase: next }).catch(() => undefined);
   await changePassphrase(
     keyFromNewPassphrase ? { ...access, passphrase: next } : access,

@@ -54,7 +54,7 @@ export async function cancel(digits: string, options: CancelOptions, context: Co
 }
 
 /**
- * Returns this party's durable request with the given id, whether it is open or finished. Returns undefined
+ * Returns this party's durable request with the given id, whether or not it has finished. Returns undefined
  * if there is none.
  */
 export async function findDurable(
@@ -98,7 +98,8 @@ async function shortened(
   // lets one page supply the names for many requests.
   for (const { key } of requests.toSorted((a, b) => ((a.key ?? '') < (b.key ?? '') ? -1 : 1))) {
     if (key === undefined || names.has(key)) continue;
-    // The id without its last digit sorts just before the id, so the page includes this key.
+    // The page starts with the first key id that sorts after `after`. An id without its last digit sorts just
+    // before the full id, so the page includes the wanted key.
     const { keys } = await askDaemon('keys', { after: key.slice(0, -1) }, options, context);
     names.set(key, undefined);
     for (const { keyId, name } of keys) names.set(keyId, name);

@@ -1,6 +1,7 @@
 /**
- * `ecdsa-mpc requests ID --wait`: waits for a durable request, and prints its result. The output is the same
- * as if the command that submitted the request had waited for the result itself.
+ * `ecdsa-mpc requests ID --wait`: waits until a request has finished. For a durable request of this party, it
+ * prints the result, as the command that submitted the request would have done. For any other request, it
+ * prints only the final state.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -43,8 +44,8 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
         const client = { socket, signal: context.signal };
         const { id } = await findRequest(digits, options, context);
         const isDurable = (await findDurable(id, options, context)) !== undefined;
-        // If the user typed a full id that is unknown, ask the daemon for that id anyway, so that the user
-        // gets the daemon's error message.
+        // `findRequest` does not check that a full id exists, so check that here. For an unknown id, the
+        // `request-state` call below fails, and the user gets the daemon's error message.
         const isKnown = isDurable || id !== digits || (await isOpenOrEnded(id, options, context));
         return {
           client,
@@ -94,9 +95,9 @@ const isOpenOrEnded = async (id: string, options: SharedOptions, context: Comman
 const PAUSE_MILLIS = 250;
 
 /**
- * Waits for a request that is not a durable request of this party. The result of such a request goes to
- * another command or party, so this function prints only the final state, from the history. If the request
- * failed, throws its error.
+ * Waits for a request that is not one of this party's durable requests. The daemon does not keep the result
+ * of such a request. So this function prints only the final state, which it reads from the history. If the
+ * request failed, throws its error.
  */
 async function watch(id: string, options: WaitOptions, { self, context }: PartyAccess): Promise<void> {
   const { format, out, timeout = Number.POSITIVE_INFINITY } = options;
@@ -129,7 +130,7 @@ async function watch(id: string, options: WaitOptions, { self, context }: PartyA
 
 /**
  * Returns the writer for `--format signed`, which outputs each message combined with its signature, for
- * example as a signed transaction. Throws `USAGE` if the request's messages have no such form.
+ * example as a signed transaction. Throws `USAGE` if this format is not available for the request's messages.
  */
 async function writerOf({ key, items = [] }: RequestStateResult, findKey: FindKey): Promise<SignatureWriter> {
   const refusal = (message: string): MpcError =>

@@ -1,6 +1,6 @@
 /**
- * `ecdsa-mpc requests`, `approve` and `reject`: show the open requests at this party's daemon, and let the
- * operator decide on them.
+ * `ecdsa-mpc requests`, `approve` and `reject`: show the open (unfinished) requests at this party's daemon,
+ * and let the operator decide on them.
  */
 
 import { loadCluster, partiesOf } from '../../config/cluster.js';
@@ -50,8 +50,8 @@ export async function list(options: FromOptions, context: CommandContext): Promi
 }
 
 /**
- * Returns a remark if `name` is not a party of the cluster. An unknown name is not an error, because a former
- * party may still have requests.
+ * Returns a remark for the user if `name` is not a party of the cluster, and otherwise an empty string. An
+ * unknown name is not an error: a party that has left the cluster may still have open requests.
  */
 function unknownPartyText(name: string, { config }: SharedOptions): string {
   const parties = partiesOf(loadCluster(config));

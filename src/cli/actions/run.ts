@@ -60,8 +60,8 @@ const isSet = (variable: string | undefined): boolean => ![undefined, '', '0'].i
  * Writes the backup to `backup-NAME.hex`. If the recovery key was created in this run, also writes that key
  * to `backup-NAME.key.pem`.
  *
- * Existing files with these names are renamed, not overwritten, because they may hold the only copy of
- * another key's share. Temporary files that a killed process has left behind are erased.
+ * Existing files with these names are renamed, not overwritten: they may hold the only copy of a share from
+ * an earlier run. If an earlier run was killed while it wrote these files, its temporary files are erased.
  */
 export function saveBackup(
   self: PartyName,

@@ -23,8 +23,8 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
     const read = () => readFiles(options, self);
     // Check the configuration files before the user is asked for a passphrase.
     const { settings } = read();
-    // Flush standard output on exit. Otherwise a forced exit would lose the lines that `writeTogether` has
-    // buffered.
+    // The call of `writeTogether` below buffers standard output until the next turn of the event loop. Flush
+    // that buffer on exit. Otherwise a forced exit would lose the last lines.
     process.once('exit', () => process.stdout.uncork());
     const emitWhileOutputIsRead: EventSink = (event) => {
       writeTogether(process.stdout);

@@ -25,8 +25,8 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
       throw new MpcError('USAGE', '--detach ends before there is a signature for --out', {
         hint: 'name the file when you fetch the result: ecdsa-mpc requests ID --wait --out FILE',
       });
-    // If looking for the daemon fails, ignore the error here. The same error is reported later, after the
-    // messages to sign have been checked, so that the user first sees any mistake in the messages.
+    // Ignore a failure of `findDaemon` here, so that the user first sees any mistake in the messages to sign.
+    // `runOperation` looks for the daemon again, and reports the failure then.
     const isForDaemon = async (): Promise<boolean> =>
       (givenSubmitFlag(options) ?? (await findDaemon(options, self).catch(() => undefined))) !== undefined;
     const { params, complete, write } = await SignCommandRequest.of(options, context.signal, isForDaemon);

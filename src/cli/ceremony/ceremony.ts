@@ -131,8 +131,9 @@ class Ceremony {
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
-      // Sign the hash as the message type `digest`. The type `bytes` would refuse some messages that the user
-      // may choose. Signing a raw hash is safe here, because the key is discarded.
+      // Sign the hash of the message, with the message type `digest`. The type `bytes` refuses some messages,
+      // but the demo must accept any message from the user. Signing a raw hash is safe here, because the key
+      // is discarded.
       items: [{ kind: 'digest', path: [], message: this.#digest }],
     });
     const der = signatures?.map((signature) => toHex(signature.der))[0];
@@ -183,11 +184,12 @@ class Ceremony {
   }
 
   #context(name: string): RunContext {
-    // Drop `settled` events, which report the sharing that the parties have agreed to use. That is of no
-    // interest here, because all parties take part in every step and so hold the same sharing.
+    // Drop `settled` events. They report which sharing of the key the parties have agreed to use. In the
+    // ceremony there is no choice: all parties create and refresh the key together, so they hold the same
+    // sharing.
     const emit = (event: PartyEvent): void => {
-      // Omit `backedUp`, so that the user is not told to create a new backup. The last step of the ceremony
-      // creates one.
+      // With `backedUp` set, the output has a line about backups that the refresh has made obsolete. Omit
+      // that line, because the last step of the ceremony creates a new backup anyway.
       if (event.event === 'refreshed') this.input.emit({ ...event, backedUp: undefined });
       else if (event.event !== 'settled') this.input.emit(event);
     };

@@ -58,8 +58,8 @@ function plainDisplay(parties: readonly PartyName[]): DemoDisplay {
 }
 
 /**
- * The maximum number of log lines that the terminal display keeps. It prints them only at the end, because
- * they would corrupt the lines that it updates in place.
+ * The maximum number of log lines that the terminal display keeps. The log is printed only after the demo has
+ * ended. Printing it earlier would corrupt the parties' progress lines, which are updated in place.
  */
 const MAX_LOG_LINES = 1_000;
 

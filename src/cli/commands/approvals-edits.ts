@@ -144,8 +144,8 @@ function payeeCommands(context: CommandContext): Command[] {
     .option('--list <list>', 'name of the allowlist; required if the policy has several')
     .action(async (first: string | undefined, second: string | undefined, flags, self: Command) => {
       const { normalizedAddress } = await import('../../content/addresses.js');
-      // The user may give the name before the address. `isAddressFirst` is true if the first argument is the
-      // address.
+      // The user may give the name and the address in either order. Take the first argument as the address,
+      // unless --address is given or the second argument is an address.
       const isAddressFirst = flags.address === undefined && normalizedAddress(second ?? '') === undefined;
       const [address, name] = isAddressFirst ? [first, second] : [second, first];
       const payee = {

@@ -1,7 +1,7 @@
 /**
- * Generates the scripts that `ecdsa-mpc completion` prints. Each script first finds out which command the
- * user has typed, and skips the values of options for that. It then looks up the completions of that command
- * in tables that are part of the script. The scripts never run ecdsa-mpc.
+ * Generates the shell scripts that `ecdsa-mpc completion` prints. A script first finds the command among the
+ * words that the user has typed, ignoring options and their values. It then looks up the completions of that
+ * command in tables that are part of the script. The scripts never run ecdsa-mpc.
  *
  * This folder implements shell completion for bash, zsh and fish. `src/cli/completion/command-completions.ts`
  * collects the data for the tables from the declarations of the commands.
@@ -13,8 +13,9 @@ export const completionScript = (program: Command, shell: 'bash' | 'zsh' | 'fish
   ({ bash, zsh, fish })[shell](allCompletionsOf(program));
 
 /**
- * Generates the lookup functions that the bash and zsh scripts share. The lookup takes a command, optionally
- * followed by one of its options. It sets these shell variables to what may come next:
+ * Generates the shell functions that are common to the bash and zsh scripts. `_ecdsa_mpc_table` takes a
+ * command path, optionally followed by one option, such as `/sign --format`. It stores the possible next
+ * words in these shell variables:
  *
  * - `names`: subcommands
  * - `flags`: flags

@@ -34,8 +34,9 @@ export function endpointOf(environment: Environment): Endpoint {
 
 /** Returns the message types that the key with this id may sign. */
 export async function kindsOf(endpoint: Endpoint, id: string): Promise<readonly string[]> {
-  // The daemon returns one page of keys, sorted by id and starting after the given text. The id without its
-  // last digit sorts just before the id, so the page contains the wanted key.
+  // `endpoint.keys` returns one page of keys, sorted by id. The page starts with the first id that sorts
+  // after the argument. An id without its last digit sorts just before the full id, so the page contains the
+  // wanted key.
   const { keys } = await endpoint.keys(id.slice(0, -1));
   const kinds = keys.find(({ keyId }) => keyId === id)?.kinds;
   if (kinds !== undefined) return kinds;

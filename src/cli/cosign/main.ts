@@ -24,7 +24,7 @@ Over HTTPS, set ECDSA_MPC_URL, ECDSA_MPC_ACCESS_KEY_ID and ECDSA_MPC_SECRET_ACCE
 const DEADLINE_MARGIN_MILLIS = 1_000;
 const WATCH_MILLIS = 250;
 
-/** Returns a signal that aborts when cosign has exited, or when its deadline is about to pass. */
+/** Returns a signal that aborts when cosign has exited, or shortly before cosign's deadline. */
 function abortWhenCosignStopsWaiting({ deadline }: CosignCall): AbortSignal {
   const controller = new AbortController();
   const parent = process.ppid;

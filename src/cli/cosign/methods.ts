@@ -82,7 +82,8 @@ interface MessageInput {
 }
 
 /**
- * Hashes a message of any size. Keeps the message itself only if it is small enough for a daemon to accept.
+ * Reads the message and returns its SHA-256 hash. Also returns the message itself, if it is small enough for
+ * a daemon to accept. If cosign gives only a digest and no message, returns that digest.
  */
 async function readInput(
   { digest: given }: CosignCall,
@@ -123,9 +124,9 @@ async function sign(
 }
 
 /**
- * Chooses the message type for the input. `kinds` lists the message types that the key may sign. The
- * candidates are `digest`, `dsse` (an attestation), `text` and `bytes`. The choice is never ambiguous,
- * because a key may have at most one of these four types.
+ * Returns the input as a message of a type that the key may sign. `kinds` lists the key's message types. The
+ * plug-in can use `digest`, `dsse` (an attestation), `text` and `bytes`. A key may have at most one of these
+ * four types, so there is never more than one candidate.
  */
 function messageFor(name: string, kinds: readonly string[], { digest, message }: MessageInput): Message {
   if (kinds.join() === 'digest') return { kind: 'digest', message: digest };
