@@ -1,14 +1,15 @@
 /**
- * The daemon's wall clock. It follows the system clock, but at first ignores a sudden jump of that clock (a
- * *step*). So one wrong system clock does not make requests or stored data expire early. A step is accepted
- * in either of two cases:
+ * The daemon's wall clock. It follows the system clock, but at first ignores a sudden jump of the system
+ * clock (a *step*). So one wrong system clock does not make requests or stored data expire early. A step is
+ * accepted in either of two cases:
  *
  * - The clocks of the peers confirm the new time.
- * - An hour has passed, and no majority of the connected parties disagrees with the new time.
+ * - An hour has passed, and at most half of the connected parties disagree with the new time.
  *
  * A peer can delay the acceptance of a step, but can never set this clock.
  *
- * Each clock is stored as an *offset*: its time minus the time of the monotonic clock, which never jumps.
+ * The system clock and the peers' clocks are stored as *offsets*. A clock's offset is its time minus the time
+ * of the monotonic clock, which never jumps.
  */
 import type { Clock, TimeBounds } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
@@ -17,11 +18,11 @@ import type { PartyName } from '../core/errors.js';
 const STEP_MILLIS = 5_000;
 /** Two parties' clocks agree if they differ by no more than this. */
 export const AGREEMENT_MILLIS = 5 * 60_000;
-/** A system clock that has run for this long without a step needs no confirmation from peers. */
+/** After this long, a step is accepted even if no peer confirms it, unless a majority disagrees with it. */
 const UNCONFIRMED_MILLIS = 60 * 60_000;
 /**
- * The clocks of all parties may jump to the same wrong time. So for this long after a step, stored results do
- * not expire by the new time, and no data is deleted because of it.
+ * Even an accepted step may be wrong, because the clocks of all parties may jump together. So for this long
+ * after a step, stored data expires only if it has expired by both the old and the new time.
  */
 const SETTLING_MILLIS = 10 * 60_000;
 /**
@@ -39,8 +40,8 @@ export class SteadyClock implements Clock {
    */
   #steppedAt: number;
   /**
-   * The offset of the accepted time. Undefined after startup, because the first time of the system clock must
-   * be accepted just like a step.
+   * The offset of the accepted time. It is undefined at startup, because the first reading of the system
+   * clock must be accepted in the same way as a step.
    */
   #offset: number | undefined;
   /**
@@ -49,8 +50,8 @@ export class SteadyClock implements Clock {
    */
   #recent = { lowest: Infinity, highest: -Infinity, until: 0 };
   /**
-   * The monotonic time until which no expired data is deleted after startup. Infinite until the first time of
-   * the system clock has been accepted.
+   * A newly started daemon deletes no expired data before this monotonic time. The value is infinite until
+   * the first reading of the system clock has been accepted.
    */
   #startSettlesAt = Infinity;
 

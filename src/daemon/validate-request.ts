@@ -28,8 +28,8 @@ import { encodeRequest } from './control-messages.js';
 /** A request as it was received, before any validation. */
 export interface ReceivedRequest {
   /**
-   * A hash of the initiator's name and the content. If the requester left the choice of the quorum open, the
-   * quorum in `content` is only a proposal, and is not part of the hash.
+   * A hash of the initiator's name and the content. If the requester accepts whichever quorum is available,
+   * the quorum in `content` is only a proposal, and is not part of the hash.
    */
   readonly id: string;
   readonly from: PartyName;
@@ -116,6 +116,7 @@ export function identityOf({
  * Validates and decodes a request. Throws `DISAGREEMENT`, `CONFIG` or `CONTENT` unless all of these are true:
  *
  * - The request is consistent with this party's `cluster.json` and keys.
+ * - The request need not wait for the key's recovery (see {@link mustWaitForRecovery}).
  * - The initiator takes part in the request.
  * - This party takes part in the request. If the request goes to every holder (`isToAll`), it is enough that
  *   this party is a holder.
@@ -151,9 +152,11 @@ export function hasOtherHolders({ store }: KeyHolder, { participants: { sharing 
 }
 
 /**
- * Decodes an open request again, after the approval policy or the key's holders have changed. The proposed
- * quorum is kept without a check, because the quorum is checked whenever the request is run. Throws like
- * {@link validateRequest}.
+ * Decodes an unfinished request again, after the approval policy or the key's holders have changed. Throws
+ * like {@link validateRequest}.
+ *
+ * If the request can run with different quorums, its proposed quorum is kept without a check. The quorum is
+ * checked later, whenever the request is run.
  */
 export async function decodeAgain(party: KeyHolder, request: ValidRequest): Promise<ValidRequest> {
   const { operation, content } = request;
@@ -177,9 +180,11 @@ export async function decodeAgain(party: KeyHolder, request: ValidRequest): Prom
 }
 
 /**
- * One request can exist in several copies, each with another proposed quorum. `decoded` is the result of
- * {@link decodeAgain} for one copy. This function transfers that result to another copy, `proposal`, which
- * keeps its own quorum.
+ * Returns `decoded` with the quorum of `proposal`.
+ *
+ * One request can exist in several copies that differ in the proposed quorum. `decoded` is the result of
+ * {@link decodeAgain} for one copy, and `proposal` is another copy. With this function, only one copy has to
+ * be decoded again.
  */
 export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): ValidRequest {
   if (proposal.content === decoded.content) return decoded;
@@ -192,15 +197,15 @@ export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): Val
 }
 
 /**
- * Whether the request must be refused if this party has recovered the key from a backup, and still waits for
- * the other holders to confirm the key's state.
+ * Whether this party must refuse the request while it is recovering the key. A party is *recovering* a key if
+ * it has restored the key from a backup, and still waits for the other holders to confirm the key's state.
  *
- * This applies to signing and to resharing. Two kinds of resharing are exempt:
+ * Signing and resharing must be refused. But a resharing is allowed in two cases:
  *
  * - This party does not contribute a share to the resharing.
- * - The resharing adds no holders, and was requested by this party or by a peer that its operator trusts
- *   (`--trust`). This makes it possible to remove a holder that delays the recovery. An untrusted peer may
- *   not request it, because that peer could remove the only holder that knows of a freeze.
+ * - The resharing adds no holders, and its initiator is this party or a peer that this party's operator
+ *   trusts (`--trust`). Such a resharing can remove a holder that delays the recovery. An untrusted peer
+ *   could misuse it to remove the only holder that knows of a freeze.
  */
 function mustWaitForRecovery({ store }: KeyHolder, { from, content, facts }: ReceivedRequest): boolean {
   if (content.operation !== 'reshare') return facts.quorum !== undefined;
@@ -230,8 +235,8 @@ export function withParties(
 }
 
 /**
- * Returns all parties that could take part in the request. While a request waits for approvers, it is sent to
- * all of them.
+ * Returns all parties that could take part in the request. A request that waits for approvers is sent to all
+ * of these parties.
  */
 export const holdersOf = (
   { operation, participants }: Pick<ValidRequest, 'operation' | 'participants'>,
@@ -262,15 +267,15 @@ export const countSignatures = (requests: readonly ValidRequest[]): number =>
   requests.reduce((sum, request) => sum + signaturesOf(request), 0);
 
 /**
- * Returns a string for grouping the requests of one initiator. Two requests can share a session if and only
- * if their strings are equal.
+ * Returns a string for grouping the requests of one initiator. Two requests can run together in one protocol
+ * session only if their strings are equal.
  */
 export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers } }: ValidRequest): string =>
   operation.together === undefined ? id : [key, quorum, receivers].join(' ');
 
 /**
- * Converts a request into the form that the operator, the approval hook or the approval policy gets for its
- * decision.
+ * Converts a request into the form in which it is presented for a decision: to the operator, the approval
+ * hook or the approval policy.
  */
 export function approvalRequest(request: ValidRequest): ApprovalRequest {
   const { id, from, content, operation, facts, shownAt, messages } = request;

@@ -1,12 +1,14 @@
 /**
- * Starts a local cluster. This process spawns a supervisor process, which runs the daemons. If one of the two
- * processes is killed, the other stops the daemons and deletes their files. The supervisor notices that its
- * IPC channel has closed, and this process notices that the supervisor has exited. This file installs no
- * signal handlers, because it may run inside an application's process.
+ * Starts a local cluster. This process spawns a supervisor process, which runs the daemons. If either process
+ * is killed, the other one stops the daemons and deletes their files. This file installs no signal handlers,
+ * because it may run inside an application's process.
  *
- * This folder implements the throw-away cluster of `ecdsa-mpc dev` and `ecdsa-mpc/testing`. `testing.ts` is
- * the public API. `supervisor.ts` runs the daemons, `provision.ts` creates their files and keys, and
- * `tour.ts` is the guided tour of `dev --people`.
+ * This folder implements the throw-away cluster of `ecdsa-mpc dev` and `ecdsa-mpc/testing`:
+ *
+ * - `testing.ts` is the public API.
+ * - `supervisor.ts` runs the daemons.
+ * - `provision.ts` creates their files and keys.
+ * - `tour.ts` is the guided tour of `dev --people`.
  */
 import { spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -40,9 +42,8 @@ export interface RunningCluster {
 export async function launch(plan: ClusterPlan, signal: AbortSignal | undefined): Promise<RunningCluster> {
   signal?.throwIfAborted();
   const child = spawn(process.execPath, [SUPERVISOR], {
-    // Give the supervisor its own process group. A signal to this process's group, such as Ctrl-C, then does
-    // not reach the supervisor. Also, one signal to the new group kills the supervisor together with its
-    // daemons.
+    // Give the supervisor its own process group, so that Ctrl-C in the terminal does not reach it. The
+    // daemons belong to the new group too, so one signal can kill the supervisor and all daemons.
     detached: true,
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name))),

@@ -46,8 +46,8 @@ const TREASURY: NewKey = { name: 'treasury', curve: 'secp256k1', kinds: ['ethere
 const writeJson = (path: string, value: object): void => writeFileSync(path, JSON.stringify(value, null, 2));
 
 /**
- * Writes the files of all parties, and returns the URL of the API. Calling it again for the same folder
- * changes only the ports. Throws `CONFIG` if the plan is invalid.
+ * Writes the files of all parties, and returns the URL of the API. A second call for the same folder changes
+ * only the ports. Throws `CONFIG` if the tokens, contracts, chains or nodes are invalid.
  */
 export async function writeFiles(
   folder: string,

@@ -36,8 +36,7 @@ async function runDaemon(folder: string, party: string): Promise<never> {
   const path = join(folder, `${party}.log`);
   const log = openSync(path, 'w');
   const args = [MAIN, 'serve', `--self=${party}`, '--passphrase-file=passphrase'];
-  // The IPC channel makes the daemon stop if this process dies, because a daemon exits when its channel
-  // closes.
+  // A daemon exits when its IPC channel closes. So give it a channel, to make it stop if this process dies.
   const child = spawn(process.execPath, args, { cwd: folder, stdio: ['ignore', log, log, 'ipc'] });
   closeSync(log);
   daemons.add(child);

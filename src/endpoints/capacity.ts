@@ -1,6 +1,6 @@
 /**
- * Measures how full the daemon's limited resources are, for the metrics. If one of these resources is full,
- * it stops some of the daemon's work. `docs/operate/monitoring.md` lists the resources.
+ * Measures how full the daemon's limited resources are, for the metrics. When one of these resources is full,
+ * some of the daemon's work stops. `docs/operate/monitoring.md` lists the resources.
  */
 import { totalmem } from 'node:os';
 import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';

@@ -38,11 +38,11 @@ export const prohibitionSchema = z.discriminatedUnion('type', [
 ]);
 
 /**
- * A lifting ends its author's prohibitions of the subject, up to and including `number`.
+ * A *lifting* ends the prohibitions that its author has issued for the subject, up to and including `number`.
  *
- * After a suspension is lifted, the approver's approvals count only if they include the id of the lifting.
- * The random nonce makes that id unpredictable. So an approval that was signed before the lifting never
- * counts.
+ * After a suspension is lifted, the approver must include the id of the lifting in each approval. Otherwise
+ * the approval does not count. The random nonce makes that id unpredictable, so no approval from before the
+ * lifting can include it.
  */
 export const partyLiftingSchema = z.strictObject({
   type: z.literal('lifting'),
@@ -83,8 +83,8 @@ export type StatementOf<T extends Statement['type']> = Extract<Statement, { type
 export const MAX_STATEMENTS = 128;
 
 /**
- * The maximum number of approvers in each list of the message `suspended`. No approval policy can contain
- * more approvers than this.
+ * The maximum number of approvers in each of the two lists of a `suspended` message (see below). An approval
+ * policy cannot contain more approvers than this.
  */
 export const MAX_REPORTED = 1_024;
 const approvers = z.array(approverField).max(MAX_REPORTED);
@@ -117,8 +117,8 @@ export interface StatementRules<S> {
   /** The request, approver or key that the statement is about. */
   subject(statement: S): string;
   /**
-   * Returns a string that is used to drop duplicates. If a peer sends several statements with the same type,
-   * subject and slot, only the last one stays deferred.
+   * Returns a string that identifies duplicates among the deferred statements. If a peer sends several
+   * statements with the same type, `subject` and `slot`, the daemon keeps only the last one.
    */
   slot(statement: S): string;
   /**

@@ -38,8 +38,9 @@ import { SuspensionReports } from './suspension-reports.js';
 const RETRY_MILLIS = 60_000;
 
 /**
- * `MAX_DEFERRED_BYTES` limits the total size of one peer's deferred statements. `MESSAGE_BYTES` is the size
- * at which a message counts as full. Both sizes are measured as JSON.
+ * The limit on the total size of one peer's deferred statements. For suspensions and freezes, the limit is
+ * four times as high. `MESSAGE_BYTES` is the size at which an outgoing message counts as full. Both sizes are
+ * lengths of JSON text.
  */
 export const MAX_DEFERRED_BYTES = 1024 * 1024;
 const MESSAGE_BYTES = 128 * 1024;
@@ -47,20 +48,17 @@ const sizeOf = (statement: Statement): number => JSON.stringify(statement).lengt
 
 interface PeerStatements {
   /**
-   * The peer's deferred statements. The outer key is the subject: the request, approver or key that a
-   * statement is about. The inner key is the statement's type and `slot` (see {@link StatementRules}), which
-   * duplicates share.
+   * The peer's deferred statements. The outer map is keyed by subject: the request, approver or key that a
+   * statement is about. The inner map is keyed by the statement's type and `slot` (see
+   * {@link StatementRules}). Duplicates have the same `slot`, so only one of them is kept.
    */
   readonly deferred: Map<string, Map<string, Statement>>;
   bytes: number;
-  /**
-   * `hasOverflowed`: whether this party dropped one of the peer's statements, because it had no room to defer
-   * it. `wantsAll`: whether the peer dropped one of this party's statements, and has asked for all of them
-   * again.
-   */
+  /** Whether this party has dropped one of the peer's statements, because there was no room to defer it. */
   hasOverflowed: boolean;
+  /** Whether the peer has dropped one of this party's statements, and has asked for all of them again. */
   wantsAll: boolean;
-  /** Whether a suspension or a freeze was among the dropped statements. */
+  /** Whether a suspension or a freeze was among the peer's statements that this party has dropped. */
   hasLostProhibition: boolean;
 }
 
@@ -87,8 +85,8 @@ export class Statements {
   readonly #peers = new Map<PartyName, PeerStatements>();
   #timer: Disposable | undefined;
   /**
-   * The subjects whose deferred statements must be retried. The retries run once the statement that is being
-   * added is done. An `undefined` entry means all subjects.
+   * The subjects whose deferred statements must be retried. An `undefined` entry means all subjects. If a
+   * statement is being added at the moment, the retries wait until that is finished (see `#adding`).
    */
   readonly #due = new Set<string | undefined>();
   #isAdding = false;
@@ -139,7 +137,8 @@ export class Statements {
 
   /**
    * Verifies and stores a statement, and relays it if it is new. Throws `FORBIDDEN` or `CONFIG` if the
-   * statement cannot be accepted at the moment, and `USAGE` if it arrives too late.
+   * statement cannot be accepted at the moment. Throws `USAGE` if it comes too late, for example when an
+   * approver at this console approves a request that has already ended.
    */
   add(statement: Statement, sender = this.#context.self): void {
     const rules = this.#rules[statement.type];
@@ -159,8 +158,8 @@ export class Statements {
   }
 
   /**
-   * Restores the approvals of an open request from the audit log. Returns the request's rejection, if the log
-   * contains one.
+   * Restores the approvals of an unfinished request from the audit log. Returns the request's rejection, if
+   * the log contains one.
    */
   restore({ request: { id }, approvals }: UnfinishedRequest): PasskeyApproval | undefined {
     const decisions = approvals.map(decisionIn);
@@ -175,11 +174,11 @@ export class Statements {
   }
 
   /**
-   * Sends a peer that has just connected all statements that concern it.
+   * Sends a peer that has just connected all statements that concern it. Approvals are included only if the
+   * caller passes them in `approvals`.
    *
-   * Rejections are sent before suspensions, because a suspended approver cannot reject a policy change or an
-   * unfreeze. In the other order, the peer might ignore a rejection that the approver gave before being
-   * suspended.
+   * Rejections are sent before suspensions. An approver may have rejected a policy change or an unfreeze, and
+   * been suspended afterwards. A peer that received the suspension first would ignore that rejection.
    */
   linkUp(peer: PartyName, approvals: readonly Statement[] = []): void {
     const { decisions, prohibitions } = this;
@@ -196,8 +195,9 @@ export class Statements {
   }
 
   /**
-   * Handles a `statements` message. Returns true if the message completes the list of all statements from
-   * `peer`, and no suspension or freeze in that list had to be dropped.
+   * Handles a `statements` message. Returns true if this party has now received all suspensions and freezes
+   * that `peer` has for it. That is so if the message ends the peer's complete list of statements, and this
+   * party has dropped no suspension or freeze for lack of room.
    */
   received(peer: PartyName, { statements, first, last }: ControlBody<'statements'>): boolean {
     const freezes = freezesOf(this.#context.store);
@@ -218,7 +218,10 @@ export class Statements {
     );
   }
 
-  /** Handles a request from `peer` for all statements. They are sent at most once a minute. */
+  /**
+   * Handles a `statements-wanted` message, in which `peer` asks for all statements again. The answer is sent
+   * with the next periodic retry, so at most once a minute.
+   */
   wanted(peer: PartyName): void {
     this.#peer(peer).wantsAll = true;
     this.#scheduleRetry();
@@ -238,6 +241,7 @@ export class Statements {
 
   /** Retries the deferred statements about one subject, or about all subjects if none is given. */
   retry(subject?: string): void {
+    // Deferring a statement starts the timer. So without a timer, there is nothing to retry.
     if (this.#timer !== undefined) this.#adding(() => this.#due.add(subject));
   }
 
@@ -271,9 +275,8 @@ export class Statements {
 
   #relay(statements: readonly Statement[], sender = this.#context.self): void {
     const { isUp } = this.#context;
-    // An approval is queued even for a peer that is not connected at the moment. If the interrupted
-    // connection resumes, the request and its approvals are not sent again, so the peer would otherwise miss
-    // this approval.
+    // Queue an approval even for a peer whose connection is interrupted. Otherwise the peer could miss the
+    // approval: if the connection resumes where it stopped, the request and its approvals are not sent again.
     for (const statement of statements)
       for (const peer of this.#rules[statement.type].audience(statement, sender))
         if (peersIn(this.#context).includes(peer) && (isUp(peer) || statement.type === 'approval'))

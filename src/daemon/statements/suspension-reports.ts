@@ -50,8 +50,9 @@ export class SuspensionReports {
   /**
    * Returns the connected peers that report the approver as suspended.
    *
-   * Pass `isLifted` if this party has just lifted its own suspension of the approver. The reports do not
-   * reflect that yet. So a peer is then left out if this party's suspension is the only one that it reported.
+   * Pass `isLifted` if this party has just lifted its own suspension of the approver. The peers' reports
+   * still include that suspension. With `isLifted`, a peer is returned only if it reports a suspension by
+   * another party.
    */
   peersWith(person: string, isLifted = false): PartyName[] {
     return peersIn(this.#context).filter((peer) => {

@@ -1,6 +1,6 @@
 /**
- * Computes, for each open request, which approvers could help it by approving at this console. Evaluating the
- * approval policy is slow, so each result is cached until its inputs change.
+ * Finds the approvers that each unfinished request is waiting for at this console. Evaluating the approval
+ * policy is slow, so each result is cached until its inputs change or it gets too old.
  */
 import { setImmediate } from 'node:timers/promises';
 import { approversOf } from '../../approvals/checks.js';
@@ -84,9 +84,9 @@ export class AwaitedApprovers {
 }
 
 /**
- * Returns the approvers to ask when this party's rules already allow a request, but another party still needs
- * approvals. If some rules still wait for approvals, returns the approvers of those rules. Otherwise returns
- * all approvers.
+ * Returns the approvers to ask if this party's rules already allow the request, but another party still needs
+ * approvals. Even then, some of this party's rules may still be waiting for approvals. The result is the
+ * approvers of those rules, or all approvers if no rule is waiting.
  */
 function furtherApprovers(policy: ApprovalPolicy, { verdicts }: PolicyEvaluation): readonly string[] {
   const waiting = policy.rules.filter(({ name }) =>

@@ -50,11 +50,12 @@ export function checkOwnName(person: string, signedInApprover: string | undefine
 }
 
 /**
- * Returns the challenge for a decision on a request, or for the enrolment of a passkey. A signed decision
- * stays valid for as long as a request can wait (the setting `requestTimeout`).
+ * Returns the challenge for a decision on a request, or for the enrolment of a passkey. An approval that is
+ * signed with it stays valid for as long as a request can wait (the setting `requestTimeout`).
  *
- * Throws `USAGE` if the input is invalid or there is no approval policy. For an enrolment, it also calls
- * {@link checkOwnName}. Otherwise the browser would prompt for a passkey that the daemon refuses afterwards.
+ * Throws `USAGE` if the input is invalid or there is no approval policy. For an enrolment,
+ * {@link checkOwnName} runs at this early step, so that the browser does not prompt for a signature that the
+ * daemon would refuse.
  */
 export function challengeFor(
   { policyApprovals, statements, settings, clock }: PublicContext,
@@ -71,8 +72,8 @@ export function challengeFor(
     reason: 'id' in input && input.decision === 'rejected' ? reasonOf(input.reason) : undefined,
   } as const;
   const id = 'id' in input ? input.id : enrolmentId(input.person, input.passkey);
-  // An approval must include a random id for each lifted suspension of its approver. That proves that the
-  // approval was signed after the suspension had been lifted.
+  // An operator can suspend an approver, and lift the suspension later. Each lifting has a random id. An
+  // approval includes these ids, to prove that it was signed after the liftings.
   const liftings = 'id' in input && input.decision === 'approved' ? statements.prohibitions.liftings() : [];
   const challenge = Buffer.from(approvalChallenge(id, signed, liftings)).toString('base64url');
   return { ...signed, challenge, rpId: policy.rpId };
@@ -110,8 +111,9 @@ export function policyOf({ file: { policy } }: PublicContext['policyApprovals'])
 }
 
 /**
- * Normalises the reason that an approver has typed for a rejection. Other parties show and record the reason,
- * so invisible characters are escaped before the approver signs it.
+ * Normalises the reason that an approver has typed for a rejection. Invisible characters are escaped, because
+ * other parties show and record the reason. That must happen before the approver signs, because the signature
+ * covers the reason.
  */
 function reasonOf(typed = ''): string | undefined {
   const reason = escapeHidden(typed.trim().replaceAll(/\s+/g, ' ').replaceAll('\\u{', '\\u{5c}u{'));

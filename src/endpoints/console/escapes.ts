@@ -14,11 +14,11 @@ interface DecodedContent {
 }
 
 /**
- * Whether the requester's message itself contains the characters `\u{`. If so, the page must not convert
+ * Whether the requester's message itself contains the sequence `\u{`. If so, the page must not convert
  * escapes to letters: `M\u{fc}ller` in a summary could be exactly what the requester typed.
  *
- * The characters may be inside an encoded part of the message, so the decoded fields are checked too. There,
- * the decoder has replaced the backslash with `\u{5c}`.
+ * The sequence may be hidden in an encoded part of the message, so the decoded fields are checked too. In
+ * those fields, the decoder has replaced the requester's backslash with `\u{5c}`.
  */
 export const hasOwnEscapes = memoized(
   ({ message, fields }: DecodedContent): boolean =>

@@ -1,7 +1,9 @@
 /**
  * An invitation is a link with which an approver enrols a passkey. The approver needs invitations from two
- * parties: one to create the passkey, and one to confirm it. An invitation works only at the console of the
- * party that issued it. Otherwise that party alone could enrol a passkey under any name.
+ * parties: one to create the passkey, and one to confirm it.
+ *
+ * An invitation works only at the console of the party that issued it. Otherwise one party could issue both
+ * invitations, and so enrol a passkey under any name.
  */
 import { z } from 'zod';
 import { type Enrolment, enrolmentId, firstUse } from '../../approvals/enrolments.js';
@@ -24,9 +26,10 @@ const enrolmentSite = (policy: ApprovalPolicy): PasskeySite =>
   policy.next === undefined || policy.next.rpId === policy.rpId ? policy : policy.next;
 
 /**
- * Creates an invitation for the approver `invited`, or a sign-in link if `invited` is undefined. An
- * invitation needs an approval policy that lists this party's console at the address in the settings.
- * Otherwise this throws `USAGE` or `CONFIG`.
+ * Creates an invitation for the approver `invited`, or a sign-in link if `invited` is undefined.
+ *
+ * For an invitation, the approval policy must list this party's console, with the same address as in this
+ * party's settings. Throws `USAGE` or `CONFIG` if it does not.
  */
 export function consoleLink(
   settings: Settings,
@@ -64,8 +67,9 @@ export interface InvitationView extends Invitation {
  * Enrols a passkey from a console session, without an invitation link. `signedInApprover` is the approver who
  * has signed in, or undefined if an operator's sign-in link opened the session.
  *
- * The enrolment counts as invited by the operator only if no approver has that name yet. The user of a
- * sign-in link can choose any name, and could otherwise pose as an existing approver.
+ * The passkey is marked as `invited` only if no approver has the name `person` yet. The mark says that the
+ * operator vouches for the name. But the user of a sign-in link can type any name, and must not be able to
+ * pose as an existing approver.
  */
 export function enrolInSession(
   { context: { self, policyApprovals }, daemon }: Service,

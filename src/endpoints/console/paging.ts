@@ -1,6 +1,7 @@
 /**
- * Selects the open requests for one page of the console. The requesters take turns in filling the pages.
- * Otherwise one requester could make so many requests that those of the others are pushed off the first page.
+ * Selects the open requests for one page of the console. The pages are filled with one request from each
+ * requester in turn. Otherwise one requester with many requests could push everybody else's requests off the
+ * first page.
  */
 
 import type { ReceivedRequest } from '../../daemon/validate-request.js';
@@ -52,8 +53,9 @@ export function pageOf(
 ): RequestListPage {
   const wanted = searchForm(view.find);
   const isFound = (listed: ListedRequest): boolean => searchForm(textOf(listed)).includes(wanted);
-  // A link to a request is a search for its full id. Show only that request. Otherwise other requests could
-  // quote the id in their notes, match the search too, and push the linked request off the page.
+  // A link to a request is implemented as a search for its full id. In that case, show only that request.
+  // Otherwise an attacker could quote the id in the notes of many other requests. These would match the
+  // search too, and push the linked request off the page.
   const linked = all.find(({ request }) => request.id === view.find);
   const found = linked ? [linked] : view.find === '' ? all : all.filter(isFound);
   const pages = Math.max(1, Math.ceil(found.length / PAGE_SIZE));

@@ -1,6 +1,7 @@
 /**
  * Computes a request's progress under each rule that still waits for approvals. A rule can require approvals
- * at the consoles of several parties, so this also finds the other consoles at which an approval would help.
+ * at the consoles of several parties. So the result also lists the other consoles at which an approval would
+ * help.
  */
 import { approversOf, consolesOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
@@ -32,17 +33,20 @@ export function progressOf(
   const all = verdicts.flatMap(({ rule: name, state, missing }): RuleProgress[] => {
     const rule = state === 'waits' ? policy.rules.find((each) => each.name === name) : undefined;
     if (rule === undefined) return [];
-    // Count only the rule's own approvers. An approver who operates the requesting party (`asks`) does not
-    // count.
+    // Count only the approvers that the rule names. Leave out an approver who operates the requesting party
+    // (`asks` lists the parties that an approver operates).
     const counted = given.filter(
       ({ person }) =>
         approversOf(rule, policy).includes(person) && !policy.people.get(person)?.asks.includes(from),
     );
     const used = new Set(counted.map((each) => each.console));
     const [needed, consoles] = [rule.approvals, consolesOf(rule)];
-    // Another console helps in two cases. Either too few consoles have been used, and this console is already
-    // one of them. Or enough approvers have approved, but too few approvals differ in both approver and
-    // console.
+    // An approval at the console of `party` helps in two cases:
+    //
+    // - The rule needs approvals at more consoles. This console has an approval already, and the console of
+    //   `party` has none.
+    // - There are enough approvers and enough consoles, but too few approvals are *independent*. Approvals
+    //   are independent if no two of them have the same approver or the same console.
     const isWanted = (party: PartyName): boolean =>
       used.size < consoles
         ? used.has(self) && !used.has(party)

@@ -12,7 +12,7 @@ export class ResponseError extends Error {
 }
 
 /**
- * The key under which `sessionStorage` holds the session secret. A cookie is not used, because the browser
+ * The key under which `sessionStorage` holds the session secret. A cookie would be less safe: the browser
  * would share it with other windows, and would send it to servers at other ports of the same host.
  */
 const SESSION_STORAGE_KEY = 'session';

@@ -63,8 +63,8 @@ export const errorText = (error: unknown): string =>
   `${capital(whatIsWrong(error))}.${error instanceof ResponseError && error.hint ? ` ${capital(error.hint)}` : ''}`;
 
 /**
- * Returns the message for an error. The passkey errors of browsers are written for programmers, so they are
- * replaced with plain messages.
+ * Returns the message for an error. A browser's own messages for passkey errors are written for programmers,
+ * so they are replaced with plainer ones.
  */
 export const whatIsWrong = (error: unknown): string =>
   error instanceof DOMException

@@ -37,8 +37,8 @@ function searchOf(query: URLSearchParams): URLSearchParams {
  * Caches the loaded data while the user stays at one URL. Each navigation creates a new abort signal, so the
  * signal serves as the cache key.
  *
- * `load` is called whenever the daemon's state changes, and a search may read the whole history, so repeating
- * it each time would be slow. Only the unfiltered list of the newest requests is not cached.
+ * Without the cache, each change of the daemon's state would repeat the search, and a search may read the
+ * whole history. The first page of the unfiltered list is not cached, so that it stays up to date.
  */
 const loaded = new WeakMap<AbortSignal, HistorySearchResult | HistoryDetails>();
 

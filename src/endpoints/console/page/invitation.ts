@@ -49,9 +49,9 @@ function unused({ party, enrolments }: InvitationView): DomContent {
 function steps(view: InvitationView): DomContent {
   const { used, enrolments, otherParties, isActive } = view;
   if (used === undefined) return unused(view);
-  // Show the fingerprint only in the browser that enrolled the passkey. Somebody else may have used the
-  // invitation. The approver would then see that person's fingerprint, and give it to the operators as their
-  // own.
+  // Show the fingerprint only in the browser that enrolled the passkey. Otherwise, if a thief had used the
+  // invitation first, the approver would see the fingerprint of the thief's passkey. The approver would then
+  // read that fingerprint to the operators, who would add the thief's passkey.
   if (localStorage.getItem(used) === null)
     return notice(
       'caution',

@@ -147,9 +147,9 @@ addEventListener('hashchange', () => {
 });
 
 /**
- * Polls the daemon's state and redraws the page. `seen` identifies the last state received, and the daemon
- * delays its response while the state is still the same. Returns when the user signs out, and throws when the
- * daemon ends the session.
+ * Polls the daemon's state and redraws the page. Each poll sends the number of the last state received
+ * (`seen`), and the daemon delays its response while the state is unchanged. Returns when the user signs out,
+ * and throws when the daemon ends the session.
  */
 async function follow(): Promise<void> {
   for (let seen = 0; isSignedIn(); ) {

@@ -74,7 +74,7 @@ export const noteFact = (note: string | undefined): DomContent =>
         element('span', { class: 'quiet small' }, 'Requester’s note (unverified)'),
       ]);
 
-/** Names the requester: a party, or a client of that party. */
+/** Names the requester: a party, or a client of a party. */
 export const requesterOf = ({
   from,
   client,

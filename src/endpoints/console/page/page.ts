@@ -34,8 +34,8 @@ export interface ConsolePage<Data = undefined> {
    * Renders the whole page, starting with its header (`head` in `components.ts`). `data` is undefined until
    * the first `load` for this URL has finished.
    *
-   * Do not attach event listeners to the elements, because a redraw does not preserve them. Use `actions` and
-   * `forms` instead.
+   * Do not attach event listeners to the returned elements. A redraw copies their attributes and content into
+   * the elements that are already on the screen, but not their listeners. Use `actions` and `forms` instead.
    */
   draw(pageContext: PageContext, data: Data | undefined): DomContent;
   /**

@@ -1,4 +1,7 @@
-/** The search field and page buttons of the list of open requests, which can have thousands of entries. */
+/**
+ * Renders the search field and the page buttons for the list of open requests. That list can have thousands
+ * of entries.
+ */
 import type { ConsoleState } from '../state.js';
 import { field } from './components.js';
 import { type DomContent, element } from './elements.js';

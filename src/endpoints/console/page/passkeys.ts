@@ -71,7 +71,7 @@ export async function decide(
   return await ask('/give-approval', { id, approval });
 }
 
-/** Prompts the approver to sign a freeze of the key with this id, and submits it. */
+/** Prompts the approver to sign a freeze, and submits the freeze. `key` is the id of the key to freeze. */
 export async function freeze(key: string, people: People): Promise<CommandResult<'give-freeze'>> {
   const passkeys = await passkeysOf(people);
   const signed = await sign(await ask<FreezeChallenge>('/freeze-challenge', { key }), passkeys);
@@ -87,15 +87,15 @@ export const signAsPerson = async <C extends Pick<Challenge, 'challenge' | 'rpId
   people: People,
 ) => sign(challenge, await passkeysOf(people));
 
-/** Signs the approver `name` in with a passkey, and opens a session. */
+/** Prompts the approver `name` to sign in with a passkey, and opens a session. */
 export async function signInAs(name: string): Promise<void> {
   const { passkeys, ...challenge } = await ask<SignInChallenge>('/sign-in-challenge', { person: name });
   await openSession('/sign-in', await sign(challenge, new Map(passkeys.map((id) => [id, challenge.person]))));
 }
 
 /**
- * Lets the approver `person` choose a key and freeze it without a session. Returns the name of the key, or
- * undefined if the approver cancels.
+ * Lets the approver `person` choose a key and freeze it, without signing in first. Returns the name of the
+ * key, or undefined if the approver cancels.
  */
 export async function freezeAs(person: string): Promise<string | undefined> {
   const { passkeys, ...challenge } = await ask<SignInChallenge>('/sign-in-challenge', { person });
@@ -168,16 +168,16 @@ export async function enrol(person: string, { rpId, people }: ConsoleState['appr
 }
 
 /**
- * Prompts the device to create a passkey. The device refuses if it already holds one of the passkeys in
- * `own`.
+ * Prompts the device to create a passkey. `own` lists the approver's existing passkeys. The device refuses if
+ * it already holds one of them.
  */
 export async function createPasskey(person: string, rpId: string, own: readonly Passkey[]): Promise<Passkey> {
   const credential = (await navigator.credentials.create({
     publicKey: {
       rp: { id: rpId, name: 'ecdsa-mpc' },
       user: { id: crypto.getRandomValues(new Uint8Array(16)), name: person, displayName: person },
-      // The daemon does not verify this step. It only verifies the first signature that the new passkey
-      // makes. So any random challenge will do.
+      // Any random challenge will do, because the daemon does not verify the creation of a passkey. It
+      // verifies the first signature that the new passkey makes.
       challenge: crypto.getRandomValues(new Uint8Array(32)),
       pubKeyCredParams: ALGORITHMS.map((alg) => ({ type: 'public-key', alg })),
       excludeCredentials: own.map(({ id }) => ({ type: 'public-key', id: bytesOf(id) })),

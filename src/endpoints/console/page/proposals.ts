@@ -50,7 +50,7 @@ function show(
   });
 }
 
-/** Previews an edit that needs no form, and proposes it if the user confirms. */
+/** Previews an edit that needs no form, such as a removal. Proposes the edit if the user confirms. */
 export const review = async (edit: PolicyEdit, pageContext: PageContext): Promise<void> =>
   show(edit, await ask('/proposals/preview', edit), pageContext);
 

@@ -16,9 +16,8 @@ export type RequestMessages = CommandResult<'request'>['messages'];
 function titleSegments(request: ConsoleRequest): TextSegment[] {
   const { contents, more = 0, summary, kind, isSpelt, operation } = request;
   const only = contents.length + more === 1 ? contents[0] : undefined;
-  // `inWords` rewords a summary, so it must not be applied to text that the requester wrote. Only the summary
-  // of a message to sign or of a policy change contains such text. The daemon writes all other summaries
-  // itself.
+  // `inWords` rewords a summary, so it must not be applied to text that the requester wrote. Such text occurs
+  // only in the summary of a message to sign, and in the summary of a policy change.
   const isWrittenByDaemon = only === undefined || (operation !== 'sign' && operation !== 'approvals');
   return headingOf(
     isWrittenByDaemon ? inWords(only ?? summary, request) : only,
@@ -79,10 +78,7 @@ const earlierRejections = (request: ConsoleRequest): DomContent =>
     ),
   );
 
-/**
- * Shows which parties will sign. This party need not be one of them: a decision at this console counts
- * anyway.
- */
+/** Shows which parties will sign. A decision at this console counts even if this party is not one of them. */
 function signers({ quorum, receivers = [], isAnyQuorum }: ConsoleRequest): DomContent {
   if (quorum === undefined) return undefined;
   const named = `${list(quorum)}, for ${list(receivers)}`;
@@ -92,8 +88,8 @@ function signers({ quorum, receivers = [], isAnyQuorum }: ConsoleRequest): DomCo
 function stateText({ state, waitingFor, until, explanation }: ConsoleRequest): DomContent {
   if (state === 'running') return 'The request is running.';
   if (state !== 'waiting') return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
-  // While approvals are missing, the lines about the rules already say who must approve. A list of the
-  // parties that wait for those approvals would add nothing.
+  // While approvals are missing, do not list the parties that are waiting. `approvalStatus` already shows who
+  // must approve under each rule.
   if (explanation?.decision === 'waiting') return undefined;
   return `${explanation?.decision === 'approved' ? 'Approved here. ' : ''}Not approved yet by ${list(waitingFor)}.`;
 }
@@ -160,8 +156,8 @@ function missingText({ given, needed, people }: RuleProgress): string {
 
 /**
  * Shows the progress of the rule that is closest to having enough approvals. A rule can require approvals at
- * the consoles of several parties. If such an approval is missing, adds links to the request at the other
- * consoles.
+ * the consoles of several parties. If an approval must still come from another console, adds links that open
+ * the request there.
  */
 export function progressLine({ id, progress: [nearest] }: ConsoleRequest): DomContent {
   if (nearest === undefined) return undefined;

@@ -33,8 +33,8 @@ const HISTORY_MILLIS = 1_000;
 const messageCache = new Map<string, RequestMessages>();
 /**
  * For each entry of `messageCache`: the hash of the approval policy and the request's summaries at the time
- * of the fetch. If either changes, the entry is fetched again. The decoded text depends on the policy, for
- * example on its allowlists, so the same bytes can get a new description.
+ * of the fetch. If either changes, the entry is fetched again. This is needed because the same bytes can be
+ * described differently under a new policy, for example with other allowlists.
  */
 const fetchedWith = new WeakMap<RequestMessages, string>();
 
@@ -166,8 +166,8 @@ function decisions(
     (each) => each.person === person && each.decision === 'approved',
   );
   return buttons(
-    // Offer approval only once the messages are loaded, so that nobody approves a request that they cannot
-    // read.
+    // Offer the Approve button only once the messages are loaded, so that nobody approves a request without
+    // seeing its content.
     state !== 'waiting' || !messageCache.has(id) || (hasApproved && !isWanted)
       ? undefined
       : button('Approve…', 'approved', id, { class: isWanted && !isLastElsewhere ? 'first' : undefined }),

@@ -80,7 +80,7 @@ function bar({ sum, unit, most, spent, left, share }: DailyLimitView, name: stri
 }
 
 /**
- * Creates the buttons that propose a change. Both methods return nothing if this session cannot make
+ * Creates the buttons that propose a change. Both methods return undefined if this session cannot make
  * proposals.
  */
 export interface ProposalButtons {

@@ -11,7 +11,7 @@ import type { Mark } from '../../../content/marks.js';
 import type { DisplayField } from '../../../content/message-type.js';
 
 export interface TextSegment {
-  /** The style of the segment. `spelt` is an escape that is shown as it is. */
+  /** The style of the segment. A `spelt` segment is an escape that is displayed literally, as in `\u{fc}`. */
   readonly is: 'text' | 'spelt' | 'address' | Mark['is'];
   readonly text: string;
 }
@@ -23,8 +23,8 @@ export interface TextSegment {
  */
 const ORDINARY = /^[£¥€À-ÖØ-öø-İĴ-ķĹ-ľŁ-ňŊ-žƠơƯưȘ-țẞẠ-ỹ]$/u;
 /**
- * The escape `\u{fc*5}` stands for five times the same letter. It is converted to letters only if the count
- * is at most this number.
+ * An escape can have a repeat count: `\u{fc*5}` stands for `üüüüü`. Such an escape is converted to letters
+ * only if its count is at most this number.
  */
 const MAX_RUN = 3;
 const ESCAPE = /(\\u\{[0-9a-f]{1,6}(?:\*\d+)?\})/;
@@ -69,14 +69,16 @@ export const splitAtAddresses = (line: string): string[] =>
 /**
  * Splits the description of a payment into segments.
  *
- * - Amounts, and the labels that say whether an address is on an allowlist, are taken only from `marks`.
- *   These are ranges of `line` that the daemon's decoder has identified, so a requester cannot forge them.
+ * - Amounts are highlighted only where `marks` says so. The same holds for the labels that say whether an
+ *   address is on an allowlist. `marks` are ranges of `line` that the daemon's decoder has identified, so a
+ *   requester cannot forge them.
  * - Addresses are recognised by their format. The text between the first and the last double quote is
  *   skipped, because quoted text comes from an untrusted author.
  */
 export function moneySegments(line: string, marks: readonly Mark[], isSpelt = false): TextSegment[] {
   const [first, last] = [line.indexOf('"'), line.lastIndexOf('"')];
-  // A truncated line may end in the middle of a quotation or of a marked range.
+  // A truncated line may end inside a quotation, so everything after its first double quote counts as quoted.
+  // It may also end inside a marked range, and that mark is then dropped.
   const isCut = line.endsWith('...');
   const isQuoted = (at: number): boolean =>
     first >= 0 && at >= first && (at <= last || first === last || isCut);

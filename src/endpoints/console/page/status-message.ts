@@ -38,8 +38,8 @@ export function forgetRequests(): void {
 /** Announces new and completed requests in the status message, for users who are not watching the list. */
 export function announce({ requests, records }: ConsoleState): void {
   const open = new Map(requests.map((request) => [request.id, request]));
-  // A request that is older than `newest` is not new, even if it was not shown before. It has only moved here
-  // from another page of the list.
+  // A request that is older than `newest` is not new, even if it was not shown before. It has only moved to
+  // this page of the list from another page.
   const added =
     known === undefined ? [] : requests.filter(({ id, since }) => !known?.has(id) && since >= newest);
   const done = records.flatMap((record) => (record.event === 'done' ? (known?.get(record.id) ?? []) : []));

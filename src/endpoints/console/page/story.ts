@@ -152,9 +152,11 @@ function steps(details: HistoryDetails): DomContent {
 }
 
 /**
- * Shows why the request ended. Shows nothing if an approver rejected it, because that approver's step already
- * shows the reason. The reason may quote untrusted text, so escapes such as `\u{fc}` are not converted to
- * letters.
+ * Shows why the request ended. The reason may quote untrusted text, so escapes such as `\u{fc}` are not
+ * converted to letters.
+ *
+ * Shows nothing if an approver rejected the request, because `steps` already shows the reason next to that
+ * approver's name.
  */
 const reasonOf = ({ state, reason, people }: HistoryDetails): DomContent =>
   state === 'rejected' && people.some(({ decision }) => decision === 'rejected')
@@ -165,8 +167,8 @@ function endOf({ state, operation, quorum, receivers, unneeded }: HistoryDetails
   if (state === 'undecided')
     return [strong('Outcome unknown'), ': the request may have been signed, or may have taken effect'];
   if (state !== 'done') return strong(capital(state));
-  // Do not name the signers if this party was not needed. It knows only the quorum that was proposed to it,
-  // and another quorum may have signed in the end.
+  // Do not name the signers if the request was completed without this party (`unneeded`). This party knows
+  // only the quorum that was proposed to it, and another quorum may have signed in the end.
   if (unneeded) return [strong('Done'), ' by other parties, without this one'];
   if (operation !== 'sign' || quorum === undefined) return strong('Done');
   return [

@@ -8,7 +8,8 @@ import { suspend, suspensionChallenge } from './suspending.js';
 export interface ApproversView {
   readonly policy: PolicyView | undefined;
   /**
-   * Whether this party decides on requests by the approval policy. That depends on its setting `approval`.
+   * Whether this party uses the approval policy to decide on requests. That depends on the setting
+   * `approval`.
    */
   readonly isInForce: boolean;
   /** The reason why this session cannot make proposals. Undefined if it can. */

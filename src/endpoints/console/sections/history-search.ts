@@ -23,8 +23,8 @@ export const searchSchema = filterSchema.extend({ text: z.string().max(200).opti
 export type HistorySearch = z.output<typeof searchSchema>;
 
 /**
- * Matches an address, or the start of one. If the recipient filter matches, it is compared with addresses.
- * Otherwise it is compared with the names of recipients.
+ * Matches an address, or the start of one. If the text in the recipient filter looks like this, the search
+ * compares that text with addresses. Otherwise it compares the text with the names of recipients.
  */
 const ADDRESS = /^(0x[0-9a-f]*|[0-9a-z]{26,})$/i;
 
@@ -72,8 +72,8 @@ const valuesOf = (value: unknown): unknown[] =>
   typeof value === 'object' && value !== null ? Object.values(value).flatMap(valuesOf) : [value];
 
 /**
- * Returns the text of a request that the free-text search covers. Times and signatures are omitted, because
- * they would match nearly every number.
+ * Returns the text of a request that the free-text search covers. Times and signatures are omitted. Otherwise
+ * a search for a number would match nearly every request.
  */
 function textOf(context: PublicContext, entry: StoredHistoryEntry): string {
   const { id, from, client, operation, state, reason, rule, rules, note, people = [], messages = [] } = entry;

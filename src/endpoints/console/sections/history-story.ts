@@ -1,6 +1,6 @@
 /**
- * Prepares ended requests for display on the History page. In all returned texts, risky characters are
- * replaced with escapes such as `\u{fc}`.
+ * Prepares ended requests for display on the History page. In titles, notes, reasons and decoded fields,
+ * risky characters are replaced with escapes such as `\u{fc}` for `ü`.
  */
 
 import { OPERATION_NAMES } from '../../../config/operations.js';
@@ -38,8 +38,8 @@ export interface HistoryRow
   /** The type of the message that the title describes. */
   readonly kind: string | undefined;
   /**
-   * True if the page must show escapes as they are, because a message itself contains `\u{`. See
-   * `escapes.ts`.
+   * True if the page must not convert escapes to letters, because a message itself contains `\u{`. See
+   * `../escapes.ts`.
    */
   readonly isSpelt: boolean;
   readonly people: NonNullable<StoredHistoryEntry['people']>;

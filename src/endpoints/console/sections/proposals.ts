@@ -22,8 +22,8 @@ import { hashOfContent } from '../../../storage/audit/request-id.js';
 import type { ConsoleCall } from './section.js';
 
 /**
- * The limits for one approver at one console: the number of open proposals, and the number of proposals per
- * hour.
+ * The limits for one approver at one console. `MAX_OPEN` limits the proposals that have not ended yet, and
+ * `MAX_HOURLY` limits the new proposals per hour.
  */
 export const MAX_OPEN = 3;
 export const MAX_HOURLY = 20;
@@ -67,7 +67,7 @@ export interface ProposalPreview {
   readonly marks: DecodedMessage['marks'];
   /**
    * Warnings about the edit. They name the parts of a contract's ABI that were skipped, or say why a new
-   * passkey may not belong to the approver.
+   * passkey might belong to somebody other than the approver.
    */
   readonly remarks: readonly string[];
 }
@@ -87,9 +87,9 @@ export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'p
   const { self, policyApprovals, statements } = service.context;
   const { policy } = policyApprovals.file;
   const askOperator = 'ask an operator to propose the change at the command line';
-  // Refuse unless this party decides on policy changes by the approval policy. Otherwise this party would
-  // approve its own request automatically, and its peers might do the same. The change would then need no
-  // approver.
+  // Refuse unless this party uses the approval policy to decide on policy changes. Otherwise this party would
+  // approve its own request automatically, and its peers might approve it automatically too. The change would
+  // then need no approver.
   if (policy === undefined || !policyApprovals.decides('approvals'))
     throw forbidden(`the approval policy is not enforced at ${self}`, askOperator);
   if (person === undefined)
@@ -109,11 +109,12 @@ export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'p
       `no rule lets approvers accept a change proposed by ${self}: ${whyNot(verdict.judgement)}`,
       'ask an operator',
     );
-  // `asks` lists the parties that the approver operates. The approver's approvals do not count for the
-  // requests of those parties. So an operator of this party cannot approve a proposal that is made here.
+  // `asks` lists the parties that the approver operates. An approver cannot approve the requests of those
+  // parties. A proposal at this console becomes a request of this party. So an operator of this party may
+  // propose here, because they cannot approve their own proposal.
   if (known.asks.includes(self)) return { person, policy };
-  // This approver operates only other parties. A proposal made here is a request of this party, so their
-  // approval of it would count. Refuse, so that they cannot approve their own proposal.
+  // Refuse an approver who operates only other parties. For example, if ann operates alice and proposes at
+  // bob's console, the proposal is a request of bob. She could then approve her own proposal.
   if (known.asks.length > 0)
     throw forbidden(
       `${person} operates ${known.asks.join(', ')}, and must not approve their own proposals`,
