@@ -1,7 +1,8 @@
 /**
  * The catalog: the tokens, chains, contracts and wallets that an organisation has listed in its approval
- * policy or in cluster.json. The code that decodes a message for approvers takes names, units and function
- * signatures from the catalog. It never takes them from the message itself.
+ * policy or in cluster.json. The decoders look up names, units and function signatures in the catalog when
+ * they describe a message to approvers. The message itself is not a trusted source for these, because the
+ * requester writes it.
  */
 
 /** The id of an EVM chain (EIP-155), or `solana`, because Solana has no chain id. */
@@ -25,7 +26,8 @@ export interface Chain {
 }
 
 /**
- * A contract function that may be called. `asset`, `amount` and `to` say what a call of the function pays:
+ * A contract function that the catalog declares, so that its calls can be decoded. `asset`, `amount` and `to`
+ * say what such a call pays:
  *
  * - `asset` is a symbol, such as `USDC`, or the name of the argument that holds the token's address.
  * - `amount` is the name of the argument that holds the amount.
@@ -38,8 +40,12 @@ export interface ListedFunction {
   readonly amount?: string | undefined;
   readonly to?: string | undefined;
   /**
-   * The units in which other numeric arguments are displayed, by argument name. A unit is a symbol, the name
-   * of an argument that holds a token's address, or `time` for a Unix time.
+   * The units for displaying numeric arguments other than `amount`, by argument name. Each unit is one of
+   * these:
+   *
+   * - a symbol, such as `USDC`,
+   * - the name of an argument that holds a token's address,
+   * - `time`, for a Unix time.
    */
   readonly units?: Readonly<Record<string, string>> | undefined;
 }

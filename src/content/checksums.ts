@@ -18,7 +18,8 @@ import { isSolanaAddress } from './solana/address.js';
  */
 export function hasWrongChecksum(text: string): boolean {
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return !isEip55(text.slice(2));
-  // A Solana address has no checksum. Test for it first, because it can begin like a Bitcoin address.
+  // A Solana address has no checksum, but can begin like a Bitcoin address. So accept Solana addresses before
+  // the Bitcoin checksums are tested.
   if (isSolanaAddress(text) && !isSegwit(text)) return false;
   if (/^(bc|tb|bcrt)1[0-9a-z]{11,87}$/i.test(text)) return !isBech32(text);
   return normalizedAddress(text) !== undefined && base58Payload(text, 21) === undefined;

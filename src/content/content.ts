@@ -1,13 +1,13 @@
 /**
  * This folder decodes the messages that ecdsa-mpc signs. A requester names a message type and supplies the
- * whole message. Every party decodes the message itself, and obtains the digests to sign only if it could
- * decode all of it.
+ * whole message. Every party decodes the message itself, and computes the digests to sign from it. A party
+ * signs nothing if its decoder rejects the message.
  *
  * {@link decodeMessage} is the entry point. Its result has:
  *
  * - `summary`: one line for lists of requests.
  * - `fields`: the details that an approver has to see. {@link describe} formats them.
- * - `facts`: the decoded fields, which approval rules evaluate.
+ * - `facts`: the decoded values that approval rules evaluate.
  * - `digests`: the hashes to sign, each with the derivation path of its key.
  *
  * The main files are:
@@ -155,8 +155,8 @@ function withLikelyCause(error: MpcError, name: MessageTypeName, message: Uint8A
 
 /**
  * Decodes `message` as the message type `name`. The caller must have checked that the key may sign that type.
- * Throws `CONTENT` if the decoder does not understand the whole message. Also throws `CONTENT` if the
- * signature could be misused, for example as the signature of a Bitcoin payment or of another message type.
+ * Throws `CONTENT` if the type's decoder rejects the message. Also throws `CONTENT` if the signature could be
+ * misused, for example as the signature of a Bitcoin payment or of another message type.
  */
 export async function decodeMessage(
   name: MessageTypeName,
@@ -173,9 +173,11 @@ export async function decodeMessage(
       'sign a longer or shorter message; sign Bitcoin payments as type bitcoin',
     );
   // Ed25519 signs the message itself, without hashing it first. A message of 32 or 64 bytes could be the hash
-  // of a payment or a file, and another system could accept the signature for that payment or file. SSH
-  // messages and JWTs are exempt: their formats prescribe so many bytes that nobody can find a hash that is
-  // also a valid SSH message or JWT.
+  // of a payment or a file. Another system could then accept the signature for that payment or file. So these
+  // lengths are refused, with two exceptions:
+  //
+  // - types that sign arbitrary bytes anyway (`anything`),
+  // - SSH messages and JWTs. Their formats fix so many bytes that nobody can find a hash that fits them.
   const isStructured = name === 'ssh' || name === 'jwt';
   if (curve === 'Ed25519' && !kind.anything && !isStructured && [32, 64].includes(message.length))
     throw refusal(
@@ -194,12 +196,11 @@ export async function decodeMessage(
 }
 
 /**
- * Validates the list of message types for one key. If two types use the same hash function, no message may be
- * valid as both. Otherwise a requester could submit such a message as the first type, and use the signature
- * for the second type. That would bypass the approval rules for the second type.
+ * Validates the list of message types for one key. Throws `USAGE` if the list is empty, has a duplicate, has
+ * a type that `curve` does not support, or has types that must not share a key.
  *
- * Throws `USAGE` if the list is empty, has a duplicate, has a type that `curve` does not support, or has
- * types that must not share a key.
+ * For example, `bytes` and `jwt` must not share a key. Both use SHA-256, and every JWT is also valid as
+ * `bytes`. A requester could submit a JWT as `bytes`, and so bypass the approval rules for JWTs.
  */
 export function checkKinds(names: readonly MessageTypeName[], curve: CurveName): void {
   const refuse = (message: string, hint: string) => new MpcError('USAGE', message, { hint });

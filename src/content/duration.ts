@@ -19,15 +19,16 @@ export function durationText(seconds: number): string {
 }
 
 /**
- * Formats the length of an X.509 validity period. Such a period includes its last second, so many CAs make it
- * one second shorter than a whole number of hours. That second is added back: 23:59:59 is shown as `1 day`.
+ * Formats the length of an X.509 validity period. Such a period includes its last second. So to issue a
+ * certificate for one day, many CAs set the end to 23:59:59 after the start. If the length is one second
+ * short of whole hours, this function adds that second, and shows `1 day`.
  */
 export const periodText = (seconds: number): string =>
   durationText(seconds % HOUR === HOUR - 1 ? seconds + 1 : seconds);
 
 /**
- * The tolerance, in seconds, for every lifetime and date that approval rules evaluate. It is needed for two
- * reasons:
+ * The tolerance, in seconds, that approval rules allow when they check a lifetime or a date. It is needed for
+ * two reasons:
  *
  * - A requester's clock may be ahead.
  * - Issuers backdate the start of a certificate, so that a verifier whose clock is behind accepts it. For
@@ -39,8 +40,8 @@ export const CLOCK_TOLERANCE = 5 * MINUTE;
 export const withoutTolerance = (seconds: number): number => Math.max(0, seconds - CLOCK_TOLERANCE);
 
 /**
- * Returns the decoded field `days` for a period: its length without the tolerance, rounded up to whole days.
- * A period that is shorter than the tolerance counts as one day.
+ * Returns the value `days` that approval rules check for a validity period. It is the period's length minus
+ * the tolerance, rounded up to whole days. Any length above zero counts as at least one day.
  */
 export const lifetimeDays = (seconds: number): number =>
   seconds > 0 ? Math.max(1, Math.ceil(withoutTolerance(seconds) / DAY)) : 0;

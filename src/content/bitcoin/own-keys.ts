@@ -23,8 +23,11 @@ const stepText = (step: number): string => (step < HARDENED ? `${step}` : `${ste
 const pathText = (path: Path): string => ['m', ...path.slice(-12).map(stepText)].join('/');
 
 /**
- * Returns the error for an input that belongs to another key. `named` is the public key that can spend the
- * input, with the path that the PSBT states for it. `hint` is used only if `named` is undefined.
+ * Returns the error for a transaction input that the signing key cannot spend.
+ *
+ * - `which` names the input in the error message.
+ * - `named` is the public key that can spend the input, with its path, if the PSBT lists that key.
+ * - `hint` is used only if `named` is undefined.
  */
 export const otherKeyError = (which: string, named: Derivations[number] | undefined, hint: string): Error =>
   named === undefined
@@ -37,9 +40,9 @@ export const otherKeyError = (which: string, named: Derivations[number] | undefi
 /** The maximum number of derivation steps for one PSBT. A step takes up to a millisecond. */
 const MAX_STEPS = 12_000;
 /**
- * A sub-account is a direct child of the signing key that serves as a separate wallet. A PSBT may identify a
- * sub-account only by the fingerprint of its key. This many sub-accounts, starting at 0, are checked for that
- * fingerprint.
+ * The number of sub-accounts that are recognised: those with the indexes 0 to 99. A sub-account is a direct
+ * child of the signing key that serves as a separate wallet. A PSBT may name a sub-account by nothing but its
+ * key's fingerprint. To find that sub-account, all of these children are derived and compared.
  */
 export const SUB_ACCOUNTS = 100;
 
@@ -55,8 +58,8 @@ export interface OwnScript {
  */
 export class OwnKeys {
   /**
-   * Whether the key is a BIP-340 key. Such a key owns only Taproot coins, and a secp256k1 key never owns
-   * Taproot coins.
+   * Whether the signing key is a BIP-340 key. Only Taproot coins count as the coins of such a key. For a
+   * secp256k1 key, Taproot coins never count.
    */
   readonly isTaproot: boolean;
   readonly #key: SigningKey;
@@ -88,9 +91,9 @@ export class OwnKeys {
   }
 
   /**
-   * Finds the key that can spend `script`. It tries the signing key itself, and then the keys in
-   * `derivations`. A derived key is accepted only if `isWanted` accepts its path. Returns undefined if no key
-   * is found.
+   * Finds the own key that can spend `script`. The signing key itself is tried first. Then come the public
+   * keys in `derivations`, which the PSBT lists. Such a key counts only if it is derived from the signing
+   * key, and `isWanted` accepts its path. Returns undefined if no key is found.
    */
   ownerOf(
     script: Uint8Array,

@@ -24,8 +24,8 @@ const MODIFIABLE = 0b11;
 export type SignedInput = EcdsaInput | TaprootInput;
 
 /**
- * The data to add to a Taproot input. Some wallets cannot complete the input from the signature alone. So the
- * data also has the public key (`internalKey`), and the output that the input spends (`coin`).
+ * The data to add to a Taproot input. Besides the signature, it has the public key (`internalKey`) and the
+ * output that the input spends (`coin`). Some wallets need these two values to complete the input.
  */
 interface TaprootInput {
   readonly tapKeySig: Uint8Array;
@@ -41,7 +41,10 @@ interface EcdsaInput {
   readonly redeemScript: Uint8Array | undefined;
 }
 
-/** The signatures for a PSBT, one for each input, and the compressed public key of the signing key. */
+/**
+ * `next` returns the signatures for a PSBT, one for each input, in order. `publicKey` is the signing key's
+ * compressed public key.
+ */
 interface PsbtSignatures {
   readonly next: () => { readonly der: Uint8Array; readonly compact: Uint8Array };
   readonly publicKey: Uint8Array;
@@ -74,8 +77,9 @@ interface InputSigner {
 }
 
 /**
- * Finds the public key that can spend an input alone. Returns undefined for a multisig input. Each candidate
- * is checked against the script of the spent output, because the input may also list unrelated keys.
+ * Finds the public key that can spend an input alone. Returns undefined for a multisig input. The candidates
+ * are the signing key's encodings (`own`), and the public keys that the input lists. That list may include
+ * unrelated keys, so each candidate is checked against the script of the spent output.
  */
 function singleSigner(
   transaction: Transaction,

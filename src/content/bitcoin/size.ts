@@ -32,9 +32,9 @@ export function checkSize(psbt: Uint8Array): void {
     if (key.length === 0) continue;
     const value = cursor.bytes();
     entries += 1;
-    // The first byte of a key is the entry's type. Type 0 is the unsigned transaction in the global map, and
-    // a previous transaction in the map of an input. In the map of an output, type 0 is a script. Such a
-    // script is treated as a transaction here too, but it is too short to matter.
+    // The first byte of `key` is the entry's type. Type 0 holds a transaction: the unsigned one in the global
+    // map, and a previous one in the map of an input. In the map of an output, type 0 holds a script. This
+    // code counts that script as a transaction too, but a script is too short to affect the limits.
     if (key[0] !== 0) continue;
     parts += partsOf(value);
     otherBytes -= value.length;

@@ -16,8 +16,9 @@ import type { PsbtInput } from './transaction.js';
 const ANNEX = 0x50;
 
 /**
- * Finds the signing key or derived key that owns the Taproot output `script`. Throws `CONTENT` if the input
- * belongs to another key, or is not a plain key-path spend.
+ * Finds the key that owns the Taproot output `script`: the signing key, or a key derived from it. Throws
+ * `CONTENT` if the output belongs to another key, or if `input` is not a plain key-path spend. `which` names
+ * the input in error messages.
  */
 export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string, keys: OwnKeys): OwnScript {
   if (!isTaproot(script))
@@ -49,8 +50,8 @@ export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string
 
 /**
  * Describes what the input's final witness holds besides a signature, for an error message. Returns undefined
- * if it holds nothing else, as in a plain key-path spend. `finalScriptWitness` is the only field of a
- * partially signed transaction (PSBT) that can carry an annex.
+ * if it holds nothing else, as in a plain key-path spend. An annex has to be looked for here, because no
+ * other field of a partially signed transaction (PSBT) can carry one.
  */
 function moreInWitness({ finalScriptWitness = [] }: PsbtInput): string | undefined {
   if (finalScriptWitness.length < 2) return undefined;

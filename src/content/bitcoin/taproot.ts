@@ -40,8 +40,8 @@ export function lockOfInternalKey(internalKey: Uint8Array, script: Uint8Array): 
 type PsbtFields = PsbtInput & Pick<ReturnType<Transaction['getOutput']>, 'tapTree'>;
 
 /**
- * Returns the x-only keys that an input or output lists, with their origins. Also reads the SegWit field
- * `bip32Derivation`, because some wallets list Taproot keys there.
+ * Returns the x-only public keys that a PSBT lists for an input or output, each with its derivation path.
+ * Also reads the SegWit field `bip32Derivation`, because some wallets list Taproot keys there.
  */
 export const taprootDerivations = ({
   tapBip32Derivation = [],
@@ -69,8 +69,8 @@ export function scriptsIn(fields: Omit<PsbtFields, 'unknown' | 'proprietary'>): 
 }
 
 /**
- * Whether the field `tapInternalKey` of an input or output contradicts its script, because the script was
- * built from a different internal key.
+ * Whether the PSBT field `tapInternalKey` of an input or output is wrong: it differs from the internal key
+ * from which the output script was built.
  */
 export const namesOtherKey = (
   { tapInternalKey }: Pick<PsbtFields, 'tapInternalKey'>,

@@ -30,9 +30,11 @@ export function transactionOf(psbt: Uint8Array): Transaction {
   const needed = withoutUnneededFields(psbt);
   let transaction: Transaction;
   try {
-    // An input may come with the previous transaction, whose output it spends. The library checks that this
-    // transaction has the id that the input names, and that it agrees with the input's `witnessUtxo`. The
-    // library's check of redeem scripts and witness scripts is disabled, because ecdsa-mpc builds these
+    // An input spends an output of a previous transaction, and the PSBT may include that transaction. The
+    // library then checks that the previous transaction has the id that the input names, and agrees with the
+    // input's `witnessUtxo`.
+    //
+    // The library's check of redeem scripts and witness scripts is disabled, because ecdsa-mpc builds these
     // scripts itself from the public keys.
     transaction = Transaction.fromPSBT(needed, { unknown: 'strip', disableScriptCheck: true });
   } catch (error) {
@@ -75,9 +77,9 @@ export interface Coin {
 export type PsbtInput = ReturnType<Transaction['getInput']>;
 
 /**
- * Returns the output that an input spends. It is taken from the previous transaction (`nonWitnessUtxo`) if
- * the PSBT has that, because the transaction proves the amount. Otherwise it is taken from `witnessUtxo`,
- * which is an unverified claim.
+ * Returns the output that an input spends. If the PSBT includes the previous transaction (`nonWitnessUtxo`),
+ * the output is taken from there, because that transaction proves the amount. Otherwise the output is taken
+ * from `witnessUtxo`, which is an unverified claim.
  */
 export const coinOf = ({ nonWitnessUtxo, witnessUtxo, index = 0 }: PsbtInput): Coin | undefined =>
   nonWitnessUtxo === undefined ? witnessUtxo : nonWitnessUtxo.outputs[index];

@@ -169,8 +169,8 @@ function sizeOf(type: AbiType): number | undefined {
 const SIZES = new WeakMap<AbiType, number | undefined>();
 
 /**
- * Reads an offset or a length. Throws if it exceeds the size of the input, which no valid offset or length
- * does.
+ * Reads the offset or length at position `at`. Throws if the number is larger than the size of the input,
+ * because it cannot be valid then.
  */
 function numberAt(at: number, { bytes, refuse }: EncodedArguments): number {
   const number = bytesToBigint(bytes.subarray(at, at + WORD));
@@ -183,8 +183,9 @@ function numberAt(at: number, { bytes, refuse }: EncodedArguments): number {
  * `start`.
  *
  * The ABI stores a dynamic value, such as `bytes`, after the static values, and refers to it by an offset.
- * This function throws unless each offset points exactly to the end of the preceding data. So no byte is
- * decoded twice, and the library never gets a list that claims more items than the input holds.
+ * This function throws unless each offset points exactly to the end of the preceding data. Otherwise values
+ * could overlap, and the same bytes would be decoded several times. It also throws if a list claims more
+ * items than the input holds.
  */
 function endOfAll(
   count: number,

@@ -1,6 +1,7 @@
 /**
- * The types of typed data (EIP-712) with which an owner signs for a smart account, such as a Safe. Such a
- * message can contain contract calls. The decoder is loaded when the first of these messages arrives.
+ * The kinds of typed data (EIP-712) that the owner of a smart account, such as a Safe, signs on behalf of
+ * that account. Such a message can contain contract calls. Its decoder, `signed-calls.ts`, is loaded on first
+ * use.
  */
 import { onDemand } from '../../core/on-demand.js';
 import type { SafeTx } from './signed-calls.js';

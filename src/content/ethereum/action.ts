@@ -39,9 +39,11 @@ export interface SummaryPhrase {
 }
 
 /**
- * The result of decoding one call. `what` is the start of the summary. `fields` are the named values that
- * approvers see. `facts` are the values that approval rules check. None of these cover the rest of the
- * message, such as its fee.
+ * The result of decoding one call. It covers only the call, and not the rest of the message, such as the fee.
+ *
+ * - `what` is the start of the summary.
+ * - `fields` are the named values that approvers see.
+ * - `facts` are the values that approval rules check.
  */
 export interface CallEffect extends SummaryPhrase {
   readonly fields: readonly DisplayField[];

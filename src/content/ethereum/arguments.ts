@@ -61,8 +61,8 @@ export function argumentFields(
 }
 
 /**
- * Formats a second amount for the one-line summary of the call, such as the minimum output of a swap. It uses
- * the first argument in `roles.units` that is a single amount. Times and lists are skipped.
+ * Formats a second amount for the one-line summary of the call, such as the minimum output of a swap. The
+ * amount is the first argument that has a unit in `roles.units`, and is neither a time nor a list.
  */
 export function secondaryAmountText(
   { tree }: DecodedArguments,
@@ -82,7 +82,7 @@ export const secondsText = (seconds: bigint): string =>
 
 /**
  * Formats each numeric argument for which the catalog entry defines a unit. If the call has a list of
- * payments, the text of each amount also names the recipient of that amount.
+ * recipients, the text of each paid amount also names its recipient.
  */
 function textsWithUnits(
   tree: ArgumentTree,

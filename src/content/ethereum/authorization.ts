@@ -1,6 +1,7 @@
 /**
  * The message type `ethereum-authorization`: an EIP-7702 authorization. It makes the Ethereum account of the
  * signing key run the code of a contract. The configuration must list that contract with `"delegate": true`.
+ * An authorization for the zero address removes the code again, and needs no such entry.
  */
 
 import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, fromHex, toHex } from '../../core/bytes.js';

@@ -20,8 +20,9 @@ export interface BuiltInFunction {
   /** The function's Solidity declaration. */
   readonly abi: ListedFunction;
   /**
-   * Says which parameters hold the asset, the amount and the recipient. It picks them from `names` by
-   * position, because the catalog may declare the same function with other parameter names.
+   * Says which parameters hold the asset, the amount and the recipient. `names` are the function's parameter
+   * names, in order. They are passed in because the catalog may declare the same function with other names
+   * than `abi` has.
    */
   readonly roles: (names: readonly string[]) => Omit<ListedFunction, 'abi'>;
   readonly meaning: BuiltInWording;
@@ -49,8 +50,8 @@ const TRANSFER_BATCH = {
 };
 const APPROVE_ALL = { abi: 'setApprovalForAll(address operator, bool approved)' };
 /**
- * The next two functions are those of ERC-721. ERC-20 tokens have functions with the same signatures, in
- * which the last argument is an amount instead of an item id.
+ * The next two functions transfer and approve one NFT (ERC-721). ERC-20 tokens have functions with the same
+ * signatures, but their last argument is an amount instead of an item id.
  */
 const TRANSFER_ITEM = { abi: 'transferFrom(address from, address to, uint256 tokenId)' };
 const APPROVE_ITEM = { abi: 'approve(address to, uint256 tokenId)' };
@@ -128,8 +129,8 @@ const ONLY_OF_COLLECTIONS = [
 ];
 
 /**
- * Returns the built-in functions of an NFT collection. These functions never report an `asset` or an `amount`
- * to the approval rules. Otherwise a rule that was written for a token could allow an NFT transfer.
+ * Returns the built-in functions of an NFT collection. A call of these functions reports no `asset` and no
+ * `amount` to the approval rules. Otherwise a rule that was written for a token could allow an NFT transfer.
  */
 function collection({ name, functions }: Contract, scene: CallContext): readonly BuiltInFunction[] {
   const listed = new Set(functions.map((entry) => signatureOf(entry).text));
@@ -179,8 +180,8 @@ function collection({ name, functions }: Contract, scene: CallContext): readonly
       },
     },
     // Include `transferFrom` and `approve` only if the catalog declares an NFT function for the contract, or
-    // no function at all. Any other contract may be a fungible token, such as a vault. There, these two
-    // functions can be called only if the catalog declares them.
+    // no function at all. Any other contract may be a fungible token, such as a vault. For such a contract,
+    // the catalog has to declare these two functions.
     ...(isCollection || functions.length === 0 ? likeTokens : []),
   ];
 }

@@ -63,8 +63,8 @@ export const riskOf = ({ own }: DecodedCall): number =>
   SEVERITY_ORDER.findLastIndex((name) => own.includes(name)) + 1;
 
 /**
- * Returns the size of a call, for ranking: its amount or its attached coin, whichever is larger. No prices
- * are known, so amounts of different assets are compared as plain numbers.
+ * Returns the size of a call, for ranking: the amount that it pays, or the native coin that is attached to
+ * it, whichever is larger. No prices are known, so amounts of different assets are compared as plain numbers.
  */
 const sizeOf = ({ facts: { amount = '0', value = '0' } }: DecodedCall): bigint =>
   larger(unitsOf(amount), unitsOf(value));
@@ -88,7 +88,8 @@ const permitsAll = (step: DecodedCall): boolean =>
 
 /**
  * Returns the unlisted recipients and spenders of a call. If the configuration does not say which argument is
- * the recipient, every address argument counts as a possible recipient.
+ * the recipient, all address arguments count, except placeholders for the native coin. A call that revokes an
+ * allowance has no recipients.
  */
 function unlistedRecipientsOf(step: DecodedCall, scene: CallContext): readonly string[] {
   const { function: name, to, amount, account = scene.signer } = step.facts;
@@ -103,9 +104,11 @@ function unlistedRecipientsOf(step: DecodedCall, scene: CallContext): readonly s
 type CallOutflow = Outflow & { readonly step: DecodedCall };
 
 /**
- * Returns the outflows of the calls, including attached native coin. Unlimited allowances are left out. All
- * calls inside one `multicall` share the same attached coin, and have the same `purse`. That coin is counted
- * once.
+ * Returns the outflows of the calls, including attached native coin. Unlimited allowances are left out.
+ *
+ * Coin that is attached to a `multicall` is visible to all its inner calls, but is paid only once. These
+ * calls have the same `purse` number, so the calls are grouped by `purse`, and the coin is counted once for
+ * each group.
  */
 export function outflowsOf(steps: readonly DecodedCall[], scene: CallContext): CallOutflow[] {
   const asset = coinName(scene.chain, scene.context);
@@ -132,9 +135,9 @@ const asPermitted = (each: CallOutflow): CallOutflow =>
 
 /**
  * Selects the calls that the summary names in addition to the largest outflows. One call is selected for each
- * category of risk, such as delegations or unlimited allowances. Otherwise a requester could add many calls
- * of one category to push another category out of the summary. Among equally risky calls of a category, the
- * largest is selected.
+ * category of risk, such as delegations or unlimited allowances. With a single ranking for all categories, a
+ * requester could add many calls of one category to push another category out of the summary. If several
+ * calls of a category are equally risky, the largest is selected.
  */
 function notableCalls(
   steps: readonly DecodedCall[],
@@ -151,8 +154,8 @@ function notableCalls(
     bySize.find((step) => losesItems(step, scene)),
   ].filter((step) => step !== undefined);
   const dangers = [
-    // Some calls have no amount, such as an NFT transfer or a swap whose proceeds go to another address. They
-    // would always lose a ranking by size, so they are a separate category.
+    // Select two calls that have unlisted recipients: one without an amount, and one with an amount. A call
+    // without an amount, such as an NFT transfer, would lose if both were ranked together by size.
     limited.find(({ facts }) => facts.amount === undefined),
     limited.find((step) => step.facts.amount !== undefined && sizeOf(step) > 0n),
   ].filter((step) => step !== undefined);
@@ -226,11 +229,11 @@ export function headline(steps: readonly DecodedCall[], scene: CallContext): Sum
 }
 
 /**
- * Formats the total that is paid in each asset, the native coin first. `namedCalls` holds calls that the
- * summary already names. If no other call pays anything, returns an empty string.
+ * Formats the total that is paid in each asset, the native coin first. Returns an empty string if all
+ * payments come from `namedCalls`, which the summary already names.
  *
- * Funds that only pass through an account are counted once. For example, if A transfers 5 to B, and B then
- * pays 5 to C, the total is 5.
+ * Funds that only pass through an account are counted once. For example, if A sends 5 to B with `transfer`,
+ * and B then pays 5 to C, the total is 5.
  */
 function totals(
   steps: readonly DecodedCall[],

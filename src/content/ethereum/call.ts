@@ -21,7 +21,8 @@ import { decodeCoinPayment, decodeTokenCall, TOKEN_FUNCTIONS } from './payment.j
 
 /**
  * Decodes a payment, or a call that contains no inner calls. Throws a `CONTENT` error if the contract or the
- * function is neither listed nor built in.
+ * function is neither listed nor built in. One exception is coin that is sent to an unlisted address with a
+ * short text as call data. That counts as a payment, and the text as its reference.
  */
 export function decodeSingleCall(call: EthereumCall, scene: CallContext): CallEffect {
   const { chain, context } = scene;
@@ -38,9 +39,9 @@ export function decodeSingleCall(call: EthereumCall, scene: CallContext): CallEf
 }
 
 /**
- * The standard functions with which a caller can spend another account's assets through an allowance (ERC-20,
- * ERC-721, ERC-1155, ERC-4626, Permit2). Maps the selector of each function to the position of the argument
- * that names the owner of the assets.
+ * The standard functions that let one account spend the assets of another account, which has granted it an
+ * allowance (ERC-20, ERC-721, ERC-1155, ERC-4626, Permit2). Each key is a function's selector. The value says
+ * which argument, counted from 0, is the owner of the assets.
  */
 const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
   Object.entries({
@@ -57,8 +58,8 @@ const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
 );
 
 /**
- * If the call spends the assets of an account other than the caller, records that account in `facts.account`
- * for the approval rules. Otherwise returns `effect` unchanged.
+ * If the calling account spends the assets of another account, adds that other account to `effect` as
+ * `facts.account`, for the approval rules. Otherwise returns `effect` unchanged.
  */
 function withOwner(
   effect: CallEffect,

@@ -23,7 +23,10 @@ import { type ParsedTransaction, partsOf, transactionFields } from './transactio
 
 type TransactionEffect = CallEffect & { readonly steps?: readonly DecodedCall[] };
 
-/** Decodes an unsigned transaction. Throws `CONTENT` unless all of `message` can be decoded. */
+/**
+ * Decodes an unsigned transaction. Throws `CONTENT` if the transaction is malformed, or if any of its calls
+ * or authorizations cannot be decoded.
+ */
 export async function decodeTransaction(
   message: Uint8Array,
   context: DecoderContext,
@@ -46,9 +49,9 @@ export async function decodeTransaction(
   }: TransactionEffect = to === undefined
     ? decodeDeployment(transaction, scene)
     : decodeCalls(transaction, to, messageFacts, scene);
-  // An approval rule that has no `allow` field sees only this reduced set of decoded fields. The set is used
-  // only if the transaction has no risk flags. Such a transaction is a plain payment, or a call of a standard
-  // ERC-20 function.
+  // In the approval policy, a rule without the field `allow` sees these few values instead of all `facts`.
+  // They are reported only if the transaction has no risk flags, which means that it is a plain payment or a
+  // call of a standard ERC-20 function.
   const basic = {
     asset: facts.asset,
     function: facts.function,
@@ -123,13 +126,13 @@ function decodeCalls(
 }
 
 /**
- * Lets the decoder read a call to an account that gets its code in this same transaction. If exactly one
- * authorization is for the account `to`, and its delegate is a configured contract, returns a copy of `scene`
- * in which `to` has the delegate's functions. Otherwise returns `scene`.
+ * Makes it possible to decode a call to an account that gets its code in this same transaction. Returns a
+ * copy of `scene` in which the account `to` has the functions of its delegate. Returns `scene` unchanged
+ * unless exactly one authorization is for `to`, and the configuration lists its delegate.
  *
- * Only the signer's own account is also shown under the delegate's name. Anybody can delegate their account
- * to a trusted contract, and still control the account with their private key. So the name would make a
- * stranger's account look trusted.
+ * The account also gets the delegate's name, but only if it is the signer's own account. Otherwise a stranger
+ * could make their account look trusted: they could delegate it to a trusted contract, and still control it
+ * with their private key.
  */
 function withDelegate({ authorizations }: ParsedTransaction, to: string, scene: CallContext): CallContext {
   const { chain, context } = scene;

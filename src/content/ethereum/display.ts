@@ -1,6 +1,6 @@
 /**
- * Formats the addresses, texts and bytes of a call for approvers. Nothing is truncated, so different calls
- * never look the same.
+ * Formats the addresses, texts and bytes of a call for approvers. These functions truncate nothing, because
+ * different calls could then look the same.
  *
  * Approvers see a one-line summary, and a list of named values (the display fields). An address is "listed"
  * if the configuration gives it a name: as a token, as a contract, or in an address list of the approval
@@ -23,8 +23,9 @@ export type AddressContext = Pick<CallContext, 'chain' | 'signer' | 'context'> &
 export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
 
 /**
- * A placeholder name for an unlisted account. To decode the calls of such an account, a decoder temporarily
- * lists it as a contract under this name. The name is never shown next to the address.
+ * A placeholder name for an unlisted account. To decode the calls of such an account, `decode-transaction.ts`
+ * and `signed-calls.ts` temporarily list it as a contract under this name. The functions in this file treat
+ * that account as having no name.
  */
 export const UNLISTED_ACCOUNT = 'an unlisted account';
 

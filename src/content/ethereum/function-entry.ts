@@ -35,7 +35,7 @@ export interface ArgumentRoles {
    */
   readonly amount: ArgumentSelection | undefined;
   readonly to: ArgumentSelection | undefined;
-  /** The units of other numeric arguments. */
+  /** The units of numeric arguments other than `amount`. */
   readonly units: readonly (readonly [numbers: ArgumentSelection, unit: UnitSource | 'time'])[];
 }
 

@@ -36,16 +36,16 @@ export const listedSignature = (
   contract?.functions.map(signatureOf).find((each) => each.selector === selector);
 
 /**
- * Whether an account calls itself. A transaction without data that only pays the key's own address is not a
- * self-call.
+ * Whether an account calls its own address. Two cases do not count: an `initCode` (`init`), and a top-level
+ * call (`entry`) without data, which is just a payment to oneself.
  */
 export const isSelfCall = ({ to, account, way, data }: RawCall): boolean =>
   to === account && way !== 'init' && (way !== 'entry' || data.length > 0);
 
 /**
- * Decodes a call that contains no inner calls. Throws a `CONTENT` error if the call cannot be decoded. For a
- * delegatecall, the caller of this function must have checked that the target is listed with `"delegate":
- * true`.
+ * Decodes a call that contains no inner calls. Throws a `CONTENT` error if the call cannot be decoded. A
+ * delegatecall must have been checked before: its target must be listed with `"delegate": true` (see
+ * `nested.ts`).
  */
 export function decodeInnermostCall(rawCall: RawCall, scene: CallContext): CallEffect {
   if (rawCall.way === 'init') return decodeInitCode(rawCall, scene);
@@ -85,9 +85,9 @@ function withFunction(scene: CallContext, address: string, abi: string): CallCon
 }
 
 /**
- * Decodes a delegatecall. The target's code runs on the storage and balance of the calling account. So the
- * function does not make the payment that it would make in an ordinary call. The result therefore reports no
- * asset, amount or recipient to the approval rules.
+ * Decodes a delegatecall. The target's code runs on the storage and balance of the calling account, and not
+ * on those of the target. So if the catalog says that the target's function makes a payment, that does not
+ * hold here. The result therefore reports no asset, amount or recipient to the approval rules.
  */
 function decodeDelegatecall({ to, data }: RawCall, scene: CallContext): CallEffect {
   if (data.length === 0 || tokenAt(scene.context.tokens, scene.chain, to) !== undefined)

@@ -9,9 +9,9 @@ import type { CallContext } from './action.js';
 import { type AssetUnit, tokenAt, tokens } from './assets.js';
 
 /**
- * Each row has a pattern for the name of a numeric argument, and the names of the arguments that usually hold
- * the address of its token. The token argument may be a list, such as `path`. Then `end` says whether the
- * token is the first or the last item.
+ * Each row has a pattern for the name of an amount, and the usual names of the argument that holds the
+ * amount's token address. That argument may be a list of tokens, such as `path`. Then `end` says whether to
+ * take its first or its last item.
  */
 const PAIRS: readonly (readonly [numbers: RegExp, tokens: readonly string[], end?: 'first' | 'last'])[] = [
   [/^amountIn(Max|Maximum)?$/, ['tokenIn', 'path'], 'first'],
@@ -28,8 +28,8 @@ export const isLikelyTime = ({ name, type }: ArgumentLeaf): boolean =>
   type?.startsWith('uint') === true && /(^|\.)(deadline|expiry|expiration)$/.test(name);
 
 /**
- * Whether a value is the largest number of its type, for `uint96` and wider unsigned types. In an amount,
- * contracts treat that number as "unlimited".
+ * Whether a value is the largest number of its type. Only `uint96` and wider unsigned types count. Contracts
+ * treat such an amount as "unlimited".
  */
 export const isLargest = ({ type = '', value }: ArgumentLeaf): boolean =>
   /^uint(96|\d{3})$/.test(type) && value === 2n ** BigInt(type.slice('uint'.length)) - 1n;
@@ -44,9 +44,7 @@ interface AmountGuess {
   readonly amount: string;
   readonly source: string;
   readonly token: AssetUnit;
-  /**
-   * True if the caller spends this amount, and false if the amount is received, as the output of a swap is.
-   */
+  /** True if the calling account spends this amount. False if the amount is the output of a swap. */
   readonly isSpent: boolean;
   /** The address that probably gets the amount, or the proceeds of the swap. */
   readonly receiver: string | undefined;

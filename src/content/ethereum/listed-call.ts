@@ -74,9 +74,12 @@ export function decodeListedCall(
     return roles.to === undefined ? unlistedAddressesText(decoded.leaves, scene) : '';
   };
   const guesses = outflows.filter(({ qualifier }) => qualifier);
-  // A guessed payment is added to the summary only if the summary does not contain it yet. If `details` is
-  // empty, the summary uses `mainArgumentsText`. That text already has the amount of a single guess. It has
-  // the recipient only if the recipient is unlisted.
+  // If the catalog entry defines no amount, `guesses` holds the payments that were guessed from argument
+  // names. The summary need not add them if it already shows them. That is so if both of these hold:
+  //
+  // - There is a single guess, and `details` is empty. Then `mainArgumentsText` shows the amount.
+  // - The recipient is unlisted, so that `mainArgumentsText` shows it too. Or the recipient needs no mention,
+  //   because it is the calling account or the called contract.
   const isGuessSaid = guesses.every(
     ({ to: { name, isOwn, address } }) =>
       details === '' && guesses.length === 1 && (!name || isOwn || address === to),
@@ -119,7 +122,8 @@ const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount)
  * Extracts the payment from the arguments. Throws a `CONTENT` error in these cases:
  *
  * - The catalog entry refers to a list item that the call does not have.
- * - The arguments that hold the asset name no token, several tokens, or a token that is not in the catalog.
+ * - The entry takes the asset from the arguments, but they name no token, several tokens, or a token that is
+ *   not in the catalog.
  */
 function paymentOf(
   roles: ArgumentRoles,
@@ -202,9 +206,9 @@ function outflowsOf(
 }
 
 /**
- * Converts a payment to the decoded fields that approval rules check. If there are no recipients, `to` is
- * omitted. An empty list would satisfy every rule that restricts recipients, because it contains no forbidden
- * address.
+ * Converts a payment to the values that approval rules check. If there are no recipients, `to` is omitted and
+ * not left empty. An empty list contains no forbidden address, so it would satisfy every rule that restricts
+ * recipients.
  */
 function paymentFacts({ unit, amounts, payees }: CallPayment): DecodedFields {
   const facts = {

@@ -1,9 +1,10 @@
 /**
  * Decodes a Sign-In with Ethereum message (EIP-4361).
  *
- * Approval rules can check the site of a login through the decoded field `domain`. That field is set only if
- * the text has exactly the standard format and names the signing account. For any other text the site is
- * uncertain, because sites differ in which deviations from the format they accept.
+ * Approval rules can check the website of a login through the decoded field `domain`. That field is set only
+ * if the text has exactly the standard format and names the signing account. Websites differ in which
+ * deviations from the format they accept. So for any other text, it is uncertain which website would accept
+ * it.
  */
 import { visible } from '../../core/untrusted.js';
 import {
@@ -95,8 +96,9 @@ function partsOf(text: string): LoginParts | undefined {
 }
 
 /**
- * Returns an addition to the warning about a malformed login, if the text starts or ends with whitespace. An
- * editor or a shell may have added that whitespace, and it is hard to see. Otherwise returns an empty string.
+ * Explains why a login is malformed, if the cause may be whitespace at its start or end. An editor or a shell
+ * may have added that whitespace, and it is hard to see. Returns words to append to the warning, or an empty
+ * string.
  */
 function causeOf(text: string): string {
   if (text.endsWith('\n')) return ', as it has a newline at its end';

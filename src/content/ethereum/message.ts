@@ -29,8 +29,9 @@ export const ethereumMessage: MessageType = {
   forms: undefined,
   signed: walletSignature,
   read: async (message, context) => {
-    // A smart account could take a signed 32-byte message for the hash of an order. Requiring a readable text
-    // does not prevent this: by brute force, an attacker can find an order whose hash is also a valid text.
+    // Refuse 32 bytes, even if they are a readable text. A smart account could take them for the hash of an
+    // order, and execute that order. By brute force, an attacker can find an order whose hash is a readable
+    // text.
     if (message.length === 32)
       throw refusal(
         'the message has 32 bytes: a Safe or another smart account could take it for the hash of an order',

@@ -28,7 +28,8 @@ interface CallNesting {
   /** The risk flags that the call inherits from those wrappers. */
   readonly riskFlags: readonly RiskFlag[];
   /**
-   * Calls with the same number share one attached amount of native coin, as the calls of a `multicall` do.
+   * Identifies the native coin that is attached to a `multicall`. All its inner calls get the same `purse`
+   * number, because any of them can spend that coin.
    */
   readonly purse?: number | undefined;
 }
@@ -146,10 +147,10 @@ export class CallDecoder {
     const wrapper = WRAPPERS.get(selectorOf(data));
     if (wrapper === undefined || way === 'init') return undefined;
     const contract = contractAt(context.contracts, chain, to);
-    // The signing key may call an account function, such as `execute`, on its own address. That address need
-    // not be listed, as long as some contract on this chain is listed with `"delegate": true`. The reason is
-    // that the key signs EIP-7702 delegations only to such contracts, so its account cannot have any other
-    // code.
+    // The key's own address need not be listed when the key calls a smart account function, such as
+    // `execute`, on it. It is enough that some contract on this chain is listed with `"delegate": true`. The
+    // key's account can get code only through an EIP-7702 delegation, and the key signs delegations only to
+    // such contracts.
     const isOwn = to === signer && account === signer && wrapper.sort === 'account';
     if (contract === undefined)
       return isOwn && context.contracts?.some((each) => each.chain === chain && each.delegate)
@@ -206,9 +207,10 @@ export class CallDecoder {
       ...restFields(rest),
     ]);
     const [first, at] = [this.steps.length + 1, this.fields.length];
-    // Native coin that is attached to the wrapper is a separate payment to the wrapper's contract. That
-    // contract keeps the coin, or spends it as its own. A `multicall` is an exception, because its inner
-    // calls share the coin.
+    // Native coin that is attached to the wrapper counts as a separate payment to the wrapper's contract.
+    // That contract keeps the coin, or spends it as its own. There are three exceptions. In a delegatecall,
+    // and in a call from an account to itself, no coin moves. In a `multicall`, the inner calls report the
+    // coin.
     if (value !== 0n && !isDelegatecall && to !== account && contents.moves[0]!.way !== 'shared') {
       const payment = decodeSingleCall({ to, value, data: new Uint8Array() }, { ...scene, account });
       this.#add(payment, account, nesting, this.#nextCallLabel);

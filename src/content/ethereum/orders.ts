@@ -1,7 +1,7 @@
 /**
  * Decodes orders of CoW Protocol, a token exchange. An order reports no `asset` and no `amount` to the
- * approval rules. Otherwise a rule could allow the order by the amount that is sold, although the price may
- * be arbitrarily bad.
+ * approval rules. Otherwise a rule such as "up to 100 USDC" would allow an order that sells 100 USDC for
+ * almost nothing.
  */
 
 import { recipientText, withGist } from '../outflows.js';

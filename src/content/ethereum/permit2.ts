@@ -2,9 +2,11 @@
  * Decodes the typed data (EIP-712) of Permit2. Permit2 is a contract to which owners give token allowances.
  * An owner then signs typed data to let a spender use a part of such an allowance.
  *
- * The types are recognised at Permit2's standard address. That address is derived from the contract's code
- * (CREATE2), so no other code can be there. The types are also recognised at any contract that the
- * configuration lists, to support copies of Permit2 at other addresses.
+ * The typed data is decoded only if it is addressed to one of these contracts:
+ *
+ * - Permit2 at its standard address. That address is derived from the contract's code (CREATE2), so no other
+ *   code can be there.
+ * - Any contract that the configuration lists. This supports copies of Permit2 at other addresses.
  */
 import { decimal, unitsOf } from '../amount.js';
 import { countOf, type DecodedFields, type DisplayField } from '../message-type.js';
@@ -75,9 +77,9 @@ const PERMISSIONS = 'TokenPermissions(address token,uint256 amount)';
 const COMMON_MEMBERS = 'address spender,uint256 nonce,uint256 deadline';
 
 /**
- * Returns a pattern that matches the definition of a transfer type with one additional member, which Permit2
- * calls the witness. The witness is data for the spender, and only the spender checks it. So it does not
- * limit what the spender may take.
+ * Returns a pattern for the definition of a transfer type that has a witness. A witness is one additional
+ * member, with data for the spender. Only the spender checks that data, so a witness does not limit what the
+ * spender may take.
  */
 function withWitness(beginning: string): RegExp {
   const literal = (text: string): string => text.replace(/[()[\]]/g, '\\$&');
@@ -119,9 +121,9 @@ function decodePermission(
       scene,
     );
   const totals = totalsByToken(grants).map((sum) => describeGrant(sum, unlimited, scene));
-  // The summary names unlimited allowances first, and then the largest amounts. It always names the first
-  // token, and every token that the configuration lists. In a permit for three or more tokens, the remaining
-  // tokens are only counted.
+  // The summary orders the tokens with unlimited allowances first, and then by amount. It names the first
+  // token, and all tokens that the configuration lists. If the permit has just two tokens, it names both. Any
+  // other tokens are only counted.
   const sizeOf = ({ facts }: GrantDescription): bigint => unitsOf(facts.amount ?? '0');
   const [first, ...others] = totals.toSorted(
     (a, b) => Number(b.isAll) - Number(a.isAll) || Number(sizeOf(b) - sizeOf(a)),

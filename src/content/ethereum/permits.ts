@@ -19,9 +19,9 @@ import {
 } from './typed-meaning.js';
 
 /**
- * Defines a type that is decoded only if the `verifyingContract` of the typed data is a token that the
- * configuration lists. Any other contract could give the type a different meaning. For such a contract, the
- * type is not decoded, and approvers get a warning.
+ * Defines a type that is decoded only if the typed data's `verifyingContract` is a token that the
+ * configuration lists. Any other contract could give the type a different meaning, so approvers get a warning
+ * instead.
  */
 function ofToken<M>(
   type: string,

@@ -14,9 +14,9 @@ export interface RawCall extends EthereumCall {
   /**
    * How the call is made. Besides an ordinary `call` and a `delegatecall`, there are:
    *
-   * - `entry`: the top-level call of a transaction or of a user operation (ERC-4337). A call from an account
-   *   to itself normally gets the risk flag `self-calls`. A top-level call of the account's own `execute`
-   *   does not.
+   * - `entry`: the top-level call of a transaction or of a user operation (ERC-4337). `nested.ts` and
+   *   `leaf.ts` do not flag such a call as a risky self-call if it is the normal use of an account, such as
+   *   `execute`.
    * - `shared`: a call inside `multicall`. All calls of one `multicall` see the same attached value.
    * - `init`: the `initCode` of a user operation, which sets up the account.
    */
@@ -37,8 +37,8 @@ export interface WrapperContents {
   readonly fields: readonly DisplayField[];
   readonly moves: readonly RawCall[];
   /**
-   * Whether the wrapper is a Safe transaction that refunds the gas to its sender, at a price that the message
-   * sets.
+   * Whether the wrapper is a Safe transaction that makes the Safe pay a refund for the gas. The signed
+   * message sets the gas price for that refund.
    */
   readonly hasRefund?: boolean | undefined;
 }

@@ -23,8 +23,9 @@ const SETUP = {
  * If `call` creates a Safe, adds the arguments of `setup` to `effect`. Throws a `CONTENT` error unless those
  * arguments are encoded canonically.
  *
- * The call keeps the risk flag `unread-bytes`, although its `bytes` argument is decoded here. The requester
- * chooses the code that receives these bytes, and that code need not treat them as a Safe does.
+ * The call keeps the risk flag `unread-bytes`, although its `bytes` argument is decoded here. The factory
+ * passes these bytes to a contract that the requester chooses in another argument. That contract need not be
+ * a real Safe, and could interpret the bytes differently.
  */
 export function withSafeSetup(effect: CallEffect, call: EthereumCall, scene: CallContext): CallEffect {
   const { chain, context, library } = scene;

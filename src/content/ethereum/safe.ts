@@ -28,8 +28,8 @@ export const SAFE_FUNCTIONS: readonly string[] = [
 export const APPROVE_HASH = 'function approveHash(bytes32 hashToApprove)';
 
 /**
- * Returns the inner call that `safe` makes. Any `operation` other than 0 is treated as a delegatecall. A Safe
- * itself accepts only 0 and 1.
+ * Returns the inner call that the account `safe` makes. Any `operation` other than 0 is treated as a
+ * delegatecall, although a real Safe accepts only 0 (call) and 1 (delegatecall).
  */
 export const safeInnerCall = (call: EthereumCall, operation: bigint, safe: string): RawCall => ({
   ...call,
@@ -42,9 +42,8 @@ export const safeInnerCall = (call: EthereumCall, operation: bigint, safe: strin
 const HEAD = 1 + 20 + 32 + 32;
 
 /**
- * Splits the argument of `multiSend` into the calls that `account` makes. It returns at most
- * {@link MAX_CALLS} + 1 calls. That is enough for the caller of this function to see that the limit is
- * exceeded, and to reject the message.
+ * Splits the argument of `multiSend` into the calls that `account` makes. Stops after {@link MAX_CALLS} + 1
+ * calls. That is enough for `nested.ts` to see that the limit is exceeded, and to reject the message.
  */
 export function multiSendCalls(
   packed: Uint8Array,
@@ -71,8 +70,8 @@ export function multiSendCalls(
 
 /**
  * Treats a call to the zero address as a call to the account itself, as MultiSend 1.5 does. Earlier versions
- * really call the zero address, where coins are lost. The two readings differ in who gets the coins, so such
- * a call is refused if it has a value.
+ * really call the zero address, where coins are lost. So if the call sends coins, their fate depends on the
+ * version, and this function throws.
  */
 function toItself(rawCall: RawCall): RawCall {
   if (rawCall.value !== 0n)

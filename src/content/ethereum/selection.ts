@@ -32,8 +32,9 @@ export function selected(
 }
 
 /**
- * Returns a lookup function. It takes the position of some other value, such as an amount, and returns the
- * matching value of `selection`, such as the recipient of that amount. For example:
+ * Returns a function that finds the matching value in `selection` for another argument value. For example, if
+ * `selection` holds the recipients, the function takes the position of an amount, and returns the recipient
+ * of that amount:
  *
  * - A single argument `to` matches every amount.
  * - `recipients[2]` matches `amounts[2]`.

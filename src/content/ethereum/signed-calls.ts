@@ -72,8 +72,7 @@ export function decodeSafeTx(
   const moves = [safeInnerCall({ to, value, data }, operation, safe)];
   const contents = { fields: [], moves, hasRefund: gasPrice !== 0n };
   // Before Safe 1.3, the typed data names no chain. The calls are then decoded for the chain on which the
-  // Safe is listed. But no `chain` is reported to the approval rules, because the signature is valid on every
-  // chain.
+  // Safe is listed. The signature is valid on every chain, though, so approval rules get no `chain` value.
   const isChainless = domain.chainId === undefined;
   const entries = entriesOf(typed);
   if (entries.length === 0) return atUnlistedSafe(contents, safe, typed);
@@ -96,8 +95,8 @@ export function decodeSafeTx(
 }
 
 /**
- * Describes a transaction of a Safe that is not listed. The calls are decoded only for approvers, who see a
- * summary and any warnings. Approval rules get neither decoded fields nor risk flags from these calls.
+ * Describes a transaction of a Safe that is not listed. The calls are decoded only to give approvers a
+ * summary and warnings. Approval rules get neither values nor risk flags from these calls.
  */
 function atUnlistedSafe(contents: WrapperContents, safe: string, typed: TypedDataContext): TypedDataMeaning {
   const { chain = 0, context, plainSummary } = typed;
@@ -199,8 +198,8 @@ function undecodedResult(
  * Returns at most one warning for each of the following, in this order:
  *
  * - a delegatecall that cannot be decoded,
- * - a gas refund by the Safe,
- * - the riskiest of the other calls that can take control of the account.
+ * - a gas refund that the Safe would pay,
+ * - any other call that can take control of the account. If there are several, the riskiest is named.
  */
 function warningsOf(steps: readonly DecodedCall[]): readonly string[] {
   const isTakeover = ({ fault: problem, own }: DecodedCall): boolean =>

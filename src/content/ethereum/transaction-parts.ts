@@ -1,7 +1,7 @@
 /**
  * Parses an unsigned Ethereum transaction. Also builds the display fields (the named values that approvers
  * see) for everything except the call, such as the chain, gas and nonce. These fields and the fields of the
- * call together cover every signed byte.
+ * call together cover every signed byte, although the access list appears only as a hash.
  */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { equalBytes, fromHex } from '../../core/bytes.js';

@@ -41,9 +41,9 @@ const DOMAIN: readonly StructMember[] = [
 const MAX_BYTES = 128 * 1024;
 const MAX_TYPES = 100;
 /**
- * The maximum length of a type name, and of a value's path such as `message.orders[0].price`. The type and
- * the path are repeated for each item of a list, so without this limit a short input could produce a huge
- * output.
+ * The maximum length of a type name, and of a value's path such as `message.orders[0].price`. The decoded
+ * result repeats the type and the path for each item of a list. Without this limit, a short input could
+ * therefore produce a huge result.
  */
 export const MAX_NAME = 256;
 
@@ -91,8 +91,8 @@ function part(name: string, value: Json | undefined): JsonObject {
 }
 
 /**
- * Whether all JSON parsers read the number `token` as the same integer. Some parsers keep all digits, while
- * others round to 53 bits, as JavaScript does.
+ * Whether all JSON parsers read the same integer from `token`, which is a number as it is written in the JSON
+ * text. Some parsers keep all digits, while others round to 53 bits, as JavaScript does.
  */
 function isExact(token: string): boolean {
   const rounded = Number(token);
@@ -107,7 +107,7 @@ function isExact(token: string): boolean {
 
 /**
  * Returns the type of the message, which `primaryType` normally names. If `primaryType` is missing, this
- * function does as ethers does: it takes the only type that no other type refers to.
+ * function takes the only type that no other type refers to. The ethers library does the same.
  */
 function primaryOf(named: Json | undefined, types: StructTypes, message: JsonObject): string {
   const held = new Set([...types.values()].flatMap((members) => members.map(({ type }) => baseTypeOf(type))));

@@ -23,7 +23,8 @@ import type { Struct } from './typed-values.js';
 export interface TypedDataContext {
   /**
    * `chain` and `contract` are the `chainId` and `verifyingContract` of the EIP-712 domain. Each is undefined
-   * if the signed domain does not include it.
+   * if the signed domain does not include it. `chain` is also undefined if the id is too large for a
+   * `number`.
    */
   readonly chain: number | undefined;
   readonly contract: string | undefined;
@@ -53,8 +54,8 @@ export interface TypedDataMeaning extends SummaryWithGist {
    */
   readonly facts: DecodedFields;
   /**
-   * The part of `facts` that an approval rule sees if the rule has no `allow` field. By default, such a rule
-   * sees none of `facts`.
+   * The part of `facts` that is also visible to approval rules without the field `allow`. If this is
+   * undefined, such rules see only the values that all typed data has.
    */
   readonly basicFacts?: DecodedFields | undefined;
   readonly riskFlags?: readonly RiskFlag[] | undefined;
@@ -83,7 +84,7 @@ export interface KnownType {
 
 /**
  * Returns the context for looking up the names of addresses. If the typed data names no chain, chain 0 is
- * used. The configuration never has tokens or contracts for chain 0, so none are found.
+ * used. No token or contract can be configured for chain 0, so the lookup finds none.
  */
 export const addressContextOf = ({ chain = 0, signer, context }: TypedDataContext): AddressContext => ({
   chain,

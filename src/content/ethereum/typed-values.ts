@@ -215,9 +215,11 @@ const ELEMENTARY = {
 } as const satisfies Record<string, ElementaryType>;
 
 /**
- * Parses and encodes an integer. `fit` truncates a number to the bits of its type. If that changes the
- * number, the number is out of range, and the result is undefined. `typed-json.ts` has already checked that
- * no JSON number lost digits through rounding.
+ * Parses and encodes an integer. Returns undefined if `json` is not an integer, or is out of range for its
+ * type. `fit` truncates a number to the bits of that type, so a number is in range if `fit` leaves it
+ * unchanged.
+ *
+ * `typed-json.ts` has already checked that no JSON number lost digits through rounding.
  */
 function integerOf(json: Json, fit: (value: bigint) => bigint): EncodedValue<bigint> | undefined {
   const isInteger =
