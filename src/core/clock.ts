@@ -12,8 +12,9 @@ export interface Clock {
    */
   after(millis: number, act: () => void): Disposable;
   /**
-   * Only the daemon's clock implements this method, because only that clock compares the system time with the
-   * time of the peers. Use {@link boundsOf} to read the bounds of any clock.
+   * Returns cautious estimates of the current time. Only the daemon's clock has this method, because only
+   * that clock compares the system time with the time of the peers. Callers should use {@link boundsOf},
+   * which works with every clock.
    */
   bounds?(): TimeBounds;
 }
@@ -25,16 +26,21 @@ export interface Clock {
  */
 export interface TimeBounds {
   /**
-   * The current time, as far as it is confirmed. A jump of the system clock is ignored until the peers'
-   * clocks confirm it, or until it has lasted for an hour. In a newly started daemon, the value can be 0
-   * until a peer has reported its time. This time decides when a request expires, and when a payment stops
+   * The current time, as far as it is confirmed. It decides when a request expires, and when a payment stops
    * counting towards a spending limit.
+   *
+   * A jump of the system clock is ignored at first. It is accepted when the peers' clocks confirm it, or
+   * after an hour unless a majority of the connected parties disagrees. In a newly started daemon, the value
+   * can be 0 until a peer has reported its time.
    */
   readonly agreed: number;
   /**
-   * Usually the same as `agreed`. But the clocks of all parties may jump together, and all be wrong. So for a
-   * while after a jump, this is the earlier of the times before and after the jump. It decides when the
-   * results of requests and other stored values expire.
+   * The earliest time that it could plausibly be. It decides when the results of requests and other stored
+   * values expire.
+   *
+   * It is usually the same as `agreed`. But the clocks of all parties may jump together, and all be wrong. So
+   * for a while after a jump, `earliest` is the earlier of two times: the time with the jump, and the time
+   * without it.
    */
   readonly earliest: number;
   /**

@@ -107,9 +107,9 @@ class PlainTokenizer extends cborg.Tokenizer {
   }
 
   /**
-   * Restores a byte order mark (U+FEFF) at the start of a string, because cborg drops it in decoding.
-   * Otherwise such a string could be stored but never read again: `decode` encodes its result again, and
-   * refuses the input if the bytes differ.
+   * Restores a byte order mark (U+FEFF) at the start of a string, because cborg drops the mark in decoding.
+   * `decode` encodes its result again, and refuses the input if the bytes differ. So without this repair, a
+   * string that begins with the mark could be stored, but never read again.
    */
   #keepByteOrderMark(token: cborg.Token, start: number): void {
     const { data } = this;
@@ -188,8 +188,8 @@ export const integerField = (bits: number) =>
 
 /**
  * A list of exactly `length` items. The list is read-only for the type checker, but is not frozen. zod's
- * `readonly()` is not used, because it tries to freeze any input, even an invalid one. For a byte string,
- * that throws a TypeError.
+ * `readonly()` is not used, because it tries to freeze even invalid input. If that input is a byte string,
+ * freezing it throws a TypeError.
  */
 export const listField = <T extends z.ZodType>(
   item: T,
@@ -243,9 +243,9 @@ export const encodeAs = <S extends z.ZodType>(schema: S, value: z.output<S>): Ui
   encode(z.encode(schema, value) as PlainData);
 
 /**
- * A faster {@link encodeAs} for a value that is already plain data. `schema` then only has to validate the
- * value, and not to convert it. That is faster because zod can compile validation, but not conversion. For
- * the network messages that signing needs, this saves about 6 % of the daemons' CPU time.
+ * A faster {@link encodeAs} for a value that is already plain data. Such a value needs only validation, and
+ * no conversion. zod can compile validation into fast code, but cannot compile conversion. Using this
+ * function for the network messages of signing saves about 6 % of the daemons' CPU time.
  */
 export const encodePlain = <T extends PlainData>(schema: z.ZodType<T>, value: T): Uint8Array =>
   encode(compiled(schema).parse(value));

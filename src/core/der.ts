@@ -38,8 +38,9 @@ export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Arra
 }
 
 /**
- * Parses the element at the beginning of `der`. Returns undefined if the element is incomplete, or has 16 MiB
- * or more. Also returns undefined if its length is not written in the shortest form, which DER requires.
+ * Parses the element at the beginning of `der`. Returns undefined if the element is incomplete, or if its
+ * content is 16 MiB or longer. Also returns undefined if the length field is not in the shortest form,
+ * because DER requires that form.
  */
 export function firstElement(der: Uint8Array): DerElement | undefined {
   const [tag, first] = der;

@@ -1,8 +1,9 @@
 /**
- * Defines which display names and titles are valid, such as the name of a wallet or of an approval rule, and
- * when two of them count as the same. All parties must reach the same result. So this file lists characters
- * by code point, and avoids Unicode's character classes, which differ between versions of Node.js.
- * `src/core/untrusted.ts` decides how a valid name is shown.
+ * Defines which display names and titles are valid, and when two of them count as the same. Examples are the
+ * names of wallets and of approval rules. `src/core/untrusted.ts` decides how a valid name is shown.
+ *
+ * All parties must reach the same result, even if they run different versions of Node.js. Unicode's character
+ * classes differ between those versions, so this file lists characters by code point instead.
  */
 
 const anyOf = (ranges: string): string => `[${ranges.replace(/(\w+)\s*/g, '\\u{$1}')}]`;
@@ -16,8 +17,9 @@ const FORBIDDEN =
   anyOf(`0-1f 7f-9f ad 34f 61c 115f-1160 1680 17b4-17b5 180b-180f 2000-200b 200e-200f 2028-202e 205f-206f
   2800 3164 d800-f8ff fdd0-fdef fe00-fe0d feff ffa0 fff0-ffff 1bca0-1bca3 1d159 1d173-1d17a e0000-10ffff`);
 /**
- * Joiners and variation selectors, which are invisible characters that change how their neighbours are drawn.
- * Persian, Indic scripts and emoji need them, so `HIDDEN` allows them there and forbids them elsewhere.
+ * Joiners and variation selectors: invisible characters that change how their neighbours are drawn. Persian,
+ * Indic scripts and emoji need them. So the pattern `HIDDEN` below treats them as forbidden unless they
+ * follow a character of those scripts or are part of an emoji.
  */
 const JOINER = anyOf('200c-200d fe0e-fe0f');
 const HIDDEN = new RegExp(
@@ -40,9 +42,9 @@ export const isDisplayName = (text: string, max: number): boolean =>
   isDisplayText(text, max) && !/^\s|\s\s|\s$/.test(text);
 
 /**
- * The characters to which `normalName` applies Unicode normalisation, which changes or reorders them. All of
- * them already exist in Unicode 14, so their normal forms will never change (UAX 15, section 3). The result
- * is therefore the same in every version of Node.js.
+ * `normalName` applies Unicode normalisation only to these characters. All of them already exist in Unicode
+ * 14, so their normal forms will never change (UAX 15, section 3). `normalName` therefore gives the same
+ * result in every version of Node.js.
  */
 const STABLE =
   anyOf(`a0-374 37a-37e 384-38a 38c 38e-390 3aa-4f9 587 591-5c7 610-6ed 711-74a 7eb-7f3 7fd-82d 859-85b 898-95f 9bc 9cb-9cd 9dc-9dd

@@ -69,8 +69,9 @@ export interface MpcErrorDetails {
   /** What the user should do, as one imperative clause. */
   readonly hint?: string | undefined;
   /**
-   * The parties that are provably at fault. For `TIMEOUT`, `UNREACHABLE` and `PEER_LEFT`, these are instead
-   * the parties that did not answer. The list is empty if no party can be named.
+   * The parties that caused the failure. Depending on the error code, they have provably cheated, have not
+   * answered, have refused the request, or have reported a failure of their own. The list is empty if no
+   * party can be named.
    */
   readonly culprits?: readonly PartyName[];
   readonly cause?: unknown;
@@ -79,8 +80,8 @@ export interface MpcErrorDetails {
 }
 
 /**
- * An error with a stable code. Its message is lower case, has no full stop, and never contains a secret or
- * unescaped text from a peer.
+ * An error with a stable code. Write its message in lower case and without a full stop. The message must
+ * never contain a secret, or unescaped text from a peer.
  */
 export class MpcError extends Error {
   readonly code: ErrorCode;

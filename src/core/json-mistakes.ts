@@ -4,9 +4,9 @@
  */
 
 /**
- * Matches either a string or a typical mistake outside a string, such as a comment or a trailing comma. A
- * string is matched up to its closing quote, or up to the end of the line if that quote is missing. The
- * capture group holds the closing quote.
+ * Matches either a string, or a typical mistake outside a string, such as a comment or a trailing comma. The
+ * match of a string ends with its closing quote, which the capture group holds. If that quote is missing, the
+ * match ends at the end of the line, and the group is empty.
  */
 const TOKEN = /"(?:[^"\\\n]|\\.)*("?)|\/[/*]|#|['‘’“”„]|,\s*[}\]]|[\0\ufffd]|\u00a0/g;
 

@@ -43,5 +43,5 @@ export function fieldsIn(text: string): Map<string, string> | undefined {
   return fields;
 }
 
-/** Parses the text of one part. */
+/** Parses the text of one item or field, as `entriesIn` and `fieldsIn` return it. */
 export const valueIn = (part: string): unknown => jsonOf(part, 'the JSON', 'USAGE');

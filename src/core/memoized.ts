@@ -1,9 +1,10 @@
 /** Caches values that are expensive to compute and never change, such as the schemas of messages. */
 
 /**
- * Wraps `make` in a cache. The first argument of `make` is an object, and the other arguments form the key.
- * The result is computed only once for each combination of object and key. All results for an object are kept
- * until that object is garbage-collected, so the number of different keys must be small.
+ * Wraps `make` in a cache. The first argument of `make` is an object, and the other arguments form a cache
+ * key. The result is computed once for each combination of object and cache key, unless it is undefined. All
+ * results for an object are kept until that object is garbage-collected. So use only a few different cache
+ * keys with one object.
  */
 export function memoized<O extends object, K extends readonly (string | number)[], T>(
   make: (of: O, ...key: K) => T,

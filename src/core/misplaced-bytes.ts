@@ -12,9 +12,9 @@ type DecodedMap = Readonly<Record<string, unknown>>;
 /**
  * Returns the path of the first byte string in `value` that stands where `schema` expects a map.
  *
- * For a union without a discriminator, all options are checked, because zod would try them all. So such a
- * union must not have a map in one option and a byte string at the same place in another. This function would
- * then report a valid byte string.
+ * For a union without a discriminator, all options are checked, because zod would try them all. This
+ * restricts such unions: if one option expects a map at some place, no other option may expect a byte string
+ * there. Otherwise this function would report a valid byte string as misplaced.
  */
 export function misplacedBytes(schema: Schema | null | undefined, value: unknown): string[] | undefined {
   if (!schema || typeof value !== 'object' || value === null) return undefined;

@@ -5,7 +5,7 @@
 
 /**
  * Returns the request option that `name` seems to mean, such as `idempotencyKey` for `idempotency_key`.
- * Returns undefined if `name` resembles none of the three options.
+ * Returns undefined if `name` does not resemble `idempotencyKey`, `detach` or `note`.
  */
 export function optionMeantBy(name: string): 'idempotencyKey' | 'detach' | 'note' | undefined {
   const letters = name.toLowerCase().replace(/[^a-z]/g, '');

@@ -1,9 +1,10 @@
 /**
- * A registry of lazily imported modules. A command loads such a module on first use, but a daemon loads it in
- * advance.
+ * A registry of lazily imported modules. A short-lived command loads such a module on first use, but a daemon
+ * loads it in advance.
  *
- * A daemon cannot rely on a later import. By then, an upgrade may have replaced the files on disk, or the
- * process may have run out of file descriptors. And Node.js never retries an import that has failed.
+ * A daemon runs for a long time, and a late import could fail: an upgrade may have replaced the files on
+ * disk, or the process may have run out of file descriptors. Such a failure would last until a restart,
+ * because Node.js never retries a failed import.
  */
 
 /**

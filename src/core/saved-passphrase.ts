@@ -23,8 +23,9 @@ export function cleanPassphrase(given: Secret): Secret {
 }
 
 /**
- * Yields the variants of the passphrase `given` that the caller should try. The first variant is the
- * unchanged bytes, and no variant occurs twice. All variants are wiped when the caller's loop ends.
+ * Yields each passphrase that the user may have meant by the bytes in `given`. The caller should try these
+ * variants in turn. The first variant is the unchanged bytes, and no variant occurs twice. All variants are
+ * wiped when the caller's loop ends.
  */
 export function* passphraseForms(given: Secret): Generator<Secret> {
   const forms = [given.clone(), cleanPassphrase(given), ...withSpaces(given), ...fromLatin1(given)];
@@ -37,8 +38,8 @@ export function* passphraseForms(given: Secret): Generator<Secret> {
 
 /** Converts the passphrase to UTF-8 with LF line ends. Returns undefined if it is not text. */
 function decoded({ bytes }: Secret): Secret | undefined {
-  // In UTF-16BE a newline is the two bytes 00 0A. If a final byte 0A was stripped from such a file as a line
-  // end, half a character remains. Try adding that byte back.
+  // Code that reads a passphrase may have removed the final byte 0A as a line end. But in UTF-16BE a newline
+  // is the two bytes 00 0A, so half a character then remains. In that case, add the byte back.
   using withNewline = Secret.own(concatBytes(bytes, Uint8Array.of(LF)));
   const saved =
     bytes.length % 2 === 1 && encodingOf(withNewline.bytes) === 'UTF-16BE' ? withNewline.bytes : bytes;

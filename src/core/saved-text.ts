@@ -2,8 +2,8 @@
  * The single place that decodes text files which users have saved. It is tolerant, because editors, shells
  * and email may change the encoding and the line ends of a file, and may wrap or indent its lines.
  *
- * The files may contain secrets. So none of these functions throws, because an error could quote a secret.
- * Every temporary byte array is wiped, but strings cannot be wiped.
+ * The files may contain secrets, and an error message could quote them. So none of these functions throws.
+ * They also wipe their temporary byte arrays, except for {@link createChunkDecoder}. Strings cannot be wiped.
  */
 import { isUtf8 } from 'node:buffer';
 import { fromHex, viewOf } from './bytes.js';
@@ -27,7 +27,8 @@ export function encodingOf(saved: Uint8Array): TextEncoding {
     if (saved[at] === 0) big += 1;
   }
   // In UTF-16, every ASCII character has a zero byte. These zero bytes are all at even positions, or all at
-  // odd positions. Without a clear excess on one side, the text is taken to be damaged UTF-8.
+  // odd positions. If both kinds of position have about the same number of zeros, treat the text as damaged
+  // UTF-8.
   if (Math.abs(little - big) * 8 < saved.length) return 'UTF-8';
   return little > big ? 'UTF-16LE' : 'UTF-16BE';
 }
@@ -111,7 +112,7 @@ export function createChunkDecoder(): (piece: Uint8Array) => Uint8Array {
 
 /**
  * V8 keeps the input of the most recent regular expression match in memory. That input may be a secret. This
- * function replaces it, by running a match on an empty string.
+ * function makes V8 drop the input, by running another match on an empty string.
  */
 export const forgetLastMatch = (): void => void /^/.test('');
 
@@ -165,7 +166,10 @@ function fromUtf16(saved: Uint8Array, isLittle: boolean): Uint8Array {
   return copyPrefixAndWipe(text, length);
 }
 
-/** The high bits of a character's first byte in UTF-8, by the number of bytes that follow. */
+/**
+ * The high bits of a character's first byte in UTF-8. The index is the number of bytes that follow the first
+ * byte.
+ */
 const FIRST_BYTE = [0x00, 0xc0, 0xe0, 0xf0];
 
 /** A copy of the first `length` bytes. Wipes `bytes`. */

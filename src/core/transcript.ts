@@ -3,7 +3,8 @@
  * names the purpose of the hash, and f1 to fk are the fields to hash.
  *
  * H is SHAKE256 of the tag and the fields. They are encoded unambiguously with `encode_string` and
- * `right_encode` of NIST SP 800-185. Long outputs are an AES-256-CTR stream whose key is the hash.
+ * `right_encode` of NIST SP 800-185. For a long output, `hashStream` uses the hash as the key of an
+ * AES-256-CTR stream.
  */
 import { createCipheriv, createHash, type Hash } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, signedToBytes } from './bytes.js';
@@ -30,7 +31,7 @@ export type HashField = Uint8Array | string | bigint | SignedField | readonly Ha
  */
 const collected = Buffer.alloc(4096);
 
-/** The maximum number of bytes that the method `length` below writes. */
+/** The maximum number of bytes that the method `HashInput.length` writes. */
 const LENGTH_BYTES = 7;
 
 /** Writes the input of one hash. All instances share one buffer, so only one may be in use at a time. */

@@ -68,7 +68,7 @@ const LONGEST_WORD = 70;
 
 /**
  * The combinations of scripts that may occur in one word (UTS 39, section 5.2). Some scripts, such as Chinese
- * and Thai, put no spaces around a Latin word. These may be mixed with Latin.
+ * and Thai, put no spaces around a Latin word. So those scripts may be mixed with Latin.
  */
 const SCRIPTS: readonly string[] = (
   'Latn+Hani+Hira+Kana Latn+Hani+Hang Latn+Hani+Bopo Latn+Thai Latn+Laoo Latn+Khmr Cyrl Grek Armn Geor Hebr Arab Thaa ' +
@@ -155,14 +155,16 @@ export function quotedText(text: string, max = QUOTE_MAX): string {
 
 const RTL = String.raw`[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}][\p{M}\p{Join_Control}]*`;
 /**
- * Matches a phrase in a right-to-left script, such as Arabic or Hebrew. The match never includes a Latin
- * letter. So it cannot include an address, or an amount with its unit, and show them in a changed order.
+ * Matches a phrase in a right-to-left script, such as Arabic or Hebrew. The parts of such a phrase may be
+ * displayed in reverse order. That must not happen to an address, or to an amount with its unit. Both contain
+ * Latin letters, so the match never includes a Latin letter.
  */
 const RTL_PHRASE = new RegExp(`${RTL}(?:[^A-Za-z"()\n]*${RTL})?(?:[^A-Za-z"(),;:\n]+(?=[")]|$))?`, 'gu');
 
 /**
- * Puts left-to-right marks around right-to-left phrases, so that they cannot reorder the text next to them.
- * This must be the last step before display.
+ * Puts invisible left-to-right marks (U+200E) around each right-to-left phrase, so that the phrase cannot
+ * change the order in which the text next to it is displayed. Call this function as the last step before
+ * display.
  */
 export const isolated = (line: string): string => line.replace(RTL_PHRASE, '\u200e$&\u200e');
 
@@ -208,8 +210,8 @@ export function quotedPair(first: string, second: string, max = QUOTE_MAX): read
 }
 
 /**
- * Like {@link HIDDEN}, but for text with several lines. Line breaks do not match, with one exception: in a
- * run of three or more, those between the first and the last match, and so are escaped.
+ * Like {@link HIDDEN}, but for text with several lines. One or two line breaks in a row do not match. In a
+ * run of three or more, all except the first and the last match.
  */
 const HIDDEN_IN_LINES = /(?<=\n)\n+(?=\n)| {2,}|^ | $|[^ -~\n]+/gmu;
 
@@ -235,9 +237,9 @@ export const block = (text: string, indent: string, width = WIDTH): string[] =>
   text.split('\n').flatMap((line) => folded(line, `${indent}| `, `${indent}> `, width));
 
 /**
- * Breaks a line into parts of at most `width` columns. Otherwise the terminal would break the line, at a
- * position that the author of the text could choose. The rest could then look like a line from ecdsa-mpc
- * itself.
+ * Breaks a line into parts of at most `width` columns. Otherwise the terminal would wrap the line, at a
+ * position that the author of the text could choose. The wrapped part would have no prefix, and could pass
+ * for ecdsa-mpc's own output.
  *
  * The first part gets the prefix `first`, and the other parts get the prefix `next`. If the line is broken at
  * a space, the space starts the next part.

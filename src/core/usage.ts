@@ -5,12 +5,12 @@ export interface ResourceUsage {
 }
 
 /**
- * Describes a resource that several users share. `usedByEachUser` lists how much each user has taken, and
- * `limit` is the total size. Returns the usage and the personal limit of the user who has taken the most,
- * because that user is the first to be refused.
+ * Reports how close the largest user of a shared resource is to its personal limit. That user is the first to
+ * be refused. `usedByEachUser` lists how much each user has taken, and `limit` is the total size of the
+ * resource.
  *
- * The rule for sharing is that a user must leave at least as much free as it has taken. So a user's personal
- * limit is half of what the other users have not taken.
+ * A user must leave at least as much free as it has taken. So its personal limit is half of what the other
+ * users have left. For example, if `limit` is 100 and the others have taken 20, the personal limit is 40.
  */
 export function usageOfLargestUser(usedByEachUser: readonly number[], limit: number): ResourceUsage {
   const used = Math.max(0, ...usedByEachUser);

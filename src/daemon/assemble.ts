@@ -157,9 +157,9 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     synced,
     post(to, subject, body) {
       const encoded = encodeControl(subject, body);
-      // Sync all records to disk before the message is sent. The message `disk` is the exception: it tells
-      // the peers that this party's disk hangs, so it cannot wait for a sync. A failed send is ignored here,
-      // because the network layer reports separately that the peer is lost.
+      // Sync the audit log and the journal to disk before the message is sent. The message `disk` is the
+      // exception: it tells the peers that this party's disk hangs, so it cannot wait for a sync. A failed
+      // send is ignored here, because the network layer reports the lost connection separately.
       void (subject === 'disk' ? Promise.resolve() : recorder.synced())
         .then(() => peers.send(to, subject, encoded))
         .catch(() => {});
@@ -188,8 +188,9 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
 }
 
 /**
- * Returns audit records that end the interrupted requests: those that were still open when this party's
- * daemon last exited. Durable requests get no such record, because they continue after the restart.
+ * Returns the audit records that end the interrupted requests. A request was interrupted if it had not ended
+ * when this party's daemon last exited. Durable requests get no such record, because they continue after the
+ * restart.
  */
 export const recordsForInterruptedRequests = (
   self: PartyName,
@@ -200,9 +201,10 @@ export const recordsForInterruptedRequests = (
     const others =
       commitState === 'partial-released' ? (request.receivers ?? []).filter((name) => name !== self) : [];
     const reason = 'the daemon ended before the request was done';
-    // The state `committed` means that the operation may have taken effect. Record an unknown outcome
-    // (`undecided`) for it only if the request is this party's own. `undecided` is final. If a peer's request
-    // ended that way, the peer could not send it again and complete it in another attempt.
+    // The state `committed` means that the operation may have taken effect. If this party initiated the
+    // request, record that the outcome is unknown (`undecided`). If a peer initiated it, record `failed`
+    // below, which lets the peer send the request again and complete it. `undecided` would prevent that,
+    // because it is final.
     if (commitState === 'committed' && request.from === self)
       return [{ event: 'undecided', id, reason: `${reason}; the operation may still take effect` }];
     return others.length === 0

@@ -39,9 +39,9 @@ export interface DaemonContext extends Recording {
     >;
   readonly store: Keystore;
   /**
-   * The journal: an encrypted key-value store for state that must survive a restart. A change is on disk when
-   * `synced` resolves. If an audit record is written after a change, the record never reaches the disk before
-   * that change.
+   * The journal: an encrypted key-value store for state that must survive a restart. A change to the journal
+   * is on disk when `synced` resolves. The change reaches the disk no later than any audit record that is
+   * written after it.
    */
   readonly journal: Pick<Journal, 'table'>;
   readonly keys: KeyRing;

@@ -4,9 +4,12 @@
  * the operation does not depend on them: inside its sessions, the parties agree again on what is done, and
  * check it.
  *
- * An *attempt* is one try to run a request. A request is *open* until it has ended. The comments below call
- * the party that sends a message the sender, so "the sender's request" is a request that this party
- * initiated.
+ * The comments below use these terms:
+ *
+ * - The *sender* and the *receiver* are those of the control message. "The sender's request" is a request
+ *   that the sender initiated.
+ * - An *attempt* is one try to run a request.
+ * - A request is *open* until it has ended.
  */
 
 import { z } from 'zod';
@@ -69,8 +72,8 @@ export const fitsQuota = (open: RequestLoad, bytes: number): boolean =>
  * Whether a client may open another request. `own` are the client's requests, and `open` are all requests,
  * including the client's.
  *
- * After the new request, the capacity that is still free must be at least as large as the capacity that this
- * client uses. So one client gets at most half, and cannot use up the capacity of the others.
+ * A client must leave at least as much capacity free as it uses, counting the new request. So one client gets
+ * at most half, and cannot use up the capacity of the others.
  */
 export const fitsClientQuota = (own: RequestLoad, open: RequestLoad, bytes: number): boolean =>
   own.count + 1 < MAX_OPEN - open.count && own.bytes + bytes <= MAX_OPEN_BYTES - open.bytes - bytes;
@@ -108,8 +111,8 @@ const reason = z.string().max(MAX_REASON);
 /** The number of an attempt. Each attempt for a request has a higher number than the previous one. */
 const attempt = z.int().min(1);
 /**
- * Counts how often a request has tried to reserve its key (see the message `reserve`). With this number, a
- * late answer to one try is not mistaken for an answer to the next.
+ * Numbers the tries of a request to reserve its key (see the message `reserve`). The answer repeats the
+ * number, so a late answer to one try is not mistaken for an answer to the next.
  */
 const turn = z.int().min(1);
 
@@ -150,13 +153,11 @@ export const CONTROL_SCHEMAS = {
   /** The receiver's request is waiting for approvers at the sender. This cancels any earlier `answer`. */
   waits: z.strictObject({ id }),
   /**
-   * Some parties have approved the sender's request, but the parties in `by` still lack approvals from
-   * approvers. Every party then asks approvers for those approvals in its console.
+   * Some parties have approved the sender's request, but the parties in `by` are still waiting for approvers.
+   * The receiver then asks the approvers at its own console to give the missing approvals.
    */
   'approvals-wanted': z.strictObject({ id, by: anyPartiesField }),
-  /**
-   * The receiver's request has reached a final state at the sender, which will never take part in it again.
-   */
+  /** The sender has ended the receiver's request for good, and will never take part in it again. */
   withdrawn: z.strictObject({ id, end: z.enum(FINAL_ENDS), reason }),
   /**
    * The sender has resumed its durable request after a restart, and asks whether the request has already
@@ -234,13 +235,13 @@ export const CONTROL_SCHEMAS = {
   }),
   /**
    * The sender has already given out its partial signature for this durable request. It will never create
-   * another one, but it can send the same one again. `presignature` identifies the attempt in which that
-   * happened: it is the id of the attempt's first presignature.
+   * another one, but it can send the same one again. `presignature` identifies the attempt that produced the
+   * partial signature: it is the id of that attempt's first presignature.
    */
   given: z.strictObject({ id, presignature: bytesField(32) }),
   /**
-   * The sender could not begin or finish an attempt, or it cancels an attempt that it began with `early`. If
-   * the attempt covers several requests, `id` names the first.
+   * The sender could not begin or finish an attempt. The initiator also sends this message to cancel a
+   * `begin` that had the flag `early`. If the attempt covers several requests, `id` names the first.
    */
   failed: z.strictObject({ id, attempt: z.int().min(0), code, reason }),
   /**
@@ -282,7 +283,8 @@ export const CONTROL_SCHEMAS = {
   }),
   /**
    * The lowest and the highest epoch of the sender's shares of each key. `held` is null if the sender has no
-   * share. The receiver does not reply if `isAnswer` is true.
+   * share. `isAnswer` marks a reply to the receiver's own `epochs` message. Such a reply is not answered
+   * again.
    */
   epochs: z.strictObject({
     isAnswer: z.boolean(),
@@ -299,7 +301,7 @@ export const CONTROL_SCHEMAS = {
   }),
   /**
    * For each key, the hash and the version number of the key's attributes (name, message types and state) at
-   * the sender. The receiver does not reply if `isAnswer` is true.
+   * the sender. `isAnswer` has the same meaning as in `epochs`.
    */
   attributes: z.strictObject({
     isAnswer: z.boolean(),
@@ -308,8 +310,8 @@ export const CONTROL_SCHEMAS = {
       .max(MAX_EPOCHS),
   }),
   /**
-   * Asks for the confirmation of a sharing of this key (see `certificate`). The sharing must have the epoch
-   * `above` or a higher one.
+   * Asks for the proof that all parties of a sharing of this key have stored their shares. The sharing must
+   * have the epoch `above` or a higher one. The answer is the message `certificate`.
    */
   unconfirmed: z.strictObject({ key: keyIdField, above: epochField }),
   /**
@@ -358,8 +360,8 @@ export type ControlMessage = {
 }[ControlSubject];
 
 /**
- * Returns the schema of a `request` body for one operation. The general schema is a union of all operations.
- * Encoding with that union would be slow, because some of its members contain zod codecs.
+ * Returns the schema of a `request` body for one operation. `CONTROL_SCHEMAS.request` has a union of all
+ * operations instead. Encoding with that union would be slow, because some of its members contain zod codecs.
  */
 const requestBody = memoized((content: z.ZodType) => z.strictObject({ content, ...requestFlags }));
 const signBody = z.strictObject({ content: sign.request, ...requestFlags });

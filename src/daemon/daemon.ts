@@ -232,7 +232,7 @@ export class Daemon implements Disposable {
   /** Called when a connection to `peer` has been established. */
   linkUp(peer: PartyName): void {
     // An error here shuts the daemon down. Otherwise the daemon could stay connected to a peer without having
-    // sent it the statements. That peer might then not know of a freeze, and sign with the frozen key.
+    // sent it the statements, which include the freezes. That peer might then sign with a frozen key.
     void this.#runOrShutDown(() => {
       const { self, disks, post } = this.#options.context;
       if (disks.isStalled(self)) post(peer, 'disk', { stalled: true });
@@ -274,8 +274,8 @@ export class Daemon implements Disposable {
   }
 
   /**
-   * Handles a control message from a peer. A message that cannot be decoded is dropped, which harms only its
-   * sender. Resolves when the message has been processed and is not held in memory any more.
+   * Handles a control message from a peer. A message that cannot be decoded is logged and dropped. Resolves
+   * when the message has been processed and is not held in memory any more.
    */
   async receive(from: PartyName, subject: string, bytes: Uint8Array): Promise<void> {
     let message: ControlMessage;
@@ -304,7 +304,10 @@ export class Daemon implements Disposable {
     this.participant.stop(reason);
   }
 
-  /** Resolves when every request has ended and nothing runs any more. Rejects with the signal's reason. */
+  /**
+   * Resolves when every request has ended and no operation is running. If `signal` is aborted first, rejects
+   * with its reason.
+   */
   async settled(signal: AbortSignal): Promise<void> {
     const { running } = this.#options.context;
     await Promise.all([
@@ -324,9 +327,9 @@ export class Daemon implements Disposable {
   }
 
   #ended(content: OperationRequest, isDone: boolean): void {
-    // If this party lacks the confirmation of a sharing of the key, ask the peers for it. A confirmation is
-    // the proof that all holders have stored their new shares. A missing confirmation may be the reason why
-    // the request failed.
+    // A *confirmation* is the proof that all holders have stored their new shares. If this party lacks the
+    // confirmation for the key, ask the peers for it. Do so after an `exclusive` operation, which may have
+    // made new shares. Also do so after a failure, which the missing confirmation may have caused.
     const { exclusive, facts } = operationOf(content.operation);
     if (exclusive || !isDone) this.confirmations.ended(facts(content).key);
     this.#refiller.refillIfDue();
@@ -406,8 +409,9 @@ export class Daemon implements Disposable {
     const id = toHex(begin.requests[0]!.id);
     const open = begin.exclusive ? this.participant.find(id) : undefined;
     await this.participant.begin(from, begin);
-    // If the confirmation of a new sharing is missing, ask the peers for it without waiting for the message
-    // `end`. The initiator may have finished the session without this party, and may never send `end`.
+    // The session may have made new shares. If this party lacks the proof that all holders have stored
+    // theirs, ask the peers for it now. Do not wait for the message `end`: the initiator may have finished
+    // the session without this party, and may never send that message.
     if (open?.isApproved) this.confirmations.ended(open.request.facts.key);
     this.#refiller.refillIfDue();
   }

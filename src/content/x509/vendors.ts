@@ -1,7 +1,7 @@
 /**
  * The decoders for the certificate extensions of Netscape, Microsoft, Entrust and step-ca. Several of these
- * extensions give the subject an additional name or permission, which the standard extensions of RFC 5280 do
- * not show.
+ * extensions give the certificate's subject an additional name or permission. A reader who looked only at the
+ * standard extensions of RFC 5280 would miss it.
  */
 import {
   asName,
@@ -28,8 +28,8 @@ import {
 } from './values.js';
 
 /**
- * OpenSSL's names for the bits of the Netscape certificate type. `TYPE_PURPOSES` has the purposes that
- * correspond to the first four bits.
+ * OpenSSL's names for the bits of the Netscape certificate type. Each of the first four bits allows the same
+ * use of the certificate as the extended key usage at the same position in `TYPE_PURPOSES`.
  */
 const TYPES = ['client', 'server', 'email', 'objsign', 'reserved', 'sslCA', 'emailCA', 'objCA'];
 const TYPE_PURPOSES = ['clientAuth', 'serverAuth', 'emailProtection', 'codeSigning'];
@@ -44,8 +44,8 @@ const netscapeType: ExtensionDecoder = (given) => {
 };
 
 /**
- * Decodes Microsoft's application policies. They count as purposes, because Windows uses them instead of the
- * extended key usage.
+ * Decodes Microsoft's application policies. They are reported as allowed uses of the certificate (`usages`),
+ * because Windows reads them instead of the extended key usage.
  */
 const applicationPolicies: ExtensionDecoder = (given) => {
   const policies = policiesOf(given);

@@ -12,7 +12,7 @@ import { type Refusal, reasonOf } from './refusal.js';
 
 /** A request in the form in which the operator, the approval hook or the approval policy decides on it. */
 export interface ApprovalRequest {
-  /** The request id, as 64 hex digits. It is the hash of the initiator and the whole request. */
+  /** The request id, as 64 hex digits. It is a hash of the initiator's name and the whole request. */
   readonly id: string;
   readonly from: PartyName;
   /** The API client for which the request is made. This is only a claim of the initiator (`from`). */
@@ -26,8 +26,8 @@ export interface ApprovalRequest {
   readonly key?: string | undefined;
   /**
    * The name that the request gives the key, or `null` for no name. Undefined if the operation does not set a
-   * name. In a resharing, only the new holders take this name. The existing holders keep the name that they
-   * have stored.
+   * name. In a resharing, only the parties that become holders store this name. The existing holders keep
+   * their stored name for the key.
    */
   readonly name?: string | null | undefined;
   /**
@@ -49,8 +49,8 @@ export interface ApprovalRequest {
 export interface Decision {
   readonly decision: 'approved' | 'rejected';
   /**
-   * Who decided: the operator (`user`), the daemon's own logic (`rule`), the approval hook (`command`), or
-   * the approval policy (`policy`).
+   * Who decided: the operator (`user`), the daemon's built-in logic (`rule`), the approval hook (`command`),
+   * or the approval policy (`policy`). Despite its name, `rule` does not mean a rule of the approval policy.
    */
   readonly by: 'user' | 'rule' | 'command' | 'policy';
   /** The API client of this party that decided on behalf of the operator. */
@@ -58,14 +58,14 @@ export interface Decision {
   /** The rule of the approval policy that allows the request. */
   readonly rule?: string | undefined;
   /**
-   * The names of all rules that are needed to allow the request. Set only if there are several, which happens
-   * when a transaction contains several calls and different rules allow them. `rule` is the first of these
-   * names.
+   * The names of all rules of the approval policy that are needed to allow the request. Set only if there are
+   * several. For example, a transaction may contain several contract calls, and a different rule may allow
+   * each call. The field `rule` has the first of these names.
    */
   readonly rules?: string[] | undefined;
   /**
-   * The key names that the request gives to the key or takes away from it. Set only if the approval policy
-   * allowed the request.
+   * If the request changes the name of the key: the name that the key loses, and the name that it gains. Set
+   * only if the approval policy allowed the request.
    */
   readonly names?: string[] | undefined;
   /** The reason for the decision, escaped and limited in length. */

@@ -33,8 +33,8 @@ import type { PolicyApprovals } from './policy-approvals.js';
 import { type Environment, inputOf, type ProgramOptions, runProgram } from './program.js';
 
 /**
- * The maximum number of hook processes that run at once for one peer. Further requests of that peer wait,
- * without delaying the requests of other peers.
+ * The maximum number of hook processes that run at once for the requests of one peer. Further requests of
+ * that peer wait, without delaying the requests of other peers.
  */
 const MAX_HOOK_PROCESSES = 4;
 const MAX_REASON = 200;
@@ -56,9 +56,11 @@ export interface ApprovalOptions {
 /**
  * Returns the decision function for the approval mode `mode`.
  *
- * In `auto` mode and with an approval hook, sensitive requests are rejected unless the setting `approveAlso`
- * lists them. Two examples show why. A requester who can get a raw hash signed can get any message signed. A
- * requester who can reshare a key to other holders can steal the key.
+ * In `auto` mode and with an approval hook, no human sees the request. So sensitive requests are rejected
+ * unless the setting `approveAlso` lists them. Two examples of sensitive requests:
+ *
+ * - Signing a raw hash. The hash could be that of any message.
+ * - A resharing. The requester could steal the key by giving it to other holders.
  */
 export function approvalOf(mode: ApprovalMode, options: ApprovalOptions): Approval {
   const decide = deciderOf(mode, options);
@@ -68,9 +70,10 @@ export function approvalOf(mode: ApprovalMode, options: ApprovalOptions): Approv
   return async (request, signal) => {
     const reason = whyApproverIsNeeded(request, allowed);
     if (reason !== undefined) return { decision: 'rejected', by: 'rule', reason };
-    // A batch operation covers many keys, and a hook that was not written for batch operations might approve
-    // one without understanding it. So the hook sees a batch operation only if `approveAlso` lists `lots`.
-    // Otherwise the batch operation is approved here, and the hook is later asked about each key separately.
+    // A batch operation covers many keys. A hook that was not written for batch operations might approve one
+    // without understanding it. So the hook is asked about a batch operation only if the setting
+    // `approveAlso` contains the value `lots`. Otherwise the batch operation is approved here, and the hook
+    // is later asked about each key separately.
     if (isBatchOperation(request.operation) && !allowed.has('lots'))
       return { decision: 'approved', by: 'rule' };
     return await decide(knowsRiskFlags ? request : withBasicFacts(request), signal);
@@ -112,9 +115,10 @@ export function whyTooRisky(
 }
 
 /**
- * Replaces the decoded fields (`facts`) of each message with the reduced set `basicFacts`. The reduced set is
- * for hooks that were written only for plain payments and token permits. If such a hook saw all fields, it
- * could mistake another type of message for a payment, and approve it.
+ * Replaces the decoded fields (`facts`) of each message with the reduced set `basicFacts`. A hook gets the
+ * reduced set if `approveAlso` lists no risk flag. Such a hook may have been written only for plain payments
+ * and token permits. If it saw all fields, it could mistake another type of message for a payment, and
+ * approve that message.
  */
 export const withBasicFacts = (request: ApprovalRequest): ApprovalRequest => ({
   ...request,

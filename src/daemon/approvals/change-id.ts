@@ -11,9 +11,9 @@ import type { PolicyChange } from './stored-changes.js';
 /**
  * Returns the request id of `change`. `content` is the decoded form of `change.request`.
  *
- * Version 0.2 computed request ids differently: as the hash of the initiator and the encoded request. A peer
- * may still send a change that version 0.2 made, if this party has missed that change. So this function first
- * computes the id as version 0.2 did, and returns it if the first approval is a valid signature over it.
+ * Version 0.2 of ecdsa-mpc computed request ids with another formula. A peer may still send this party a
+ * missed change from that version. So this function tries the old formula first. It returns the old id if the
+ * first approval in `change` is a valid signature over that id.
  */
 export function idOfChange(policy: ApprovalPolicy, change: PolicyChange, content: OperationRequest): string {
   const legacyId = toHex(hash('request', [change.from, change.request]));

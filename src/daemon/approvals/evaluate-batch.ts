@@ -9,9 +9,9 @@ import type { ApprovalRequest } from './approval-request.js';
 /**
  * Evaluates the request for each key with `judge`, and combines the results.
  *
- * The key names come from the initiator, and are not verified here. This is safe because each holder checks
- * again before it processes a key: it compares the claimed name with the name that it has stored, and
- * evaluates the request for that key again.
+ * The key names come from the initiator, and are not verified here. A false name is detected later. Before a
+ * holder processes a key, it compares the claimed name with the name that it has stored, and evaluates the
+ * request for that key again.
  */
 export function evaluateBatchOperation(
   { from, client, operation, parties, keys = [] }: ApprovalRequest,

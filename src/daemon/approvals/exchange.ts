@@ -1,11 +1,11 @@
 /**
  * Keeps the approval policy and the new passkeys in sync between daemons:
  *
- * - Each daemon announces its approval policy to its peers, in a message called a *greeting*.
- * - Each policy names the hash of the policy that it replaces, and is called the *successor* of that policy.
- *   If a peer has missed a policy change, the daemon sends it the successor of its policy.
- * - The daemon forwards each *enrolment*: the proof that an approver has used a new passkey at this party's
- *   console.
+ * - Each daemon announces the hash of its approval policy to its peers, in a message called a *greeting*.
+ * - A policy that replaces another is called its *successor*. If bob has missed a policy change, alice sends
+ *   bob the successor of bob's policy.
+ * - The daemon sends its peers each *enrolment*: the proof that an approver has used a new passkey at this
+ *   party's console.
  */
 
 import { fingerprintsIn } from '../../approvals/adoption.js';
@@ -30,7 +30,8 @@ import type { PolicyChange } from './stored-changes.js';
 const DIFFERENCE_MILLIS = 10_000;
 
 /**
- * The pause between two messages of the same peer. It applies only to messages that may cause a disk write.
+ * The minimum time between handling one message from a peer and handling the next message from the same peer.
+ * It applies only to messages that may cause a disk write.
  */
 const PAUSE_MILLIS = 50;
 
@@ -54,16 +55,17 @@ export interface ExchangeOptions {
   readonly console?: ((policy: ApprovalPolicy | undefined) => string | undefined) | undefined;
   readonly logger: TransportLogger;
   /**
-   * Called when `isBehind(party)` changes to false without a change of this party's approval policy. The
-   * requests of `party` then do not have to wait for a missed policy change any longer.
+   * Called when `isBehind(party)` changes to false, although this party's approval policy has stayed the
+   * same. The requests that `party` has initiated can then stop waiting for a missed policy change.
    */
   readonly caughtUp: (party: PartyName) => void;
 }
 
 export class ApprovalExchange {
   /**
-   * A counter that increases whenever the rules or settings of this party or of a peer may have changed. If
-   * an API client repeats a refused call, it gets the stored refusal only while this counter is unchanged.
+   * A counter that increases whenever the rules or settings of this party or of a peer may have changed.
+   * `service/clients/session.ts` uses it when an API client repeats a call that was refused. If the counter
+   * is unchanged, the client gets the stored refusal. Otherwise the call is decided again.
    */
   rulesNumber = 0;
   readonly offers: PolicyOffers;
@@ -74,9 +76,9 @@ export class ApprovalExchange {
   /** The peers that announced a policy other than this party's within the last {@link DIFFERENCE_MILLIS}. */
   readonly #differing = new Set<PartyName>();
   /**
-   * The peers from which no successor of this party's approval policy can be expected. Each value is the hash
-   * of the policy that this party had when it found that out. An entry is removed when the peer announces a
-   * new policy.
+   * The peers that turned out to have no successor of this party's approval policy. Each value is the hash of
+   * that policy, so an entry stops applying when this party's policy changes. An entry is removed when the
+   * peer announces another policy.
    */
   readonly #withoutSuccessor = new Map<PartyName, string | undefined>();
   /** The connected peers. A peer's greeting arrives shortly after it is added here. */
@@ -128,8 +130,9 @@ export class ApprovalExchange {
    * Whether this party may have missed a policy change that allows a request of `initiator`. While that is
    * possible, a request that the current policy would deny waits instead.
    *
-   * A peer may lie about its policy. So if a single peer claims to have another policy, only that peer's own
-   * requests keep waiting. The requests of other parties wait for a few seconds at most.
+   * A peer may lie about its policy, and must not be able to delay everybody's requests that way. So if only
+   * bob claims to have another policy, only bob's requests keep waiting. The requests of other parties wait
+   * for at most {@link DIFFERENCE_MILLIS}.
    */
   isBehind(initiator: PartyName): boolean {
     const { self, cluster } = this.#options.context;
@@ -144,8 +147,8 @@ export class ApprovalExchange {
     // cannot have made a change on their own.
     if (2 * unconfirmed.length <= parties.length) return false;
     // The unconfirmed peers are a majority, so they could have changed the policy. But they may just be
-    // offline for days, while the remaining parties can still sign and their callers need answers. So after
-    // startup, requests wait only if every peer is unconfirmed.
+    // offline for days. The remaining parties may still be able to sign, and requests must not hang for that
+    // long. So once startup is over, requests wait only if every peer is unconfirmed.
     return this.#isStarting || unconfirmed.length === peers.length;
   }
 
@@ -164,7 +167,8 @@ export class ApprovalExchange {
   }
 
   /**
-   * Runs `change`, and then calls `caughtUp` for each initiator for which `isBehind` has changed to false.
+   * Runs `change`, which updates the state of this object. Then calls `caughtUp(party)` for each party for
+   * which `isBehind(party)` has changed to false.
    */
   #updateAndReportCaughtUp(change: () => void): void {
     const { context, caughtUp } = this.#options;
@@ -178,8 +182,8 @@ export class ApprovalExchange {
   }
 
   /**
-   * Returns the parties whose console runs at an origin that the approval policy does not list for that
-   * party. Approvals that are given at such a console do not count.
+   * Returns each party whose console runs at another origin than the one that the approval policy lists for
+   * that party. Approvals that are given at such a console do not count.
    */
   partiesWithWrongConsole(): readonly PartyName[] {
     const { self, policyApprovals } = this.#options.context;
@@ -216,9 +220,9 @@ export class ApprovalExchange {
   }
 
   /**
-   * Called when the proposed policy `text` has been rejected. Its new passkeys lose the status "invited by an
-   * operator", so that commands accept them only when given their fingerprints. All connected peers are
-   * notified.
+   * Called when the proposed policy `text` has been rejected. Withdraws the operators' invitations for the
+   * new passkeys in that policy, and tells all connected peers. A command adds an uninvited passkey to a
+   * policy only if the operator gives the passkey's fingerprint.
    */
   proposalRejected(text: string): void {
     const { policyApprovals, post } = this.#options.context;
@@ -248,10 +252,10 @@ export class ApprovalExchange {
       clock.after(DIFFERENCE_MILLIS, () => this.#reportDifference(peer));
     });
     await this.#inTurn(peer, () => {
-      // The peer's policy has just changed, so the peer may be able to verify enrolments that it could not
-      // verify before. Send those enrolments. Normally, a peer can verify an enrolment only if it has the
-      // policy that the enrolment names. The exception is a move of the consoles to new addresses (`next` in
-      // the policy).
+      // Each enrolment names a policy, and normally a peer can verify the enrolment only if it has that
+      // policy. The peer's policy has just changed, so send the enrolments that name its new policy. If both
+      // parties have a policy that moves the consoles to new addresses (its field `next`), all enrolments are
+      // sent.
       if (hasNewPolicy && before !== undefined) this.#sendEnrolments(peer, policy);
       this.offers.send(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#reconcilePolicy(peer, policy, hasNewPolicy);
@@ -308,8 +312,9 @@ export class ApprovalExchange {
     const missed = policy && this.#changeFor(peer, policy);
     if (missed) post(peer, 'policy-change', missed);
     else if (policy !== undefined) post(peer, 'no-policy-change', { after: fromHex(policy)! });
-    // If `missed` was sent, then the peer is behind and this party is not. The peer sends a new greeting
-    // after each change that it applies, and these greetings need no greeting in reply.
+    // If `missed` was sent, then the peer is behind, and has no change that this party lacks. Record that,
+    // and do not greet the peer again. The peer sends a new greeting after each change that it applies, and
+    // does not need a greeting in reply.
     if (missed && policy === this.#greetings.get(peer)?.policy) this.noChangeAfter(peer, this.#ownHash);
     else if (hasNewPolicy) this.#greet(peer);
   }

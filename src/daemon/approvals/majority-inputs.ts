@@ -37,9 +37,9 @@ export function majorityInputs(
     initiator: from,
     isRecordOf: (party, record) => record?.party === party && identity.verify(record, digest) === 'current',
     async commit(gate) {
-      // Collect the approvals with no `await` before `gate()`, so that they are exactly those that the gate
-      // evaluates. If they were collected later, the stored proof could lack an approval that has expired in
-      // the meantime, or whose approver has been suspended.
+      // Collect the approvals and call `gate()` with no `await` in between, so that both see the same
+      // approvals. If the approvals were collected later, one of them could have expired by then, or its
+      // approver could have been suspended. The stored proof would then lack that approval.
       const at = clock.now().getTime();
       const { approvers } = policyApprovals.judge(approvalRequest(request));
       const approvals = statements.decisions
@@ -77,9 +77,9 @@ export function majorityInputs(
 }
 
 /**
- * Whether this party has applied exactly this request. The party may have taken part in the request, or a
- * peer may have relayed the result to it afterwards. The answer is not affected by restarts or by later
- * changes.
+ * Whether the policy change or the `unfreeze` of the request `id` has taken effect at this party. The party
+ * may have taken part in the request, or a peer may have relayed the result to it afterwards. The answer is
+ * not affected by restarts or by later changes.
  */
 export function hasTakenEffect(
   { policyApprovals, store }: Pick<DaemonContext, 'policyApprovals' | 'store'>,

@@ -61,9 +61,9 @@ export class ManualApprovals {
   }
 
   /**
-   * Waits for the decision of the operator (`by` is `user`) or of the approval policy. If `signal` is
-   * aborted, rejects with the abort reason. If `isQuiet` is true, the listener is not notified of the request
-   * until {@link announce} is called.
+   * Waits for the decision of the operator (`by` is `user`) or of the approval policy (`by` is `policy`). If
+   * `signal` is aborted, throws the abort reason. If `isQuiet` is true, the {@link WaitListener} is not told
+   * of the request until {@link announce} is called.
    */
   wait(
     request: ApprovalRequest,

@@ -17,8 +17,9 @@ import { inputOf, runProgram } from './program.js';
 const MAX_RUNNING = 4;
 
 /**
- * The limits of the queue. `count` is the number of pending notifications. `bytes` is the total size of the
- * messages to sign in their requests.
+ * The limits of the queue. `count` limits the number of notifications that are queued or running. A
+ * notification keeps its request in memory, so `bytes` limits the total size of the messages to sign in those
+ * requests.
  */
 const LIMITS = { count: 10_000, bytes: 64 * 1024 * 1024 };
 

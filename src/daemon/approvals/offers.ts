@@ -1,7 +1,8 @@
 /**
- * Sends the text of the first approval policy to the other parties, so that their operators do not have to
- * copy a file. Such a message is called an *offer*, and has no effect by itself. The receiving daemon only
- * keeps the text in memory, unparsed, until its operator reviews it with the command `approvals setup`.
+ * Helps to set up a cluster's first approval policy. One party sends the text of the policy to the other
+ * parties, so that their operators do not have to copy a file. Such a message is called an *offer*, and does
+ * not put the policy in force. The receiving daemon only keeps the text in memory, unparsed, until its
+ * operator reviews it with the command `approvals setup`.
  */
 import type { PartyName } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
@@ -51,7 +52,8 @@ export class PolicyOffers {
   }
 
   /**
-   * Returns the text of this party's policy in force, if `peer` needs it. The peer needs it in two cases:
+   * Returns the text of this party's policy in force, if `peer` needs it. A policy without approvers is not
+   * returned. The peer needs the text in two cases:
    *
    * - The peer has no policy.
    * - This party's operator has replaced the policy by hand, and the peer still has the replaced policy.

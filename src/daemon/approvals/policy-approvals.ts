@@ -3,8 +3,9 @@
  * enough approvers must have approved it with their passkeys. Each daemon evaluates every request itself,
  * including the requests that start at its own party.
  *
- * A rule can have daily limits. The *spend totals* record how much has been signed under each limit. While a
- * session runs, its amounts are *reserved*, so that another session cannot use the same part of a limit.
+ * A rule can have daily limits. The *spend totals* record how much has been signed under each limit. A
+ * *session* is one run of a protocol, and can sign for several requests. While a session runs, the amounts of
+ * its requests are *reserved*, so that another session cannot use the same part of a limit.
  */
 
 import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
@@ -107,7 +108,7 @@ export class PolicyApprovals {
   }
 
   /**
-   * The tokens, contracts and similar entries that the approval policy lists. They are used to decode the
+   * The tokens, chains, contracts and wallets that the approval policy describes. They are used to decode the
    * messages to sign. Undefined unless the approval mode is `policy` and a policy is installed.
    */
   get catalog(): Catalog | undefined {
@@ -116,8 +117,8 @@ export class PolicyApprovals {
   }
 
   /**
-   * The spend totals. They are exposed because a party that has lost its state folder gets them from its
-   * peers.
+   * The spend totals. They are exposed for recovery: a party that has lost its state folder rebuilds its
+   * totals from those of its peers.
    */
   get spending(): Pick<Spending, 'spent' | 'inherit' | 'recent'> {
     return this.#spending;
@@ -158,8 +159,8 @@ export class PolicyApprovals {
   }
 
   /**
-   * Decides on an open request, and waits for approvers if necessary. If `signal` is aborted, rejects with
-   * the abort reason.
+   * Decides on a request, and waits for approvers if necessary. If `signal` is aborted, throws the abort
+   * reason.
    */
   async wait(request: ApprovalRequest, signal: AbortSignal): Promise<Decision> {
     throwIfAborted(signal);
@@ -214,7 +215,8 @@ export class PolicyApprovals {
   }
 
   /**
-   * Returns how much of a daily limit of `rule` has been used, as a decimal string. `sum` selects the limit.
+   * Returns how much of a daily limit of `rule` has been used, as a decimal string. `sum` selects the limit
+   * on amounts or the limit on fees.
    */
   spent(rule: string, sum: TotalName): string {
     return this.#spending.spent(this.#policy(), rule, this.#context.clock.now(), sum);
@@ -282,8 +284,9 @@ export class PolicyApprovals {
   /**
    * Converts the verdict to this party's decision. Returns undefined if the request must keep waiting.
    *
-   * A request counts as approved if its only obstacle is an amount that another request has reserved. Such a
-   * request still has to wait, but later: {@link admit} does not let its session run until the amount fits.
+   * A request counts as approved if its only obstacle is that another request has reserved part of a daily
+   * limit. The limit is still enforced: {@link admit} does not let the request's session start until its
+   * amount fits.
    */
   decisionOn(request: ApprovalRequest): Decision | undefined {
     const by = 'policy';
@@ -303,8 +306,9 @@ export class PolicyApprovals {
    * Whether this party's earlier approval of the request is still valid.
    *
    * - If the approval policy decides on the request, the policy must still approve it.
-   * - Otherwise the approval is valid unless the policy gave it. In that case the approval mode has changed
-   *   since, and the request needs a new decision.
+   * - If the policy gave the approval but does not decide any more, the approval mode has changed. The
+   *   approval is then invalid, and the request needs a new decision.
+   * - Any other approval stays valid.
    */
   upholds(request: ApprovalRequest): boolean {
     return this.decides(request.operation)

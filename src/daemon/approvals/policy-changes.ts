@@ -45,13 +45,14 @@ export class PolicyChanges {
   }
 
   /**
-   * Verifies and applies a change that this party missed. Valid gate records prove that the change has taken
-   * effect at other parties. So the change is applied even if this party knows that an approver has rejected
-   * it, or that one of its approvers is suspended.
+   * Verifies and applies a change that this party missed. Valid gate records prove that the change has
+   * already taken effect at other parties, so it is too late to stop it. The change is therefore applied even
+   * if this party knows that an approver has rejected it, or that one of its approvers is suspended.
    *
-   * Returns true if the change was applied. Returns false if the change does not follow the policy in force,
-   * or if more peers must send the same change first. Throws `UndecodableError`, `CONFIG`, `DISAGREEMENT` or
-   * `FORBIDDEN` if the change can never be accepted.
+   * Returns true if the change was applied. Returns false if the change does not follow the policy in force.
+   * Also returns false if too few gate records are valid, and too few peers have sent the same change to make
+   * up for that. Throws `UndecodableError`, `CONFIG`, `DISAGREEMENT` or `FORBIDDEN` if the change can never
+   * be accepted.
    */
   takeMissed(sender: PartyName, change: PolicyChange): boolean {
     const { self, identity } = this.#context;
@@ -76,8 +77,8 @@ export class PolicyChanges {
     const isApproved = judgement.decision === 'approved';
     const gateRecords = genuineRecords(identity, id, change.gateRecords);
     // If the operator decides on policy changes at this party, the change needs no approvals from approvers.
-    // This party's own gate record is then enough. It proves that this party agreed to the change, and was
-    // disconnected before it could apply the change.
+    // This party's own gate record then takes their place. The record proves that this party agreed to the
+    // change, and was disconnected before it could apply the change.
     const hasAgreed =
       !this.#state.decides('approvals') &&
       gateRecords.some(

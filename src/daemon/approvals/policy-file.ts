@@ -3,10 +3,10 @@
  * Whenever a policy comes into force, its full text is written to the audit log. The approvals that were
  * given under that policy can then be verified at any later time.
  *
- * A *flaw* in a policy is an address with a wrong checksum, or one of the policy's own test cases that fails
- * (see `flawsOf`). A new policy must have no flaws. If a policy is already in force, here or at other
- * parties, its flaws only cause warnings. The reason is that an earlier version may have accepted that
- * policy, and an upgrade must never stop a daemon.
+ * A *flaw* in a policy is an address with a wrong checksum, or a failing test case in the policy file (see
+ * `flawsOf`). A new policy must have no flaws. If a policy is already in force, here or at other parties, its
+ * flaws only cause warnings. An earlier version of ecdsa-mpc may have accepted that policy, and the daemon
+ * must still start after an upgrade.
  */
 
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
@@ -163,8 +163,8 @@ export class PolicyFile {
   }
 
   /**
-   * Puts `policy` in force. The caller must have verified the proof in `change`. If this party missed the
-   * change, `parties` are the peers that relayed it.
+   * Puts `policy` in force as the result of the request `id`. The caller must have verified the approvals and
+   * signatures in `change`. If this party missed the change, `parties` are the peers that relayed it.
    *
    * The change counts as made once its audit record is written. If the daemon crashes after that, the next
    * start completes the change.
@@ -230,9 +230,12 @@ export class PolicyFile {
   }
 
   /**
-   * Marks the stored change as applied. A later start may find the replaced policy on disk, and needs the
-   * mark to tell two cases apart. With the mark, the operator has reinstalled that policy. Without the mark,
-   * a crash has interrupted the change. If the mark cannot be written, the next start tries again.
+   * Marks the stored change that led to this policy as applied. If the mark cannot be written, the next start
+   * tries again.
+   *
+   * `#finishChange` needs the mark when the daemon starts and `approvals.json` contains the policy from
+   * before the change. With the mark, the operator has reinstalled the old policy on purpose. Without the
+   * mark, a crash has interrupted the change.
    */
   #markApplied({ previous, text }: ApprovalPolicy): void {
     const stored = unlessFileFails(() => this.#changeIfReadable(previous));

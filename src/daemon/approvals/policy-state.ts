@@ -20,8 +20,8 @@ export interface PolicyContext extends PolicyFileContext {
   readonly journal: Pick<Journal, 'table'>;
   readonly approvalMode: () => Settings['approval']['by'] | undefined;
   /**
-   * Whether this party may have missed a change of the approval policy. The answer is for the requests of
-   * `initiator`, because it depends on which policy that party says it has.
+   * Whether this party may have missed a change of the approval policy that allows a request of `initiator`.
+   * The answer differs between initiators, because it depends on the policy that the initiator has announced.
    */
   readonly isBehind: (initiator: PartyName) => boolean;
   readonly statements: () => Statements;

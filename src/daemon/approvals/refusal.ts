@@ -147,7 +147,9 @@ function rulesText({ key, rules }: Denial): string {
   return `closest rule ${key ? `for the key ${key}, ` : ''}${texts.join('. Next rule ')}`;
 }
 
-/** A refused request, as its initiator decoded it. */
+/**
+ * The parts of a refused request that `refusalError` needs. The values are those that the initiator decoded.
+ */
 interface RefusedRequest {
   readonly from: PartyName;
   readonly facts: { readonly key?: string | undefined };
@@ -155,11 +157,11 @@ interface RefusedRequest {
 }
 
 /**
- * Returns the error with which a request of this party fails when `party` refuses it. `party` may be this
- * party itself.
+ * Returns the error that the initiator reports when `party` refuses its request. `party` may be a peer or the
+ * initiator itself.
  *
  * A peer may claim that an approver or the approval policy rejected the request, but it gives no proof. So
- * for a peer, the message always begins with "PEER refused the request".
+ * the message attributes the claim to the peer. For example, it begins with "bob refused the request".
  */
 export function refusalError(party: PartyName, refusal: Refusal, request: RefusedRequest): MpcError {
   const text = legible(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
@@ -182,8 +184,9 @@ function hintOf(
       ? `ask ${refusal.person} why`
       : `talk to ${refusal.person} before you ask again`;
   if (refusal.type === 'hook') return `${ask} about its approval hook`;
-  // This hint is safe even if the peer is lying. The command `keys forget` erases the share only after it has
-  // received proof of the resharing.
+  // The peer may mean that the key was reshared without the initiator. The hint to erase the share is safe
+  // even if the peer is lying, because the command `keys forget` erases a share only after it has received
+  // proof of such a resharing.
   if (refusal.type === 'not-holder' && key !== undefined)
     return `if the key was reshared without ${from}, erase the old share: ecdsa-mpc keys forget ${key}; otherwise ${ask}`;
   if (refusal.type === 'check' && party === from)

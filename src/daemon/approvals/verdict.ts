@@ -29,8 +29,8 @@ export interface VerdictInputs {
   readonly spent: EvaluationInputs['spent'];
   readonly replaced?: EvaluationInputs['replaced'];
   /**
-   * `spent` returns how much of a daily limit has been used. This function is a cautious version of `spent`,
-   * which also counts:
+   * A cautious version of `spent`. Both return how much of a daily limit has been used, but `spentOrReserved`
+   * also counts:
    *
    * - amounts that other requests have reserved while they run;
    * - amounts that are more than a day old by this party's clock, but not yet by the time that the peers have
@@ -57,9 +57,10 @@ export type Verdict = { readonly judgement: PolicyEvaluation } & (
 );
 
 /**
- * Computes the verdict. Three obstacles may be temporary, so they make a request wait instead of denying it:
+ * Computes the verdict. Three obstacles may be temporary, so they normally make a request wait instead of
+ * denying it:
  *
- * - An approver is suspended.
+ * - An approver is suspended: that person's approvals do not count until an operator lifts the suspension.
  * - Another request has reserved part of a daily limit.
  * - This party may have missed a policy change.
  */

@@ -1,11 +1,14 @@
 /**
  * Finds the keys that must be reshared to remove a party (docs/security/protocol.md §9).
  *
- * It is not enough to look at the current holders of each key. A dishonest party can have a share from an
- * unfinished resharing, and complete that resharing later. It can also stall an approved resharing that would
- * give it a share. The initiator of the removal may know of neither case, so it asks its peers too.
+ * It is not enough to look at the current holders of each key. A dishonest party can become a holder later,
+ * in two ways:
  *
- * A peer reports each key by a prefix of the key's id.
+ * - It keeps a share from an unfinished resharing, and completes that resharing later.
+ * - It delays an approved resharing that would give it a share.
+ *
+ * The initiator of the removal may not know of these resharings, so it asks its peers too. A peer reports
+ * each key by a prefix of the key's id.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -83,8 +86,9 @@ export class Holdings {
 
   asked(from: PartyName, { id, parties }: ControlBody<'holdings'>): void {
     const held = this.#prefixesOfKeysHeldBy(parties);
-    // If the list is too long, send no answer. The asking party would read a truncated list as saying that
-    // the omitted keys need no resharing. Without an answer, it reshares all keys that this party holds.
+    // If the list is too long, send no answer. A truncated list would tell the asking party that the omitted
+    // keys need no resharing. Without an answer, the asking party assumes that every key which this party
+    // holds must be reshared.
     if (held.length <= MAX_HOLDINGS)
       this.#context.post(from, 'holdings-answer', { id, prefixes: fromHex(held.join(''))! });
   }
@@ -99,8 +103,8 @@ export class Holdings {
   }
 
   /**
-   * Yields the id of each key that has an open resharing request which this party has approved. Includes only
-   * resharings whose new signing policy passes `isWanted`.
+   * Yields the id of each key for which this party has approved a resharing that has not ended yet. Includes
+   * only resharings whose new signing policy passes `isWanted`.
    */
   *#keysWithApprovedResharing(isWanted: (policy: Policy) => boolean): Generator<string> {
     const { initiator, participant } = this.#daemon;
@@ -112,9 +116,9 @@ export class Holdings {
         continue;
       const open = initiator.find(id) ?? participant.find(id);
       if (open !== undefined) yield* resharedBy(open.request.content, isWanted);
-      // The audit log lists the request as open, but its content is not in memory. That happens to a durable
-      // request after a restart, until its initiator reconnects. The new signing policy is unknown, so assume
-      // that it passes `isWanted`.
+      // By the audit log, the request has not ended, but its content is not in memory. That happens to a
+      // durable request after a restart, until its initiator reconnects. The new signing policy is then
+      // unknown, so assume that it passes `isWanted`.
       else if (key !== undefined) yield key;
     }
   }

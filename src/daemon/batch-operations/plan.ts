@@ -167,9 +167,9 @@ function requestFor(
 }
 
 /**
- * Throws `UNREACHABLE` if a party that this key needs is not connected, so that the key is left out of the
- * batch. Every party of every key must approve the batch as a whole. So with this key included, the
- * unreachable party would block all other keys too.
+ * Throws `UNREACHABLE` if a party that this key needs is not connected. The key is then left out of the
+ * batch. A batch needs the approval of all parties that any of its keys needs. So if this key stayed in the
+ * batch, the unreachable party would block all other keys too.
  */
 function checkReady({ context: { self, isUp } }: PlanningContext, { parties }: BatchEntry): void {
   const culprits = parties.filter((name) => name !== self && !isUp(name));

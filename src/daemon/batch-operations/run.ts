@@ -66,8 +66,9 @@ async function runKey(
   try {
     return (await daemon.run(own)) as BackupOutcome;
   } catch (cause) {
-    // If this party itself rejected the key's request, the approvals given for the batch operation are not
-    // valid any more. The other keys rely on the same approvals, so end the whole batch operation.
+    // This party evaluates each key's request with the approvals that were given for the whole batch
+    // operation. If it has rejected the request, those approvals are not valid any more. The other keys rely
+    // on the same approvals, so end the whole batch operation.
     if (own.state === 'rejected' && !own.quorumTracker.approvals.has(self))
       batchOperation.end({ error: asMpcError(cause), state: 'rejected' });
     throw cause;

@@ -9,8 +9,8 @@ import { anyPartiesField, keyIdField } from '../../party/request-fields.js';
 
 /**
  * A `holdings-answer` identifies a key by only the first half of its id. Any party can get such an answer,
- * even for keys that it does not hold. With the whole id, that party could go on to ask for the key's public
- * key and chain code.
+ * even for keys that it does not hold. If the answer had the whole id, that party could use the id to ask for
+ * the key's public key and BIP-32 chain code.
  */
 export const PREFIX_BYTES = 8;
 export const prefixOf = (keyId: string): string => keyId.slice(0, 2 * PREFIX_BYTES);
@@ -24,8 +24,8 @@ export type PreviewVerdict = z.output<typeof verdict>;
 
 export const SURVEY_SCHEMAS = {
   /**
-   * Asks the receiver for the keys of which one of `parties` may have a share, or could get a share without a
-   * new approval.
+   * Asks the receiver which keys any of `parties` may hold. This includes keys for which an approved
+   * resharing could still give one of `parties` a share.
    */
   holdings: z.strictObject({ id, parties: anyPartiesField }),
   /** The answer to `holdings`: the id prefixes of the keys that were found, concatenated. */

@@ -10,7 +10,7 @@ type SurveyContext = Pick<DaemonContext, 'self' | 'isUp' | 'clock' | 'random'>;
 
 export class Survey<Answer extends { readonly id: Uint8Array }> {
   readonly #context: SurveyContext;
-  /** The open questions, by id in hex. */
+  /** The questions that are still waiting for answers, by id in hex. */
   readonly #open = new Map<string, { awaited: Set<PartyName>; answers: Map<PartyName, Answer> }>();
   readonly #condition = new Condition();
 

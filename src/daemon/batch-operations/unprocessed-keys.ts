@@ -11,8 +11,8 @@ import type { PlanningContext } from './plan.js';
 import { prefixOf } from './survey-messages.js';
 
 /**
- * The maximum number of keys that are marked as failed on the word of one peer, whose report cannot be
- * verified.
+ * The maximum number of keys that are marked as failed because one peer has reported them. There is a limit
+ * because the peer's report cannot be verified.
  */
 const MAX_FOREIGN = 100;
 
@@ -54,8 +54,8 @@ export function reportKeysStillHeld(
           hint: 'run the command again',
         }),
       );
-  // A new signing policy that the command gives (`--policy`) applies only to the keys that this party holds.
-  // So in that case, do not report keys that only peers hold.
+  // A command with `--policy` gives a new signing policy to the keys that this party holds, and is not meant
+  // to cover other keys. So in that case, do not report keys that only peers hold.
   if (params.policy !== undefined) return;
   for (const [peer, keys] of removal.foreign)
     for (const keyId of keys.filter((key) => !handled.has(key)).slice(0, MAX_FOREIGN)) {
