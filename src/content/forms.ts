@@ -40,19 +40,21 @@ export const TOKEN: TextFormat = {
 
 /**
  * The maximum size of encoded input. It is enough for the largest allowed Bitcoin transaction (PSBT), even if
- * that is written in hex and saved as UTF-16. A larger input is not converted, and the decoders reject it
- * because of its size.
+ * that is written in hex and saved as UTF-16. A larger input is not converted. The decoder of the message
+ * type then rejects it as too large.
  */
 const MAX_INPUT_BYTES = 64 * 1024 * 1024;
 
-/** Returns the content of `message` as text, or undefined if it is binary data. */
+/** Returns the content of `message` as text. Returns undefined if it is binary data, or too large. */
 export const textIn = (message: Uint8Array): string | undefined =>
   message.length <= MAX_INPUT_BYTES && isSavedText(message) ? savedText(message) : undefined;
 
 /**
- * Converts `text` to bytes. Tries each input format in `texts`, and returns the first result that has the
- * shape of the message type, as tested by `fits`. Returns undefined if there is no such result. Callers do
- * not convert bytes that pass `fits`, so a message is never converted twice.
+ * Converts `text` to bytes. `texts` are the input formats of a message type, and `fits` tests whether bytes
+ * look like a message of that type. Returns the result of the first format that gives such bytes, or
+ * undefined if no format does.
+ *
+ * Callers do not convert input that already passes `fits`, so a message is never converted twice.
  */
 export function decodeInputText(
   { fits, texts }: InputFormats,
@@ -67,8 +69,8 @@ export function decodeInputText(
 }
 
 /**
- * Explains why `text` is not valid in any of these input formats. Returns undefined if the text shows no
- * specific cause.
+ * Explains why `text` could not be converted with any of the input formats in `texts`. Returns undefined if
+ * no specific cause can be found.
  */
 export function formatProblemOf({ texts }: InputFormats, text: string): string | undefined {
   const word = unwrapped(text);

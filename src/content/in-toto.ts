@@ -1,7 +1,9 @@
 /**
  * Decodes in-toto statements (versions 0.1 and 1). A statement is a JSON document about software. It lists
- * artifacts with their digests, and makes a claim about them, such as how they were built. The claim is
- * called the predicate. A consumer is a program that reads the signed statement.
+ * artifacts with their digests. Its "predicate" makes a claim about these artifacts, such as how they were
+ * built.
+ *
+ * Below, a "consumer" is a program that reads the signed statement.
  */
 import type { JsonPath } from '../core/json.js';
 import { quoted, visible } from '../core/untrusted.js';
@@ -20,8 +22,9 @@ const MAX_NAME = 1024;
 const SPECIFICATION = 'write the statement as https://in-toto.io/Statement/v1 has it';
 
 /**
- * Normalises a member name as lenient consumers do. They ignore case, or also accept the snake_case spelling
- * of Protocol Buffers. For example, `predicateType` and `predicate_type` get the same result.
+ * Normalises the name of a JSON member, so that names which a lenient consumer treats as equal become equal.
+ * Such consumers ignore case, or also accept the snake_case spelling of Protocol Buffers. For example,
+ * `predicateType` and `predicate_type` get the same result.
  */
 const normalizedMemberName = (name: string): string => name.toUpperCase().toLowerCase().replaceAll('_', '');
 
@@ -33,9 +36,12 @@ const VARIABLE_CONTAINERS =
   /^(?:(?:external|internal)?parameters|build_?(?:config|args)|env(?:ironment)?|arg(?:ument)?s|var(?:iable)?s|annotations|labels)$/i;
 
 /**
- * Whether `path` leads to a build variable. The strict JSON parser normally rejects two names that differ
- * only in case. Build variables are exempt, so that a statement can have both `HTTP_PROXY` and `http_proxy`.
- * That is safe, because approvers see both variables, and no approval rule evaluates them.
+ * Whether the JSON member at this path is a build variable: a member of the predicate whose name ends with
+ * `_proxy`, or that is inside one of the `VARIABLE_CONTAINERS`.
+ *
+ * The parser in `json.ts` normally rejects two names that differ only in case. Build variables are exempt, so
+ * that a statement can have both `HTTP_PROXY` and `http_proxy`. The exemption is safe, because approvers see
+ * both variables, and no approval rule evaluates them.
  */
 export const isVariable = ([first, ...rest]: JsonPath): boolean =>
   first === 'predicate' &&
@@ -132,9 +138,9 @@ function digestText(label: string, algorithm: string, value: Json): string {
 }
 
 /**
- * Formats `others`, the JSON members that the decoder does not interpret, as one field for approvers. Throws
- * `CONTENT` if a lenient consumer could mistake one of these members for a member in `known`, for example
- * `Subject` for `subject`.
+ * Formats `others` as one field for approvers. `others` holds the JSON members that the decoder does not
+ * interpret. Throws `CONTENT` if a lenient consumer could mistake one of their names for a name in `known`,
+ * for example `Subject` for `subject`.
  */
 function otherFields(label: string, others: JsonObject, known: readonly string[]): DisplayField[] {
   const names = Object.keys(others);

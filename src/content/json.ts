@@ -21,14 +21,14 @@ const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\]:]|[-\d][-+.\deE]*/g;
 export const isObject = (value: Json | undefined): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Whether all relevant parsers read the same value from this number token. */
+/** Whether a number, as it is written in the JSON text, has the same value for all relevant parsers. */
 type NumberCheck = (token: string) => boolean;
 
 const isCanonicalNumber: NumberCheck = (token) => token === String(Number(token));
 
 /**
- * Accepts a number in any notation if a double can hold it without losing a digit. For example, `7.0` is
- * accepted, and `9007199254740993` is not.
+ * Accepts a number that is written as JavaScript writes it. Also accepts other notations, if the number is so
+ * short that a double holds all its digits. For example, `7.0` is accepted, and `9007199254740993` is not.
  */
 export const hasExactValue: NumberCheck = (token) =>
   isCanonicalNumber(token) || (/^-?[\d.]{1,16}(?:e[-+]?\d\d?)?$/i.test(token) && !/\d{16}/.test(token));
@@ -112,8 +112,8 @@ function checkName(name: string, what: string): void {
 }
 
 function checkNames(text: string, what: string, isMapKey?: MapCheck): void {
-  // Compare names without regard to case, as Go's JSON parser does. Converting to upper case and back also
-  // turns the long s (ſ) into s, and the Kelvin sign into k, again as in Go.
+  // Compare names without regard to case, as Go's JSON parser does. Go also treats the long s (ſ) as s, and
+  // the Kelvin sign as k. Converting to upper case and then to lower case has the same effect.
   const name = findDuplicateField(text, (each, path) =>
     isMapKey?.(path()) ? each : each.toUpperCase().toLowerCase(),
   )?.at(-1);

@@ -1,6 +1,6 @@
 /**
- * Decodes the header of a JWT. A verifier may act on any header field, so unknown fields are rejected. Fields
- * that would change the meaning of the claims are rejected too.
+ * Decodes the header of a JWT. Unknown header fields are rejected, because a verifier might act on them.
+ * Fields that would change the meaning of the JWT's claims are rejected too.
  */
 
 import { createHash, ECDH, X509Certificate } from 'node:crypto';
@@ -23,8 +23,8 @@ import type { RiskFlag } from './risk-flags.js';
  * The header fields that make a JWT a high-risk message, with the risk flag `key-headers`:
  *
  * - `jku` and `x5u` tell a verifier where to fetch a key, and the parties cannot see which key that is.
- * - `url` makes the JWT a request to a certificate authority (ACME, RFC 8555), whatever its claims are. Such
- *   a request can revoke every certificate of the key.
+ * - `url` turns the JWT into a request to a certificate authority (ACME, RFC 8555), whatever the JWT's claims
+ *   are. Such a request can revoke any certificate of the signing key.
  */
 const HIGH_RISK_PARAMETERS = ['jku', 'x5u', 'url'];
 /**
@@ -97,8 +97,8 @@ function textField(name: string, value: Json): DisplayField {
     );
   if (typeof value !== 'string')
     throw refusal(`${name} in the JWT header is not a text`, 'write the value as a string');
-  // With this content type, a verifier would treat the payload as a nested JWT instead of as claims (RFC 7519
-  // §5.2).
+  // Reject a content type (`cty`) that names JWT or JOSE. A verifier would then treat the payload as a nested
+  // JWT instead of as claims (RFC 7519 §5.2).
   if (name === 'cty' && /(?:^|[\s/+])(?:jwt|jose)\b/i.test(value))
     throw refusal(
       `the JWT header has the field "cty" with ${excerpt(value)}, which announces a token inside the token`,

@@ -42,8 +42,8 @@ export const jwt: MessageType = {
     const destination = typeof header.url === 'string' ? ` to ${excerpt(header.url)},` : '';
     const proof = proofText(header, claims);
     // A DPoP proof (RFC 9449) is a JWT for a single HTTP request. It normally has no issuer, subject or
-    // expiry, so the summary does not report these claims as missing. If a proof does have such claims, the
-    // summary shows them, because the proof could then also be used as an ordinary JWT.
+    // expiry, so the summary does not report these claims as missing. A proof that does have such claims
+    // could also be used as an ordinary JWT, so the summary then shows them.
     const isBareProof =
       proof !== '' && [iss, sub, aud, exp, header.url].every((claim) => claim === undefined);
     const claimsText = `${destination} of ${named(issuer)} for ${named(subject)}, valid ${until}`;
@@ -68,13 +68,15 @@ export const jwt: MessageType = {
 };
 
 /**
- * Whether a lenient verifier could mistake `message` for the beginning of a JWT. Other message types refuse
- * such a message, because its signature could be used as that of a JWT. Many verifiers skip characters that
- * are not base64, and some do not decode the part after the dot at all (RFC 7797).
+ * Whether a lenient verifier could mistake `message` for the beginning of a JWT. Most other message types
+ * that use SHA-256 refuse such a message, because its signature could be used as the signature of a JWT.
  *
- * The decoded header must contain a complete member name, or be exactly `{}`. It is not enough that it begins
- * with `{"` or `{}`. An SSH login starts with a random session id, and about one valid login in 30,000 would
- * be refused by that simpler test.
+ * The test is as lenient as many verifiers are. It skips characters that are not base64. It also ignores the
+ * part after the dot, which some verifiers do not decode (RFC 7797).
+ *
+ * The decoded header must begin with a complete JSON member name, or be an empty object. A test for only the
+ * first two characters, `{"` or `{}`, would refuse about one valid SSH login in 30,000, because a login
+ * starts with a random session id.
  */
 export function startsLikeToken(message: Uint8Array): boolean {
   const end = message.indexOf('.'.charCodeAt(0));

@@ -1,16 +1,21 @@
 /**
  * A mark is a range of characters in a decoded message that the console highlights, such as an amount.
  *
- * While a decoder builds its sentences, it encloses each such part in control characters, with
- * {@link marked}. Afterwards, {@link withMarks} removes those characters and records their positions. A
- * requester cannot forge a mark, because control characters in text from the message are escaped.
+ * A decoder calls {@link marked} to enclose a piece of its text in control characters. Afterwards,
+ * {@link withMarks} removes the control characters and records their positions. A requester cannot forge a
+ * mark, because decoders escape any control characters that come from the message.
  */
 
 import { legible } from '../core/untrusted.js';
 
 /**
- * The types of marks. `listed` marks the name next to a known address, and `unlisted` marks the warning next
- * to an unknown or unsafe address. `adds` and `removes` mark changes to the approval policy.
+ * The types of marks:
+ *
+ * - `amount`: an amount.
+ * - `listed`: the name next to a known address.
+ * - `unlisted`: the warning next to an unknown or unsafe address.
+ * - `adds`, `removes`: the description of an item that a change adds to the approval policy, or removes from
+ *   it.
  */
 export const TYPES = ['amount', 'listed', 'unlisted', 'adds', 'removes'] as const;
 
@@ -42,7 +47,8 @@ export function withMarks<T extends MarkedTexts>(texts: T): T & { readonly marks
   const plain = (text: string, field?: number): string => {
     const before = marks.length;
     return text.replace(MARKED, (_, type: string, part: string, at: number) => {
-      // `at` is a position in the original text. Each earlier mark in it has lost its two control characters.
+      // `at` is a position in the original text. Subtract the two control characters of each earlier mark,
+      // because the result does not contain them.
       const from = at - 2 * (marks.length - before);
       marks.push({ is: TYPES[type.charCodeAt(0) - 1]!, field, from, to: from + part.length });
       return part;
@@ -54,8 +60,9 @@ export function withMarks<T extends MarkedTexts>(texts: T): T & { readonly marks
 }
 
 /**
- * Returns the marks of the summary, for use in a list of requests. Such a list escapes the summary once more,
- * with `legible`. If that changes the text, the positions would be wrong, so no marks are returned.
+ * Returns the marks of the summary, for use in a list of requests. Such a list shows the summary as escaped
+ * by `legible`. If that escaping changes the text, the positions of the marks would be wrong, so no marks are
+ * returned.
  */
 export const summaryMarks = (summary = '', marks: readonly Mark[] = []): Mark[] =>
   legible(summary, Number.POSITIVE_INFINITY) === summary

@@ -1,7 +1,10 @@
 /**
  * The interface of a message type, such as `ethereum` or `jwt`. Each type has a decoder, which turns a
- * message into three things: the digests to sign, the "display fields" that approvers see, and the "decoded
- * fields" that the rules of the approval policy evaluate.
+ * message into three things:
+ *
+ * - the digests to sign,
+ * - the "display fields" (`fields`), which approvers see,
+ * - the "decoded fields" (`facts`), which the rules of the approval policy evaluate.
  */
 
 import { isUtf8 } from 'node:buffer';
@@ -32,11 +35,14 @@ export interface SigningKey {
 /** The inputs of a decoder besides the message. */
 export interface DecoderContext extends Partial<Catalog> {
   readonly key: SigningKey;
-  /** The derivation path that the request names. By default, the key itself signs. */
+  /**
+   * The derivation path that the signing request names. Without a path, `key` signs, and not a key that is
+   * derived from it.
+   */
   readonly path?: Path | undefined;
   /**
-   * The names from the address lists in the approval policy. Each map key is an address, normalised with
-   * `normalizedAddress`. Undefined if the party does not decide by an approval policy.
+   * A map from address to name, built from the address lists in the approval policy. The addresses are
+   * normalised with `normalizedAddress`. Undefined if the party does not use an approval policy.
    */
   readonly names?: ReadonlyMap<string, string> | undefined;
   /**
@@ -45,15 +51,15 @@ export interface DecoderContext extends Partial<Catalog> {
    */
   readonly payees?: ReadonlySet<string> | undefined;
   /**
-   * The content of the SSH `known_hosts` file: the names of servers and certificate authorities, by the
-   * fingerprint of their key. See `parseKnownHosts`.
+   * The content of the SSH `known_hosts` file. It maps the fingerprint of a public key to the names of the
+   * servers or certificate authorities that have this key. See `parseKnownHosts`.
    */
   readonly hosts?: ReadonlyMap<string, string> | undefined;
 }
 
 /**
- * A display field: one named value that an approver sees. The name and the value are printable ASCII, except
- * for display names from the configuration. A value may have several lines.
+ * A display field: one named value that an approver sees. Both strings are printable ASCII, except where they
+ * contain a name from the configuration, such as the name of a recipient. A value may have several lines.
  */
 export interface DisplayField {
   readonly name: string;
@@ -76,19 +82,22 @@ export interface DecodedFields {
    */
   readonly asset?: string | undefined;
   /**
-   * The operation on the asset (`transfer`, `transferFrom`, `approve` or `permit`), or the name of the called
-   * function.
+   * The operation on the asset (`transfer`, `transferFrom`, `approve` or `permit`), or the name of the
+   * contract function that is called.
    */
   readonly function?: string | undefined;
-  /** All recipients and spenders of the asset. Change that returns to the key is not included. */
+  /**
+   * All addresses that receive the asset, or that get permission to spend it. Bitcoin change that returns to
+   * the signing key is not included.
+   */
   readonly to?: readonly string[] | undefined;
   /** The total amount for all addresses in `to`. */
   readonly amount?: string | undefined;
   /** The maximum fee, in the chain's native coin. */
   readonly fee?: string | undefined;
   /**
-   * The contract that is called, that an account delegates to (EIP-7702), or that verifies typed data
-   * (EIP-712).
+   * The address of the contract that is called. For an EIP-7702 delegation, the contract whose code the
+   * account will run. For typed data (EIP-712), the contract that verifies the signature.
    */
   readonly contract?: string | undefined;
   /** The paying account, such as a Safe (a multisig contract). Absent if the key itself pays. */
@@ -102,8 +111,11 @@ export interface DecodedFields {
   /** The site of an Ethereum login (EIP-4361). */
   readonly domain?: string | undefined;
   /**
-   * The primary type of typed data, the predicate type of an attestation, or the type of an SSH certificate
-   * (`user` or `host`).
+   * The meaning depends on the message:
+   *
+   * - typed data (EIP-712): the primary type,
+   * - an in-toto attestation: the predicate type,
+   * - an SSH certificate: `user` or `host`.
    */
   readonly type?: string | undefined;
   /**
@@ -136,18 +148,19 @@ export interface DecodedFields {
   readonly user?: string | undefined;
   /**
    * The server of an SSH login: its names from `known_hosts`, or the fingerprint of its host key if the
-   * server is unknown. If several servers share the host key, the value lists them all, separated by spaces.
-   * A rule that names only one of these servers then does not match.
+   * server is unknown. If several servers have the same host key, the value lists them all, separated by
+   * spaces. A rule then matches only if it allows all these servers.
    */
   readonly host?: string | undefined;
   /**
    * Like `host`, for a login whose signed data does not name the server. The requester claims that the login
-   * is for this server, and supplies the server's signature on the session id. That is not a proof.
+   * is for this server, and supplies the server's signature on the session id. That signature does not prove
+   * the claim: whoever has the server's private key can sign the id of any session.
    */
   readonly claimedHost?: string | undefined;
   /**
-   * One item for each server in `known_hosts` that has the login's host key. An item lists all names by which
-   * rules can refer to the server, separated by commas.
+   * The servers in `known_hosts` that have the host key of the login, one item for each server. An item is a
+   * comma-separated list of all names that rules can use for that server.
    */
   readonly servers?: readonly string[] | undefined;
   /** The critical options and the extensions of an SSH certificate, each as `name` or `name=value`. */
@@ -171,7 +184,7 @@ export interface DecodedFields {
 
 /**
  * Argument values by name. A member of a structure has a name such as `order.receiver`. Names contain no list
- * indexes, so one name holds the values from all items: `orders.receiver` has the receiver of each order.
+ * indexes. So if `orders` is a list, `orders.receiver` holds the receivers of all its orders.
  *
  * Addresses are checksummed. Integers are decimal, in the smallest unit. Bytes are `0x` followed by
  * lower-case hex.
@@ -179,8 +192,10 @@ export interface DecodedFields {
 export type Arguments = Readonly<Record<string, readonly string[]>>;
 
 /**
- * One contract call inside a message. A wrapper, such as a batch of calls, is not an inner call itself. Only
- * the calls inside the wrapper are, and they inherit its risk flags.
+ * One contract call inside a message. A "wrapper" is a call that only contains other calls, such as a batch.
+ * The calls inside a wrapper are inner calls, but the wrapper is not.
+ *
+ * A Solana message that moves several assets has one inner call for each asset.
  */
 export interface InnerCall {
   /** The call's decoded fields, including the `chain`, `fee` and `type` of the message. */
@@ -188,8 +203,9 @@ export interface InnerCall {
   /** The risk flags of the call and of the wrappers around it. */
   readonly riskFlags: readonly RiskFlag[];
   /**
-   * Calls of one message that have the same `purse` number share the native coin in `value`, as the calls in
-   * a `multicall` do. That coin is attached only once, and any of these calls can spend it.
+   * Calls of one message that have the same `purse` number can all spend the same native coin, as the calls
+   * in a `multicall` can. Each of these calls reports the amount in `facts.value`, but the message attaches
+   * that amount only once.
    */
   readonly purse?: number | undefined;
 }
@@ -203,7 +219,7 @@ export interface DigestToSign {
   readonly digest: Uint8Array;
   /** The derivation path of the key that signs. Empty if the key itself signs. */
   readonly path: Path;
-  /** The bytes that are hashed and signed. Present only if they are just a part of the message. */
+  /** The bytes that are hashed and signed, if these are not the whole message. */
   readonly part?: Uint8Array;
 }
 
@@ -215,8 +231,8 @@ export interface DecodedMessage {
    */
   readonly summary: string;
   /**
-   * A short form of a long summary, with only the warnings and the largest payments. A list of requests that
-   * has to truncate the summary shows this text first.
+   * A short form of a long summary, with only the warnings and the largest payments. If a list of requests
+   * has to truncate the summary, the list shows this text in front of the summary.
    */
   readonly gist?: string | undefined;
   /** The display fields, which show the whole content of the message, in reading order. */
@@ -230,9 +246,9 @@ export interface DecodedMessage {
   readonly title?: string | undefined;
   readonly facts: DecodedFields;
   /**
-   * A reduced version of `facts`. A rule that has no `allow` field sees this version instead of `facts`. Such
-   * rules were written for plain payments and token permits. With all decoded fields, they could match other
-   * messages by accident.
+   * A reduced version of `facts`, for rules that have no `allow` field. (That field lists the risk flags that
+   * a rule permits.) Such rules were written for plain payments and token permits. If they saw all decoded
+   * fields, they could match other messages by accident.
    */
   readonly basicFacts?: DecodedFields | undefined;
   /** The risk flags of the message, including those of its inner calls. By default there are none. */
@@ -245,8 +261,8 @@ export interface DecodedMessage {
   /** The address of the key that signs, on Ethereum or Solana. */
   readonly signer?: string | undefined;
   /**
-   * What the transaction uses up: its Ethereum nonce, or its Bitcoin inputs. If several transactions share
-   * one of these items, the chain accepts only one of the transactions.
+   * What the transaction uses up: its Ethereum nonce, or its Bitcoin inputs. If several transactions have one
+   * of these items in common, the chain accepts only one of the transactions.
    */
   readonly consumes?: readonly string[] | undefined;
   /** The derivation paths of the keys that receive change. */
@@ -255,8 +271,8 @@ export interface DecodedMessage {
 }
 
 /**
- * The hash function that produces the digest. Messages of two types with the same hash function could be
- * mistaken for one another.
+ * The hash function that produces the digest. If two message types use the same hash function, a signature
+ * that was made for one type could be used for the other type.
  */
 export type HashName = 'SHA-256' | 'Keccak-256' | 'double SHA-256' | 'none';
 
@@ -299,7 +315,10 @@ export interface SignatureSource {
  * transaction or certificate.
  */
 export interface SignedForm {
-  /** If this particular message has no signed form, returns a description of it for the error message. */
+  /**
+   * Checks for a message that has no signed form, although other messages of its type do. Returns words that
+   * describe such a message in an error text, and undefined for any other message.
+   */
   readonly lackedBy?: (message: Uint8Array) => string | undefined;
   /**
    * Whether the tools that use the result accept only binary data. `write` then returns that data in base64.
@@ -317,15 +336,17 @@ export interface MessageType {
   /** The curves that support this type. Defaults to the ECDSA curves. */
   readonly curves?: readonly CurveName[] | undefined;
   /**
-   * True if any bytes are a valid message. A requester could then submit a message of another type as this
-   * type. So a key that signs this type must not sign another type that could have the same digests.
+   * True if any bytes are a valid message of this type. A requester could then disguise a message of another
+   * type as this type. So a key that signs this type must not sign another type that can produce the same
+   * digests.
    */
   readonly anything?: true;
   /** True if a key that signs this type must not sign any other type. */
   readonly alone?: true;
   /**
-   * Whether a lenient verifier could accept `message` as this type, even if the decoder would not. If so, the
-   * other types with the same hash function refuse to sign the message.
+   * Whether a lenient verifier could accept `message` as this type, even if this type's decoder would not. If
+   * so, the other types with the same hash function refuse to sign the message, unless they set `anything` or
+   * `alone`.
    */
   readonly resembles?: (message: Uint8Array) => boolean;
   /**

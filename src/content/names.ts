@@ -12,7 +12,10 @@ import type { DecoderContext } from './message-type.js';
 export const shownName = <T extends string | undefined>(name: T): string | T =>
   name && legible(name, Number.POSITIVE_INFINITY);
 
-/** Returns the name that the approval policy's lists give to `address`, or undefined if it is not listed. */
+/**
+ * Returns the name of `address` in the address lists of the approval policy, or undefined if no list has the
+ * address.
+ */
 export const listedName = (address: string, { names }: DecoderContext): string | undefined =>
   shownName(names?.get(normalizedAddress(address) ?? address));
 

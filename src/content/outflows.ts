@@ -26,25 +26,26 @@ export interface Outflow {
   /** The paying account, for messages that have several payers. */
   readonly payer?: string | undefined;
   /**
-   * `probably` means that the outflow is guessed from the argument names of a contract call. `a permission
-   * for` means that the recipient may take the amount later.
+   * Set if the outflow is not a definite payment:
+   *
+   * - `probably`: the outflow is guessed from the argument names of a contract call.
+   * - `a permission for`: the recipient may take the amount later.
    */
   readonly qualifier?: 'probably' | 'a permission for' | undefined;
 }
 
 /**
- * The total of one asset that one recipient gets. `parts` are the outflows that were added up. The total
- * takes its other fields from `parts[0]`, which is the largest outflow with the same `qualifier` as the
- * total.
+ * The total of one asset that one recipient gets. `parts` are the outflows that were added up. All other
+ * fields, except `amount`, are copied from `parts[0]`.
  */
 export type RecipientTotal<T> = Outflow & { readonly parts: readonly T[] };
 
 const bySize = (a: Outflow, b: Outflow): number => Number(unitsOf(b.amount) - unitsOf(a.amount));
 
 /**
- * Returns the group of an outflow. A summary shows the largest total of each group. Guessed amounts, payments
- * to oneself and payments by another account have their own groups. Otherwise one of them could be the
- * largest, and hide a real payment.
+ * Returns the key of an outflow's group. A summary shows the largest total of each group, and each asset has
+ * its own groups. Guessed amounts, permissions, payments to oneself and payments by another account are in
+ * separate groups too. Otherwise a large outflow of such a kind could push a real payment out of the summary.
  */
 const groupOf = ({ asset, payer, qualifier, to }: Outflow): string =>
   [asset, payer, qualifier, !to.isOwn].join();
@@ -56,17 +57,18 @@ export function grouped<T>(items: readonly T[], keyOf: (item: T) => unknown): T[
 }
 
 /**
- * Adds up the outflows for each recipient, and selects the totals for a summary. From each group (see
- * `groupOf`) it takes the largest total, and the largest total that would be lost.
+ * Adds up the outflows for each recipient, and selects the totals that a summary shows. Two totals are
+ * selected from each group (see `groupOf`): the largest one, and the largest one whose funds would be lost.
  *
- * A truncated summary shows only its beginning. So the result starts with one total that would be lost, and
- * one total for a recipient that has no name in the configuration. No prices are known, so different assets
- * are ordered by their plain numbers.
+ * A long summary may be truncated, so the most alarming totals come first, if they exist: one whose funds
+ * would be lost, and then one whose recipient has no name in the configuration. Totals of different assets
+ * are compared as plain numbers, because no prices are known.
  */
 export function largestOutflows<T extends Outflow>(outflows: readonly T[]): RecipientTotal<T>[] {
   const keyOf = (each: Outflow): string => groupOf(each) + each.to.address;
   const groups = new Map(grouped(outflows.toSorted(bySize), keyOf).map((parts) => [keyOf(parts[0]!), parts]));
-  // Returns the known outflows to the recipient of a guessed outflow. They are added to the guessed total.
+  // For a guessed outflow (`probably`), returns the definite payments of the same asset to the same
+  // recipient. They are added to the guessed total.
   const knownOutflowsFor = (each: T): T[] =>
     (each.qualifier === 'probably' && groups.get(keyOf({ ...each, qualifier: undefined }))) || [];
   const totals = Array.from(groups.values(), (parts) => [...parts, ...knownOutflowsFor(parts[0]!)])
@@ -120,8 +122,8 @@ export function feeWarning(fee: bigint, paid: bigint, coin: string, decimals: nu
 /** Request lists never truncate a summary of up to this many characters. */
 export const SHORT_SUMMARY = 300;
 /**
- * The minimum number of characters for all warnings together in a gist (see `withGist`). The warnings get
- * more characters if the outflows leave more space.
+ * The space that a gist (see `withGist`) always gives to all its warnings together, in characters. The
+ * warnings get more space if the text of the outflows is short.
  */
 const MIN_WARNINGS_LENGTH = 120;
 

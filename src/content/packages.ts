@@ -1,7 +1,8 @@
 /**
- * Loads third-party packages that only some keys need. They are loaded on demand, for two reasons. Each
- * package takes time to load. And a loaded package runs its code in the process that holds the key shares,
- * which is a security risk.
+ * Loads third-party packages that only some keys need. The packages are loaded on demand, for two reasons:
+ *
+ * - Loading takes time.
+ * - A loaded package is a security risk, because its code runs in the process that holds the key shares.
  */
 import { onDemand, preload } from '../core/on-demand.js';
 import type { ListedKey } from '../storage/keystore/keystore.js';
@@ -18,7 +19,10 @@ export const loadAsn1Csr = onDemand('x509', () => import('@peculiar/asn1-csr'));
 
 const X509_KINDS: readonly string[] = ['certificate', 'certificate-request', 'crl', 'ocsp'];
 
-/** Preloads the packages that are needed to show the addresses of these keys and to decode their messages. */
+/**
+ * Loads in advance the packages that these keys need: for showing their addresses, and for decoding the
+ * messages that they sign.
+ */
 export async function preloadFor(keys: readonly ListedKey[]): Promise<void> {
   if (keys.some(({ curve }) => curve.name === 'secp256k1' || curve.name === 'BIP-340'))
     await preload('chains');

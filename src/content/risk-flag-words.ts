@@ -5,8 +5,8 @@ import { RISK_FLAGS } from './risk-flags.js';
 const WORDS = new Map<string, string>(Object.entries(RISK_FLAGS));
 
 /**
- * Returns one sentence for each risk flag. The flag `calls` (the message calls a contract) comes last,
- * because most high-risk messages have it, so it tells approvers the least.
+ * Returns one sentence for each risk flag. The flag `calls` (the message calls a contract) comes last. Most
+ * high-risk messages have that flag, so it tells approvers the least.
  */
 export const riskFlagWords = (riskFlags: readonly string[] = []): string[] =>
   riskFlags

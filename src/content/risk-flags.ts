@@ -1,13 +1,14 @@
 /**
  * The risk flags. Each flag names a way in which a message can do more than its recipient and amount suggest.
- * A message with a flag is "high-risk", and the configuration must allow each of its flags explicitly:
+ * A message with a flag is "high-risk". Unless a party approves manually, its configuration must allow each
+ * flag of the message explicitly:
  *
- * - A rule of the approval policy must list the flags in its field `allow`.
- * - A party that approves automatically (the setting `"approval": "auto"`) or through an approval hook must
- *   list the flags in the setting `approveAlso`.
+ * - With an approval policy, a rule must list the flags in its field `allow`.
+ * - With automatic approval (the setting `"approval": "auto"`) or an approval hook, the setting `approveAlso`
+ *   must list the flags.
  *
- * So a decoder can be extended to accept more messages under a new flag, and existing configurations will not
- * allow these messages.
+ * This makes it safe to extend a decoder. If the newly accepted messages get a new flag, no existing
+ * configuration allows them.
  */
 export const RISK_FLAGS = {
   calls: 'a call of a contract, other than `transfer`, `transferFrom` and `approve` of a listed token',

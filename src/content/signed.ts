@@ -8,14 +8,14 @@ import type { MessageType } from './message-type.js';
 
 /**
  * Returns the signed form of each message, such as the finished transaction. `signatures` holds the
- * signatures of all messages, in order. `publicKey` is the 33-byte public key that has signed.
+ * signatures of all messages, in order. `publicKey` is the 33-byte public key that the signatures belong to.
  */
 export type AssembleSigned = (signatures: readonly Signature[], publicKey: Uint8Array) => Promise<string[]>;
 
 /**
- * Returns the function that assembles `messages` once they are signed. Throws `USAGE` if a message has no
- * signed form, because its format has no place for a signature. Call this function before signing, so that
- * nothing is signed in that case.
+ * Returns a function that combines `messages` with their signatures. Throws `USAGE` if the format of a
+ * message has no place for a signature. Call `assemblerOf` before signing, so that this error occurs before
+ * anything is signed.
  */
 export function assemblerOf(name: MessageTypeName, messages: readonly Uint8Array[]): AssembleSigned {
   const { signed }: MessageType = MESSAGE_TYPES[name];

@@ -31,8 +31,8 @@ export const text: MessageType = {
 const CHECKSUM = /^(?:(?:[\da-f]{64}){1,2} [ *](.+)|SHA(?:256|512) \((.+)\) = (?:[\da-f]{64}){1,2})$/;
 
 /**
- * Summarises a list of checksums by its file names. Other texts are summarised by their first characters,
- * which here would be only hex digits. Returns undefined if `content` is not such a list.
+ * Summarises a list of checksums by its file names. The usual summary of a text is its first characters, and
+ * for such a list these would be only hex digits. Returns undefined if `content` is not a list of checksums.
  */
 function checksumSummary(content: string): string | undefined {
   const names: string[] = [];
@@ -48,8 +48,8 @@ function checksumSummary(content: string): string | undefined {
 
 /**
  * Whether `message` looks like binary data, and not like a text in a single-byte encoding such as Latin-1.
- * The test looks for control characters that texts never have. It ignores those that texts can have, such as
- * bell (0x07) to CR (0x0d), and escape.
+ * The test looks for control characters that do not occur in texts. Some control characters do occur in
+ * texts, and are ignored: for example 0x07 (bell) to 0x0d (CR), and 0x1b (escape).
  */
 const isBinary = (message: Uint8Array): boolean =>
   message.some((byte) => byte < 0x07 || (byte > 0x0d && byte < 0x1a));

@@ -1,4 +1,7 @@
-/** Builds an unsigned transaction, which is a message of type `ethereum`, from its fields. */
+/**
+ * Builds an unsigned Ethereum transaction from its fields. The result can be signed as a message of the type
+ * `ethereum`.
+ */
 
 import { fromHex, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -6,8 +9,8 @@ import { printable } from '../../core/untrusted.js';
 import { loadEthSigner, loadSha3 } from '../packages.js';
 
 /**
- * The gas price: a single price for transaction types 0 and 1, and a maximum fee with a tip for the other
- * types (EIP-1559).
+ * The gas price. Transactions of types 0 and 1 have a single price. The other types have a maximum price and
+ * a maximum tip (EIP-1559).
  */
 export type Fees =
   | { readonly gasPrice: bigint }

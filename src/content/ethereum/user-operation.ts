@@ -1,6 +1,7 @@
 /**
- * Unpacks a user operation (ERC-4337), which is a signed request for a smart account to make calls. The
- * format is that of version 0.8 of the EntryPoint contract.
+ * Unpacks a user operation (ERC-4337): a signed instruction that tells a smart account to make calls. A smart
+ * account is a wallet that is implemented as a contract. The format is that of version 0.8 of the EntryPoint
+ * contract.
  */
 import { bytesToBigint, toHex } from '../../core/bytes.js';
 import { type DisplayField, refusal } from '../message-type.js';

@@ -1,7 +1,9 @@
 /**
- * The wrappers: contract functions whose arguments contain other calls, such as a batch. A wrapper is
- * recognised by its full signature. `nested.ts` opens a wrapper only if the configuration lists the contract
- * whose code runs it.
+ * The known wrappers. A wrapper is a contract function whose arguments contain other calls, for example a
+ * batch of calls.
+ *
+ * This file only extracts the inner calls. `nested.ts` decides whether a call is treated as a wrapper, which
+ * normally requires that the configuration lists the called contract.
  */
 import { type DisplayField, refusal } from '../message-type.js';
 import type { CallContext } from './action.js';
@@ -15,8 +17,11 @@ import { USER_OPERATION_MEMBERS, unpack } from './user-operation.js';
 export interface CallWrapper {
   readonly signature: FunctionSignature;
   /**
-   * `account` marks a function with which a smart account executes its calls. `library` marks a function that
-   * may be the target of a delegatecall.
+   * The category of the contract function:
+   *
+   * - `account`: a smart account uses the function to execute its calls.
+   * - `library`: the function is also accepted as the target of a delegatecall.
+   * - `other`: any other wrapper.
    */
   readonly sort: 'account' | 'library' | 'other';
   /**
@@ -48,7 +53,8 @@ const field = (name: string, value: bigint | boolean | string): DisplayField => 
 
 /**
  * Unwraps a `multicall`. Each inner call goes to the same contract as the `multicall`, and has the same
- * caller. Each inner call sees the whole attached value.
+ * caller. The native coin that is attached to the `multicall` (`value`) is not divided: each inner call sees
+ * the whole amount.
  */
 const multicall = (
   calls: readonly Bytes[],
@@ -178,7 +184,7 @@ type PackedUserOperation = readonly [string, bigint, Bytes, Bytes, Bytes, bigint
 
 /**
  * Returns the calls of an already signed user operation (ERC-4337). The details of the operation, such as its
- * gas limits, are shown to approvers with the first call.
+ * gas limits, are added to the first call, so that approvers see them.
  */
 function operationCallsOf(packed: PackedUserOperation, scene: CallContext): readonly RawCall[] {
   const [
@@ -234,7 +240,9 @@ const ACCOUNTS: readonly CallWrapper[] = [
   ),
 ];
 
-/** All wrappers, by selector. */
+/**
+ * All wrappers, by their selector, which is the four bytes that identify a contract function in call data.
+ */
 export const WRAPPERS: ReadonlyMap<string, CallWrapper> = new Map(
   [...SAFE, ...MULTICALL, ...MULTICALL3, ...ACCOUNTS].map((each) => [each.signature.selector, each]),
 );

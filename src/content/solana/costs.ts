@@ -14,8 +14,9 @@ const PER_SIGNATURE = 5000n;
 export const ACCOUNT_RENT = 2_039_280n;
 const MAX_UNITS = 1_400_000n;
 /**
- * If a transaction sets no limit on compute units, nodes grant at most this many for each instruction.
- * `budget` applies to the instructions that set the compute budget.
+ * Compute units are Solana's measure of execution cost. If a transaction sets no limit on them, Solana grants
+ * at most this many for each instruction. `budget` applies to the instructions that set the compute budget,
+ * and `other` to the rest.
  */
 const DEFAULT_UNITS = { budget: 3000n, other: 200_000n };
 
@@ -23,13 +24,13 @@ export interface TransactionCosts {
   readonly budget: ReadonlyMap<BudgetSetting, bigint>;
   readonly units: bigint;
   /**
-   * The network fee: the fee for the signatures plus the priority fee. The first signer pays it, and that
-   * signer need not be this key.
+   * The network fee: the fee for the signatures plus the priority fee. The transaction's first signer pays
+   * it, and that signer may be someone other than the signing key.
    */
   readonly network: bigint;
   /**
-   * The rent that the key deposits in new token accounts. It counts as a cost, because the owner of such an
-   * account can close the account and keep the rent.
+   * The rent that the signing key deposits in new token accounts. It counts as a cost, because the owner of
+   * such an account can close the account and keep the rent.
    */
   readonly rent: bigint;
   /** The total that the key pays. */
@@ -50,7 +51,8 @@ export function costsOf(
   const asked =
     budget.get('limit') ?? sum(steps.map(({ is }) => DEFAULT_UNITS[is === 'budget' ? is : 'other']));
   const units = asked < MAX_UNITS ? asked : MAX_UNITS;
-  // The price is in millionths of a lamport, and nodes round up.
+  // The price of one compute unit is in millionths of a lamport. Solana rounds the priority fee up to whole
+  // lamports.
   const priority = (units * (budget.get('price') ?? 0n) + 999_999n) / 1_000_000n;
   const network = PER_SIGNATURE * BigInt(signers.length) + priority;
   const rent = sum(steps.map((step) => (step.is === 'creation' && step.payer === own ? ACCOUNT_RENT : 0n)));

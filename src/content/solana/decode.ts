@@ -62,9 +62,9 @@ export async function decodeSolanaMessage(
     );
   const steps = await decodeInstructions(message, own, context);
   const [costs, totals] = [costsOf(message, steps, own), totalsOf(steps)];
-  // Reject a recipient whose address also looks like a Bitcoin SegWit address. The approval policy ignores
-  // upper and lower case when it compares SegWit addresses, but Solana addresses are case-sensitive. So this
-  // recipient could match a different address in the policy.
+  // Reject a recipient whose address also looks like a Bitcoin SegWit address. The approval policy compares
+  // such addresses without regard to case. But on Solana, two addresses that differ only in case are
+  // different accounts. So the recipient could match a policy entry that is meant for another account.
   const mistaken = totals.flatMap(({ to }) => to).find(isSegwit);
   if (mistaken !== undefined)
     throw refusal(
@@ -91,8 +91,8 @@ export async function decodeSolanaMessage(
 
 /**
  * Adds up the transfers of each asset. If the message creates a token account, the owner of that account
- * counts as a recipient of the token, even without a transfer. The reason is that the owner can take the
- * deposit (rent) that is paid into the new account.
+ * counts as a recipient of the token, even without a transfer. Creating the account costs a deposit (rent),
+ * and the owner can take that deposit.
  */
 function totalsOf(steps: readonly DecodedInstruction[]): AssetTotal[] {
   const moves = steps.filter((step) => step.is === 'transfer' || step.is === 'creation');

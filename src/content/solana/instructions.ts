@@ -2,8 +2,8 @@
  * Decodes the supported Solana instructions. Each instruction must have exactly its standard accounts and
  * data. A transfer may only spend assets that the signing key owns.
  *
- * Solana holds tokens in token accounts, each of which belongs to an owner's wallet address. A token is
- * identified by the address of its mint.
+ * Solana holds tokens in token accounts. Each token account has an owner, which is a wallet address. A token
+ * is identified by an address that is called its mint.
  */
 
 import type { MpcError } from '../../core/errors.js';
@@ -147,8 +147,8 @@ async function tokenTransfer(instruction: InstructionContext): Promise<DecodedIn
       `pays from ${source}, which is not the associated account of the key`,
       `pay from ${associatedAccount(own, mint)}`,
     );
-  // A transfer does not name the owner of the destination. An instruction that creates that token account
-  // does, in its third account.
+  // A transfer does not name the owner of the destination token account. But the message may also have an
+  // instruction that creates this token account. The third account of that instruction is the owner.
   const created = message.instructions.filter((each) => isCreation(each) && each.accounts[1] === destination);
   const known = [...created.slice(0, 1).map(({ accounts }) => accounts[2]!), own];
   const to = await ownerOf(destination, mint, known, context);
@@ -196,9 +196,9 @@ function memo(instruction: InstructionContext): DecodedInstruction {
 /**
  * Describes a recipient, with a warning if funds sent to it would be lost.
  *
- * An address that is not a point on the Ed25519 curve has no private key. A program may still control such an
- * address, as with a multisig vault. So the address gets no warning if the approval policy lists it, unless
- * it is known to be a token account.
+ * An address that is not a point on the Ed25519 curve has no private key, so it normally gets the warning.
+ * But a program, such as a multisig vault, may control such an address. So the warning is left out if the
+ * approval policy lists the address, and the address is not known to be a token account.
  */
 export async function recipientOf(address: string, own: string, context: DecoderContext): Promise<Recipient> {
   if (address === own) return { address, name: 'this key', isOwn: true };

@@ -18,7 +18,7 @@ const loadDecoder = onDemand('always', () => import('./decode.js'));
 
 /**
  * The base58 input format. The length is limited because decoding base58 takes quadratic time. The longest
- * transaction has fewer than 1,700 digits.
+ * possible transaction needs fewer than 1,700 base58 digits.
  */
 const BASE58: TextFormat = {
   name: 'base58',

@@ -26,8 +26,8 @@ export interface SolanaMessage {
   /** The signers, in the order of their signatures. The first signer pays the fee. */
   readonly signers: readonly string[];
   /**
-   * A recent block hash, which makes the transaction expire soon. A transaction that never expires has the
-   * value of a durable nonce here instead.
+   * A recent block hash, which makes the transaction expire soon. A transaction that never expires has a
+   * "durable nonce" here instead: a single-use value that is stored in an account.
    */
   readonly blockHash: string;
   readonly instructions: readonly Instruction[];
@@ -39,8 +39,9 @@ export interface SolanaMessage {
  */
 function signerCountOf(bytes: Uint8Array): number | undefined {
   const [signers = 0, readOnly = 0, others = 0, accounts = 0] = bytes.subarray(bytes[0]! < VERSIONED ? 0 : 1);
-  // The header counts the signers, the read-only signers, and the read-only accounts that do not sign. The
-  // number of all accounts follows it. The first signer pays the fee, so that signer cannot be read-only.
+  // The header has three counts: the signers, the read-only signers, and the read-only accounts that do not
+  // sign. The next byte is the number of all accounts. At least one signer must be writable, because the
+  // first signer pays the fee.
   const isHeader = readOnly < signers && signers <= MAX_SIGNERS && signers + others <= accounts;
   return isHeader && bytes.length > 32 * accounts ? signers : undefined;
 }
@@ -61,8 +62,8 @@ export const fits = (bytes: Uint8Array): boolean =>
 /**
  * Extracts the message from a transaction whose signatures are all zeros. Returns any other input unchanged.
  *
- * A plain message cannot be mistaken for such a transaction. The zeros would cover the byte that gives the
- * number of its accounts, and a valid message has at least one account.
+ * A plain message cannot be mistaken for such a transaction. Its byte with the number of accounts lies where
+ * a transaction has its first signature, and that number is never zero.
  */
 export function withoutEmptySignatures(bytes: Uint8Array): Uint8Array {
   const transaction = transactionIn(bytes);

@@ -3,8 +3,8 @@
  * The address of that account is a hash of the owner's address and of the token's address (the mint).
  *
  * A transfer names the token account that receives the tokens, but not its owner. So this file computes the
- * token account of every known address, and looks for a match. It need not trust what the requester says
- * about the owner.
+ * token account of each possible owner, such as the addresses in the approval policy, and looks for a match.
+ * In this way, the requester cannot lie about the owner.
  */
 import { setImmediate } from 'node:timers/promises';
 import { concatBytes } from '../../core/bytes.js';

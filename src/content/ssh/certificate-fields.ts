@@ -5,7 +5,7 @@ import { CERTIFICATE_SUFFIX, KEY_TYPES, type SshPublicKey, takeKey } from './key
 import { SshCursor } from './wire.js';
 
 export const MAX_CERTIFICATE_BYTES = 64 * 1024;
-/** The maximum number of principals that OpenSSH accepts. */
+/** The maximum number of principals (user or host names) that OpenSSH accepts in a certificate. */
 const MAX_PRINCIPALS = 256;
 /** The last second of the year 9999. A certificate that expires later is treated as never expiring. */
 const LAST_SECOND = 253_402_300_799n;

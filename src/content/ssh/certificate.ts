@@ -159,8 +159,8 @@ function checkPrincipals({ principals, type }: SshCertificate): void {
 }
 
 /**
- * Returns the decoded fields `days` and `expires`. A certificate that never expires has neither field, so it
- * matches no approval rule that limits the lifetime.
+ * Returns the values `days` and `expires` for approval rules. A certificate that never expires gets neither
+ * value, so it matches no rule that limits the lifetime.
  */
 function lifetimeOf({ begins, ends }: SshCertificate): Pick<DecodedFields, 'days' | 'expires'> {
   if (ends === undefined) return {};
@@ -183,8 +183,8 @@ function summaryOf(
   extensions: CertificateOptions,
 ): string {
   const { type, principals, holder } = certificate;
-  // The summary shows only three principals. Put wildcard patterns and `root` first, so that a long list
-  // cannot hide them.
+  // The summary shows only three principals (user or host names). Put wildcard patterns and `root` first, so
+  // that a long list cannot hide them.
   const rank = (name: string): number => Number(isPattern(name) || name === 'root');
   const first = principals.toSorted((a, b) => rank(b) - rank(a)).slice(0, 3);
   const more = principals.length > first.length ? ` and ${principals.length - first.length} more` : '';

@@ -1,12 +1,12 @@
 /**
  * Interprets the host names in `known_hosts` (sshd(8)), and determines which names belong to the same server.
  *
- * This matters because an SSH login is bound to a host key and not to a name. The login is valid at every
- * server that has that key, so an approval rule must name all these servers. If the file does not show
- * whether two lines are the same server, they are treated as two servers.
+ * An SSH login is bound to a host key and not to a name. It is valid at every server that has that key, so an
+ * approval rule must name all these servers. If `known_hosts` does not show whether two lines describe the
+ * same server, they count as two servers.
  *
- * Below, a "line" is only the comma-separated list of names from one line of the file. `KnownHosts` maps the
- * fingerprint of each host key to its lines, joined by spaces.
+ * Below, a "line" is only the comma-separated list of names from one line of `known_hosts`. `KnownHosts` maps
+ * the fingerprint of each host key to its lines, joined by spaces.
  */
 import { createHmac } from 'node:crypto';
 import { memoized } from '../../core/memoized.js';
@@ -78,9 +78,9 @@ const identityOf = (names: ServerNames): ServerNames =>
   withoutIpAddresses(names).length > 0 ? withoutIpAddresses(names) : names;
 
 /**
- * The order in which {@link serversOf} processes lines: lines with plain names before lines with hashed
- * names, and longer lines first. A line that repeats some names of another line then comes after that line,
- * and can be merged into its server.
+ * The order in which {@link serversOf} processes lines: lines with plain (unhashed) names first, and within
+ * each kind, lines with more names first. For example, `a,b` comes before `a`. The server of `a,b` then
+ * exists already, and the line `a` can be merged into it.
  */
 const longestFirst = (a: ServerNames, b: ServerNames): number =>
   Number(a.some(isHashed)) - Number(b.some(isHashed)) ||
@@ -88,9 +88,9 @@ const longestFirst = (a: ServerNames, b: ServerNames): number =>
   b.length - a.length;
 
 /**
- * The maximum number of hashes to compute for the lines of one host key. Each hashed name is compared with
- * each plain name, which takes one hash per pair. If there are more pairs, none is compared, and each hashed
- * name counts as a separate server.
+ * The maximum number of hashes to compute for the lines of one host key. Comparing one hashed name with one
+ * plain name takes one hash. If there are more such pairs than this limit, no pair is compared, and each
+ * hashed name counts as a separate server.
  */
 const MAX_HASHES = 64 * 64;
 
@@ -116,7 +116,7 @@ interface KnownServer {
 
 /**
  * Groups the lines of one host key into servers, in the order of the file. If a line only repeats names from
- * a longer line, both lines are the same server.
+ * a longer line, both lines describe the same server.
  */
 export function serversOf(lines: readonly string[]): readonly ServerNames[] {
   const entries = lines.flatMap(serversIn).map((names, at) => ({ names, at }));
@@ -125,7 +125,8 @@ export function serversOf(lines: readonly string[]): readonly ServerNames[] {
   const byName = new Map<string, Set<KnownServer>>();
   for (const entry of entries.toSorted((a, b) => longestFirst(a.names, b.names))) {
     const identity = identityOf(entry.names).map(normalize);
-    // Find a server that has all these names. It is enough to search the servers of the rarest name.
+    // Find a server that has all names in `identity`. Such a server is in the `byName` set of each of these
+    // names, so it is enough to search the smallest set.
     const candidates = identity
       .map((name) => byName.get(name) ?? new Set<KnownServer>())
       .reduce((a, b) => (b.size < a.size ? b : a));
@@ -142,8 +143,8 @@ export function serversOf(lines: readonly string[]): readonly ServerNames[] {
 }
 
 /**
- * Like {@link serversOf}, for a host key in `known_hosts`. Call it only for keys that are in the file. Every
- * result stays cached, so arbitrary keys would make the cache grow without limit.
+ * Like {@link serversOf}, for the lines of the host key `fingerprint`, which must be in `hosts`. The result
+ * is cached.
  */
 export const serversOfKey = memoized((hosts: KnownHosts, fingerprint: string): readonly ServerNames[] =>
   serversOf(hosts.get(fingerprint)!.split(' ')),
@@ -158,10 +159,7 @@ function portsOf(host: string, lines: string): readonly (string | undefined)[] {
   return lines.split(' ').some((line) => matchesPatternList(host, line)) ? [undefined, ...ports] : ports;
 }
 
-/**
- * Whether `host` has the key `fingerprint` on all its ports. The ports are those that any line of
- * `known_hosts` gives for `host`.
- */
+/** Whether `host` has the key `fingerprint` at every port for which `known_hosts` lists `host`. */
 const isAtEveryPort = memoized((hosts: KnownHosts, fingerprint: string, host: string): boolean => {
   const own = new Set(portsOf(host, hosts.get(fingerprint) ?? ''));
   return [...hosts].every(
@@ -171,8 +169,9 @@ const isAtEveryPort = memoized((hosts: KnownHosts, fingerprint: string, host: st
 });
 
 /**
- * The maximum number of `[HOST]:PORT` hosts of one key that {@link withoutPorts} checks, because each check
- * scans the whole file. If a key has more such hosts, approval rules must name them with their ports.
+ * A limit on the work of {@link withoutPorts}, which scans all of `known_hosts` for each host that is written
+ * as `[HOST]:PORT`. If one key has more such hosts than this, approval rules must name these hosts with their
+ * ports.
  */
 const MAX_HOSTS_WITH_PORTS = 64;
 

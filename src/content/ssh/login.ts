@@ -2,15 +2,15 @@
  * Decodes the data that an SSH client signs to log in with a key or a certificate (RFC 4252 §7). There are
  * two login methods:
  *
- * - With OpenSSH's host-bound method, the signed data includes the server's key, so no other server accepts
- *   the signature.
+ * - With OpenSSH's host-bound method, the signed data includes the server's host key, so a server with
+ *   another key rejects the signature.
  * - With the plain method, the signed data identifies only a session. The login could be for any server, so
  *   it has the risk flag `unbound-logins`.
  *
- * A plain login may come with a "claim": a server's host key, and that server's signature on the session id.
- * OpenSSH sends both to its agent as `session-bind@openssh.com`. Every party verifies this signature. A claim
- * is not a proof: anyone who has the claimed server's private key can also sign the id of a session with
- * another server.
+ * A plain login may come with a "claim" about its server: that server's host key, and its signature on the
+ * session id. OpenSSH sends both to its agent as `session-bind@openssh.com`. Every party verifies the
+ * server's signature. Still, a claim is not a proof. Whoever has the claimed server's private key can also
+ * sign the id of a session with another server.
  */
 import { concatBytes, equalBytes, toHex } from '../../core/bytes.js';
 import { quoted, visible } from '../../core/untrusted.js';
@@ -39,9 +39,9 @@ const MIN_SESSION_BYTES = 20;
 
 export const SESSION_BIND = 'session-bind@openssh.com';
 /**
- * The prefix of a login with a claim: the string `session-bind@openssh.com`, then a zero byte that starts the
- * next length field. In a login without a claim, the byte after the first string is the message number 50. So
- * the two forms cannot be confused.
+ * The bytes with which a login with a claim begins: the SSH string `session-bind@openssh.com`, and then a
+ * zero, which is the first byte of the next length field. In a login without a claim, the byte after the
+ * first string is the message number 50. So the two forms cannot be confused.
  */
 const CLAIM_PREFIX = concatBytes(string(SESSION_BIND), Uint8Array.of(0));
 
@@ -91,9 +91,9 @@ function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; reado
   const fields = new SshCursor(message.subarray(CLAIM_PREFIX.length - 1));
   const [hostKey, signature, signed] = [fields.string(), fields.string(), fields.string()];
   fields.end();
-  // Refuse signed bytes that a lenient verifier could accept as a JWT. `decodeMessage` makes the same check,
-  // but only on the start of the whole message. Here the message starts with the claim, and not with the
-  // signed bytes.
+  // Refuse the login if a lenient verifier could accept the bytes to be signed as a JWT. `decodeMessage` in
+  // `../content.ts` makes the same check, but only at the start of the whole message. That check misses these
+  // bytes, because the claim comes before them.
   if (startsLikeToken(signed))
     throw refusal(
       'the login could be mistaken for a message of type jwt',

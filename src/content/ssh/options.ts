@@ -7,7 +7,7 @@ import { refusal, utf8 } from '../message-type.js';
 import { malformedCertificateError } from './certificate-fields.js';
 import { SshCursor } from './wire.js';
 
-/** Option values by name, in the order of the certificate. The value of a flag is undefined. */
+/** Option values by name, in the order of the certificate. An option without a value maps to undefined. */
 export type CertificateOptions = ReadonlyMap<string, string | undefined>;
 
 export const FORCE_COMMAND = 'force-command';

@@ -48,9 +48,9 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: KnownHosts =
       words: `an unknown server, ${fingerprint}`,
       fields: [{ name: title, value: 'not among the known hosts' }, ...keyFields],
     };
-  // An approval rule may name the server by its fingerprint only if a single server has this key. If several
-  // servers share the key, the fingerprint would allow logins at all of them, and the rule's author may know
-  // only one.
+  // An approval rule may name the server by the fingerprint of its host key, but only if no other server has
+  // that key. Otherwise the rule would allow logins at all servers with the key, although its author may know
+  // only one of them.
   const fingerprintAlias = servers.length === 1 && !servers[0]!.some(isHostPattern) ? [fingerprint] : [];
   const first = lines.find((line) => !isHashed(line)) ?? certified[0];
   const isShared = servers.length > 1 && new Set(entries).size > 1;
@@ -80,8 +80,8 @@ function wordsOf(texts: readonly string[]): string {
 }
 
 /**
- * Describes a host certificate for approvers. Its details are shown only if a CA from `known_hosts` has
- * signed it, because anybody can create a certificate with any content.
+ * Describes a host certificate for approvers. Anybody can create a certificate with any content. So the
+ * details are shown only if a CA from `known_hosts` has signed the certificate.
  */
 const certificateField = (certificate: SshCertificate, isCertified: boolean): DisplayField => ({
   name: 'server certificate',

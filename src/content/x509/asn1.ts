@@ -1,6 +1,6 @@
 /**
- * Loads the ASN.1 library, and parses values with it in a way that cannot silently skip any part of the
- * input.
+ * Loads the ASN.1 library, and parses values with it. A check ensures that the library has not silently
+ * skipped any part of the input.
  */
 
 import { equalBytes } from '../../core/bytes.js';

@@ -42,8 +42,8 @@ const password: ExtensionDecoder = (given) =>
 
 /**
  * The known attributes, apart from those that request extensions. Microsoft's attribute for name-value pairs
- * is deliberately missing, because it can request a certificate for any name. As an unknown attribute, it
- * makes the CSR a high-risk message.
+ * is deliberately missing, because it can request a certificate for any name. That attribute therefore counts
+ * as unknown, and a CSR with an unknown attribute is a high-risk message.
  */
 const ATTRIBUTES: ExtensionDecoders = {
   '1.2.840.113549.1.9.2': ['unstructured name', asName('unstructuredName')],
@@ -84,9 +84,9 @@ export const certificateRequest: MessageType = {
     const { extensions, statements } = decodeAttributes(asn1, attributes.content);
     const holder = holderOf(asn1, content.subject, extensions, statements);
     const { names, ca, riskFlags } = holder;
-    // A certificate that names no purpose has the purpose `any`. A CSR does not, because the CA then chooses
-    // the purposes. A Microsoft certificate template counts as a purpose, because it determines which
-    // purposes the CA chooses.
+    // The purposes say what a certificate may be used for. A CSR that names none gets an empty list, because
+    // the CA then chooses the purposes. (A certificate that names none gets the purpose `any`.) A Microsoft
+    // certificate template determines the CA's choice, so it counts as a purpose too.
     const purposes = new Set([
       ...holder.purposes,
       ...holder.usages,
@@ -121,8 +121,8 @@ function decodeAttributes(asn1: Asn1, attributes: Uint8Array) {
       'use fewer attributes',
     );
   const [list, ...otherLists] = values.filter(({ type }) => EXTENSION_REQUESTS.includes(type));
-  // A CA uses only one list of extensions. A second list could show approvers a restriction that the CA
-  // ignores.
+  // Reject a second list of extensions. A CA uses only one list, so the other list could show approvers a
+  // restriction that the CA ignores.
   if (otherLists.length > 0)
     throw refusal('the request has two lists of extensions', 'ask for all extensions in one attribute');
   const statements = values

@@ -1,12 +1,13 @@
 /**
- * The message type `certificate`: the TBSCertificate (RFC 5280 §4.1) that a CA signs with ECDSA and SHA-256.
+ * The message type `certificate`: a certificate without its signature (TBSCertificate, RFC 5280 §4.1), which
+ * a CA signs with ECDSA and SHA-256.
  *
  * This folder decodes the four X.509 message types. The other three are in `certificate-request.ts`, `crl.ts`
  * and `ocsp.ts`.
  *
  * - `holder.ts` collects the names and permissions of a certificate's subject, using `names.ts`,
  *   `purposes.ts` and the table in `extensions.ts`.
- * - `revocation.ts` has the parts that CRLs and OCSP responses share.
+ * - `revocation.ts` has the parts that CRLs and OCSP responses have in common.
  * - `asn1.ts`, `values.ts` and `cursor.ts` parse DER.
  * - `forms.ts` defines the accepted input formats, such as PEM, and assembles the signed results.
  */
@@ -61,8 +62,9 @@ export const certificate: MessageType = {
     const purposes = new Set([
       ...(holder.purposes.length > 0 ? holder.purposes : [ANY_PURPOSE]),
       ...holder.usages,
-      // Windows accepts a certificate with Microsoft's template `DomainController` as a Kerberos server, so
-      // that template counts as a purpose. Any other template in a certificate is only a label.
+      // Windows accepts a certificate with Microsoft's template `DomainController` as the certificate of a
+      // Kerberos server, so that template counts as a purpose. Any other template in a certificate is only a
+      // label.
       ...holder.templates.filter((name) => /DomainController/i.test(name)).map(templatePurpose),
     ]);
     const title = holder.isPrecertificate ? 'precertificate' : 'certificate';
@@ -109,8 +111,9 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
 }
 
 /**
- * Checks the version. A certificate of version 1 or 2 counts as a CA certificate. It cannot have the
- * extension that forbids issuing certificates, so some verifiers let its subject issue them.
+ * Checks the version. A certificate of version 1 or 2 has no extensions, so it cannot state that its subject
+ * is not a CA. Some verifiers then let the subject issue certificates. Such a certificate therefore counts as
+ * a CA certificate.
  */
 function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefined): ExtensionContent {
   if (version === V3) return { fields: [] };

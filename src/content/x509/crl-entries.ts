@@ -45,14 +45,19 @@ export interface CrlEntry {
 
 export interface CrlEntries {
   /**
-   * The entries, in three groups: those that cancel a revocation (`removeFromCRL`), revocations that are
-   * dated in the future, and all others. The first two groups come first because they leave a certificate
-   * valid. Within each group, the latest entries come first.
+   * The entries, sorted into three groups:
+   *
+   * - entries that cancel a revocation (`removeFromCRL`),
+   * - revocations that are dated in the future,
+   * - all other entries.
+   *
+   * The first two groups leave a certificate valid, so approvers should see them first. Within each group,
+   * the latest entries come first.
    */
   readonly entries: readonly CrlEntry[];
   /**
-   * The names of the issuers that the entries mention, for approvers. The text of an entry refers to an
-   * issuer by number, as in "other issuer 1".
+   * The full names of the issuers that the entries mention, for approvers. The `text` of an entry refers to
+   * these issuers only by number, as in "other issuer 1".
    */
   readonly issuers: readonly DisplayField[];
   readonly hasExtensions: boolean;
@@ -87,8 +92,8 @@ class IndirectIssuers {
 }
 
 /**
- * Decodes the entries. `list` is the content of `revokedCertificates`, and `own` is the DER of the CRL's
- * issuer name.
+ * Decodes the entries of a CRL. `list` is the content of the CRL's member `revokedCertificates`. `own` is the
+ * name of the CA that issues the CRL, in DER.
  */
 export function decodeEntries(
   asn1: Asn1,

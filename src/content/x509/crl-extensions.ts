@@ -1,6 +1,6 @@
 /**
- * The decoders for the known extensions of a whole certificate revocation list (CRL), from RFC 5280 §5.2 and
- * from Microsoft.
+ * The decoders for the known extensions that apply to a whole certificate revocation list (CRL), and not to a
+ * single entry. RFC 5280 §5.2 and Microsoft define these extensions.
  */
 import { bytesToBigint } from '../../core/bytes.js';
 import { element } from '../../core/der.js';
@@ -39,8 +39,8 @@ const REASON_FLAGS = [
 ];
 
 /**
- * Decodes the issuing distribution point, which limits the certificates and reasons that the CRL covers (RFC
- * 5280 §5.2.5).
+ * Decodes the extension "issuing distribution point" (RFC 5280 §5.2.5). It restricts the CRL to certain
+ * certificates or revocation reasons.
  */
 const scope: ExtensionDecoder = (given) => {
   const { asn1, der, title, what } = given;

@@ -1,6 +1,6 @@
 /**
- * The message type `crl`: the TBSCertList (RFC 5280 §5.1) of a revocation list that is signed with ECDSA and
- * SHA-256.
+ * The message type `crl`: a certificate revocation list without its signature (TBSCertList, RFC 5280 §5.1).
+ * It is signed with ECDSA and SHA-256.
  */
 import { toHex } from '../../core/bytes.js';
 import { lateStartText } from '../duration.js';
@@ -50,16 +50,17 @@ export const crl: MessageType = {
     checkUnsigned(message, 'revocation list');
     const { issuer, period, extensions, entries, issuers, isOther } = partsOf(await loadAsn1(), message);
     // A delta CRL lists only the changes since an earlier CRL, and says so in an extension. Treat the CRL as
-    // a delta only if that extension is critical. Otherwise a verifier may ignore the extension, and conclude
-    // that every certificate outside this CRL is valid.
+    // a delta only if that extension is critical. A verifier may ignore a non-critical extension, and would
+    // then conclude that every certificate that this CRL does not list is valid.
     const isDelta = extensions.some(({ id, isCritical }) => id === DELTA && isCritical);
     const scope = extensions.find(({ id }) => id === SCOPE);
     const removed = entries.filter(({ reason }) => reason === REMOVAL);
     const revoked = entries.filter(({ reason }) => reason !== REMOVAL);
     const shown = [entryFields('good again', removed), entryFields('revoked', revoked)];
     const stated: readonly (readonly [CertificateStatus, boolean])[] = [
-      // A full CRL implies that every certificate outside it is good. A certificate that is revoked only in
-      // the future is good until then.
+      // The CRL states `good` in two cases. A full CRL implies that every certificate that it does not list
+      // is good. And in any CRL, a certificate whose revocation is dated in the future is good until that
+      // date.
       ['good', !isDelta || revoked.some(({ isPostdated }) => isPostdated)],
       ['revoked', revoked.length > 0],
       [REMOVAL, removed.length > 0],
@@ -133,8 +134,8 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
 }
 
 /**
- * Formats the CRL's scope (its issuing distribution point) for the summary. Of a long text, only the end is
- * kept, because the end says which certificates and reasons the CRL covers.
+ * Formats the CRL's scope (the extension "issuing distribution point") for the summary. A long text is cut at
+ * its beginning, because its end says which certificates and reasons the CRL covers.
  */
 function scopeText({ fields }: RevocationExtension): string {
   const { value } = fields[0]!;
@@ -148,8 +149,8 @@ function scopeText({ fields }: RevocationExtension): string {
 function claimOf(entries: readonly CrlEntry[]): string {
   const foreign = entries.filter(({ isForeign }) => isForeign);
   const own = entries.filter(({ isForeign }) => !isForeign);
-  // A removal cancels a revocation. Include the removals that name another issuer, because that name may be
-  // this CA's own name in a different encoding.
+  // A removal is an entry that cancels a revocation. Include the removals that seem to belong to another
+  // issuer, because that issuer's name may be this CA's own name in a different encoding.
   const removed = entries.filter(({ reason }) => reason === REMOVAL);
   const postdated = own.filter(({ reason, isPostdated }) => isPostdated && reason !== REMOVAL);
   const good = new Set([...removed, ...postdated].map(({ serial }) => serial));

@@ -17,8 +17,8 @@ export const tagged = (number: number): number => 0xa0 + number;
 const MAX_SERIAL_BYTES = 64;
 
 /**
- * Reads the members of a DER structure in order. The methods throw `CONTENT` for malformed input, and the
- * error names the structure as `what`.
+ * Reads the members of a DER structure in order. The methods throw `CONTENT` for malformed input. `what`
+ * names the structure in error messages.
  */
 export class DerCursor {
   constructor(
@@ -65,8 +65,8 @@ export class DerCursor {
   }
 
   /**
-   * Reads an optional BOOLEAN with this tag. If it is present, it must be true, because DER omits a default
-   * value of false.
+   * Reads an optional BOOLEAN with this tag, and returns false if it is absent. An explicit false is
+   * rejected, because DER requires a default value to be omitted.
    */
   flag(tag: number): boolean {
     const content = this.optional(tag)?.content;

@@ -22,8 +22,8 @@ export interface ExtensionContent {
   /** The purposes, such as `serverAuth`, from the extension "extended key usage". */
   readonly purposes?: readonly string[];
   /**
-   * The purposes that any other extension grants. They are added to those of the extended key usage. They
-   * also apply if the certificate has no extended key usage.
+   * The purposes that other extensions grant, such as `cRLSign` from the extension "key usage". They apply in
+   * addition to `purposes`, even if the certificate has no extended key usage.
    */
   readonly usages?: readonly string[];
   /** The name or object identifier of a Microsoft certificate template. */
@@ -68,8 +68,8 @@ export const jsonOf = ({ asn1, what }: ExtensionInput, value: unknown): string =
   });
 
 /**
- * Creates a decoder for a value that grants no permission, and is only displayed. `typeIn` selects the type
- * from the ASN.1 library that the value must have.
+ * Creates a decoder for a value that grants no permission, and is only displayed. The value must have one of
+ * the ASN.1 library's types, and `typeIn` returns that type.
  */
 export const asType =
   (typeIn: (asn1: Asn1) => new () => unknown): ExtensionDecoder =>

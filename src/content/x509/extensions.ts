@@ -77,8 +77,9 @@ const extendedKeyUsage: ExtensionDecoder = (given) => {
   const ids = membersOf(elementOf(given.der, given.what), given.what).map((id) =>
     identifierOf(id, given.what),
   );
-  // Some verifiers treat an empty list like a missing extension, and allow every purpose. So an empty list is
-  // also handled like a missing extension here: a certificate without purposes gets the purpose `any`.
+  // Some verifiers treat an empty list like a missing extension, and allow every purpose. This decoder
+  // therefore reports no purposes for an empty list. `certificate.ts` gives a certificate without purposes
+  // the purpose `any`.
   const text = ids.length > 0 ? JSON.stringify(ids.map(purposeWords)) : 'an empty list';
   return { ...displayOnly(given, text), purposes: ids.map(purposeName) };
 };
@@ -140,8 +141,9 @@ const EXTENSIONS: ExtensionDecoders = {
   '1.3.6.1.5.5.7.1.14': ['proxy certificate', asIssuing],
   '1.3.6.1.4.1.3536.1.222': ['Globus proxy certificate', asIssuing],
   '1.3.6.1.5.5.7.1.24': ['TLS features', tlsFeatures],
-  // This extension exempts the certificate from revocation checks, which only an OCSP responder should be. So
-  // the extension counts as the purpose `OCSPSigning`, and an approval rule must allow that purpose.
+  // This extension exempts the certificate from revocation checks. Only the certificate of an OCSP responder
+  // should be exempt. So the extension counts as the purpose `OCSPSigning`, and an approval rule must allow
+  // that purpose.
   '1.3.6.1.5.5.7.48.1.5': [
     'ocsp-nocheck',
     asNullExtension('nobody asks whether the certificate is revoked', ['OCSPSigning']),

@@ -47,8 +47,8 @@ export function contentTypeOf(der: Uint8Array): X509ContentType | undefined {
   if (first?.tag === SEQUENCE && second?.tag === SEQUENCE && isTime(third)) return 'revocation list';
   if (first?.tag !== INTEGER || second?.tag !== SEQUENCE || third?.tag !== SEQUENCE) return undefined;
   if (isTime(fourth)) return 'revocation list';
-  // A version 1 certificate and a CSR begin with the same tags. The second member tells them apart: it is an
-  // algorithm in a certificate, and a name in a CSR.
+  // A version 1 certificate and a CSR begin with the same tags. The second member tells them apart. In a
+  // certificate it is an algorithm, which begins with an object identifier. In a CSR it is a name.
   return second.content[0] === OBJECT_IDENTIFIER ? 'certificate' : 'request';
 }
 
@@ -58,7 +58,7 @@ export function contentTypeOf(der: Uint8Array): X509ContentType | undefined {
  */
 function signedPartOf(der: Uint8Array): Uint8Array | undefined {
   const [status, bytes] = elementsOf(der);
-  // An OCSPResponse has one more wrapper around the signed content.
+  // An OCSPResponse begins with a status, and has the signed object nested in its second member.
   const basic = status?.tag === ENUMERATED && bytes !== undefined ? elementsOf(bytes.content)[1] : undefined;
   const [content, , signature] = elementsOf(basic?.content ?? der);
   return signature?.tag === BIT_STRING ? content?.whole : undefined;
@@ -83,7 +83,10 @@ export function checkUnsigned(message: Uint8Array, contentType: X509ContentType)
   );
 }
 
-/** Wraps the content with the algorithm and the signature. All four message types use this structure. */
+/**
+ * Builds the signed object from the content, the algorithm and the signature. Certificates, CSRs, CRLs and
+ * OCSP responses all use this structure.
+ */
 const withSignature = (message: Uint8Array, { next }: SignatureSource): Uint8Array =>
   element(SEQUENCE, message, ALGORITHM, element(BIT_STRING, Uint8Array.of(0), next().der));
 

@@ -1,7 +1,9 @@
 /**
- * Collects what a certificate or CSR states about its subject, which this code also calls the holder. This is
- * unrelated to the holders of key shares. Different verifiers trust different parts of a certificate, so the
- * result includes every name and every permission from any part.
+ * Collects what a certificate or CSR states about its subject. This code calls the subject the "holder",
+ * which is unrelated to the holders of key shares.
+ *
+ * Different verifiers trust different parts of a certificate, so names and permissions are collected from all
+ * parts.
  */
 import type { Name } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
@@ -17,7 +19,7 @@ export interface CertificateHolder {
   readonly names: readonly string[];
   /** Up to three of the subject's names, formatted for a one-line summary. */
   readonly title: string;
-  /** Whether any verifier would let the subject issue certificates. */
+  /** Whether at least some verifiers would let the subject issue certificates. */
   readonly ca: boolean;
   /**
    * The purposes in the extended key usage, or an empty list if it names none. See `DecodedFields.purposes`.
@@ -77,9 +79,9 @@ export function holderOf(
 }
 
 /**
- * Returns a field that shows approvers the hash of the message. Two different messages can otherwise look the
- * same. They may differ only in their encoding, in the order of their parts, or in a value that is not shown,
- * such as the challenge password of a CSR.
+ * Returns a field that shows approvers the hash of the message. Without the hash, two different messages
+ * could look the same. They might differ only in their encoding, in the order of their parts, or in a value
+ * that is not shown, such as the challenge password of a CSR.
  */
 export const hashField = (message: Uint8Array): DisplayField => ({
   name: 'SHA-256',

@@ -28,8 +28,8 @@ export interface HolderKey {
 }
 
 /**
- * The maximum size of a key, which is more than any real key needs. The limit is needed because Node.js takes
- * quadratic time in the length of an RSA exponent.
+ * The maximum size of a key, which is more than any real key needs. Without a limit, a huge RSA exponent
+ * would be very slow: the time that Node.js needs grows quadratically with the exponent's length.
  */
 const MAX_KEY_BYTES = 16 * 1024;
 

@@ -1,7 +1,11 @@
 /**
- * Converts X.509 names to text (RFC 5280 §4.1.2.4, §4.2.1.6). A distinguished name is a list of attributes,
- * such as `O=Example, CN=Ann`. A general name is a name with a type, such as a DNS name or a URI. Approval
- * rules see all names of a subject as strings, in the decoded field `names`.
+ * Converts X.509 names to text (RFC 5280 §4.1.2.4, §4.2.1.6). There are two kinds of names:
+ *
+ * - A distinguished name is a list of attributes, such as `O=Example, CN=Ann`. Each item of the list is a
+ *   "level" (a relative distinguished name). A level usually has one attribute, but can have several.
+ * - A general name is a name with a type, such as a DNS name or a URI.
+ *
+ * Approval rules see the names of a certificate's subject as strings, in the decoded field `names`.
  */
 import type { AttributeTypeAndValue, GeneralName, Name, OtherName } from '@peculiar/asn1-x509';
 import { visible } from '../../core/untrusted.js';
@@ -19,7 +23,7 @@ interface NameAttribute {
   readonly value: string;
   /** The ASN.1 string type, if it is an uncommon one. */
   readonly rareString?: string | undefined;
-  /** Whether the attribute is in the same level (relative distinguished name) as the previous attribute. */
+  /** Whether the attribute is in the same level as the previous attribute. */
   readonly isJoined: boolean;
 }
 
@@ -57,8 +61,8 @@ const attributesOf = (name: Name): readonly NameAttribute[] =>
   Array.from(name).flatMap((level) => (level.length === 0 ? EMPTY_LEVEL : Array.from(level, attributeOf)));
 
 /**
- * Returns one field for approvers for each attribute. A `+` in the field's name means that the attribute is
- * in the same level as the previous attribute.
+ * Returns the fields that show a name to approvers, one field for each attribute. A `+` in a field's label
+ * means that the attribute is in the same level as the previous attribute.
  */
 export const nameFields = (title: string, name: Name): readonly DisplayField[] =>
   attributesOf(name).map(({ type, value, rareString, isJoined }) => ({
@@ -82,9 +86,12 @@ export const plainName = (name: Name): string =>
 export const nameText = (name: Name): string => visible(plainName(name));
 
 /**
- * Returns the values that a subject adds to the decoded field `names`. Each value has its attribute type as a
- * prefix, as in `O=Example`. The common name has no prefix, unless it contains `=`. Otherwise the common name
- * `O=Example` could be mistaken for the attribute `O`.
+ * Returns the strings that a subject's distinguished name adds to the decoded field `names`. Attributes that
+ * only give a location, such as the country, are left out.
+ *
+ * A string has the form `O=Example`. Only the common name (`CN`) is normally written without its prefix. A
+ * common name that contains `=` keeps the prefix. Otherwise the common name `O=Example` could be mistaken for
+ * the attribute `O`.
  */
 export const namesInSubject = (subject: Name): readonly string[] =>
   attributesOf(subject)
@@ -122,9 +129,8 @@ const GENERAL_NAME_TYPES = {
 } as const;
 
 /**
- * Matches a value that begins like a name with a prefix. A well-formed email address can match, for example
- * `UPN=ann@example.com`. Such an address gets the prefix `email=`, so that it cannot imitate a name of
- * another type.
+ * Matches a value that seems to begin with a prefix such as `UPN=`. For example, `UPN=ann@example.com` is a
+ * well-formed email address. It gets the prefix `email=`, so that it cannot imitate a name of the type UPN.
  */
 const PREFIXED = /^[\w.;]+=/;
 

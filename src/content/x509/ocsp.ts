@@ -1,6 +1,6 @@
 /**
- * The message type `ocsp`: the ResponseData (RFC 6960 §4.2.1) in which a CA or its responder states whether
- * certificates are revoked.
+ * The message type `ocsp`: an OCSP response without its signature (ResponseData, RFC 6960 §4.2.1). With such
+ * a response, a CA or its responder states whether certificates are revoked.
  */
 import { createHash, ECDH } from 'node:crypto';
 import { toHex } from '../../core/bytes.js';
@@ -139,7 +139,10 @@ const SINGLE_RESPONSE_EXTENSIONS: ExtensionDecoders = {
   '1.3.6.1.4.1.11129.2.4.5': ['log timestamp (SCT)', timestamps],
 };
 
-/** The hash functions that can identify a CA, with their output lengths, by object identifier. */
+/**
+ * The hash functions with which a response may identify a CA, by object identifier. Each has a name and an
+ * output length.
+ */
 const HASHES: Readonly<Record<string, readonly [name: string, bytes: number]>> = {
   '1.3.14.3.2.26': ['SHA-1', 20],
   '2.16.840.1.101.3.4.2.4': ['SHA-224', 28],
@@ -245,7 +248,10 @@ function revocationIn(content: Uint8Array): { readonly at?: number; readonly rea
   return { at, reason: reason && reasonIn(reason.content) };
 }
 
-/** Decodes a CertID. It has the serial number, and identifies the CA only by hashes of its name and key. */
+/**
+ * Decodes a CertID, which identifies a certificate by its serial number and its CA. The CA is given only as a
+ * hash of its name and a hash of its key.
+ */
 function decodeCertId(
   members: DerCursor,
   isOwn: OwnKeyHashCheck,

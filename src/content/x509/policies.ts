@@ -1,8 +1,8 @@
 /**
  * Decodes certificate policies and policy constraints (RFC 5280 §4.2.1.4, §4.2.1.11).
  *
- * The ASN.1 library is not used here. Whatever the library parses is serialised again and compared with the
- * input, to check the encoding (see `parseExactly`). The library cannot serialise some of these values.
+ * This file does not parse them with the ASN.1 library. `parseExactly` in `asn1.ts` checks the library's
+ * result by serialising it again, and the library cannot serialise some of these values.
  */
 import { displayOnly, type ExtensionDecoder, type ExtensionInput } from './extension.js';
 import { elementOf, identifierOf, membersOf, notDerError, TAGS, valueText } from './values.js';

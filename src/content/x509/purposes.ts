@@ -1,6 +1,6 @@
 /**
- * The purposes for which a certificate may be used, which are mainly its extended key usage (RFC 5280
- * §4.2.1.12).
+ * The purposes for which a certificate may be used. Most of them come from the extension "extended key usage"
+ * (RFC 5280 §4.2.1.12).
  */
 import { excerpt } from '../message-type.js';
 
@@ -18,7 +18,7 @@ const PURPOSES: ReadonlyMap<string, readonly [name: string, words: string]> = ne
   ['1.3.6.1.5.5.7.3.9', ['OCSPSigning', 'answers about revocation']],
 ]);
 
-/** The purpose of a certificate that names none. */
+/** The purpose that a certificate gets if it does not name any purpose. */
 export const ANY_PURPOSE = 'any';
 export const TLS_PURPOSES: readonly string[] = ['serverAuth', 'clientAuth'];
 /**
@@ -74,8 +74,9 @@ const SUMMARY_WORDS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Returns the part of a summary that lists the purposes. Returns an empty string if all purposes are
- * ordinary. The TLS purposes are always ordinary. For a CA certificate, `cRLSign` and `any` are ordinary too.
+ * Returns the part of a summary that lists the purposes. Returns an empty string if all purposes are too
+ * ordinary to mention. The TLS purposes always count as ordinary. For a CA certificate, `cRLSign` and `any`
+ * do too.
  */
 export function purposesText(purposes: ReadonlySet<string>, ca: boolean): string {
   const ordinaryPurposes = ca ? [...TLS_PURPOSES, ANY_PURPOSE, CRL_PURPOSE] : TLS_PURPOSES;

@@ -113,8 +113,8 @@ export function periodOf(from: number, until: number | undefined): UpdatePeriod 
 }
 
 /**
- * Returns the decoded fields `days` (the longest lifetime) and `expires` (the latest end). Returns neither if
- * any period has no end.
+ * Returns the values `days` (the longest lifetime) and `expires` (the latest end) for approval rules. Returns
+ * neither value if any period has no end.
  */
 export function lifetimeOf(periods: readonly UpdatePeriod[]): Pick<DecodedFields, 'days' | 'expires'> {
   let [days, expires] = [0, Number.NEGATIVE_INFINITY];
@@ -150,9 +150,9 @@ export function summaryOf(subject: string, claim: string, periods: readonly Upda
 }
 
 /**
- * Whether the revocation time `at` is in the future, compared with `thisUpdate`. Java and Windows accept the
- * revoked certificate until that time. A tolerance of one day applies, because CAs backdate `thisUpdate` by
- * up to several hours.
+ * Whether the revocation time `at` is more than one day after `thisUpdate`, and so counts as being in the
+ * future. Java and Windows accept a revoked certificate until its revocation time. The one day is a tolerance
+ * for CAs that backdate `thisUpdate` by several hours.
  */
 export const isPostdated = (at: number, { from }: UpdatePeriod): boolean => at > from + DAY;
 
@@ -175,7 +175,7 @@ export const POSTDATED_WARNING = 'which is after this update: some programs take
  */
 const SUMMARY_CHARACTERS = 24;
 
-/** Formats up to three serial numbers for a summary, followed by the number of those that are left out. */
+/** Formats up to three serial numbers for a summary, and says how many more there are. */
 export function serialsText(items: readonly { readonly serial: string }[]): string {
   const first = items.slice(0, 3).map(({ serial }) => serial);
   while (first.length > 1 && first.join(', ').length > SUMMARY_CHARACTERS) first.pop();

@@ -110,9 +110,11 @@ export function isShortest(content: Uint8Array): boolean {
 /**
  * Returns the names of the bits that are set in a BIT STRING.
  *
- * DER requires the string to end with its last set bit. Trailing zero bits are still accepted in two forms
- * that some CAs write: a string of whole bytes, and a key usage with all nine bits. The padding bits in the
- * last byte must be zero, because some verifiers read them too.
+ * DER requires the string to end with its last set bit. But some CAs write trailing zero bits, so two such
+ * forms are accepted: a string that fills whole bytes, and a string of exactly nine bits, which is the full
+ * length of the extension "key usage".
+ *
+ * The padding bits after the end of the string must be zero, because some verifiers read them too.
  */
 export function flagsIn(der: Uint8Array, names: readonly string[], what: string): readonly string[] {
   const [unused, ...bytes] = elementOf(der, what, TAGS.bits).content;
