@@ -1,12 +1,12 @@
 /**
  * Decides which newly enrolled passkeys a command adds to the approval policy. During the first setup, peers
- * offer their approval policies to this party, and this file also decides which of these the operator may
- * adopt.
+ * offer their approval policies to this party. This file also decides which of the offered policies the
+ * operator may adopt.
  *
  * Two parties must vouch for each passkey, so that no single party can enrol its own passkey under an
- * approver's name. The approver therefore creates the passkey at the console of one party (`offeredAt`), and
- * confirms it at the console of another (`confirmedAt`). A passkey is `invited` if the operators of these
- * parties have invited the approver to enrol it.
+ * approver's name. The approver creates the passkey at the console of one party (`offeredAt`). The passkey is
+ * *confirmed* once the approver has also used it at the console of another party (`confirmedAt`). It is
+ * *invited* if the operators of these parties have invited the approver to enrol it.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { enrolmentId } from './enrolments.js';
@@ -39,10 +39,11 @@ const isUnambiguous = (ofOneName: readonly EnrolledPasskey[]): boolean =>
  * Selects among the new, confirmed passkeys of the approver `name`. `chosen` holds the fingerprint prefixes
  * that the operator has given.
  *
- * - If some passkeys match a prefix, returns those passkeys.
- * - Otherwise returns the approver's only new passkey, or an empty list if there is none.
- * - Throws `USAGE` if that second choice is not safe: there are several new passkeys, or the only one is not
- *   invited.
+ * If some passkeys match a prefix, returns those passkeys. Otherwise:
+ *
+ * - Returns an empty list if the approver has no new passkey.
+ * - Returns the approver's only new passkey if it is invited.
+ * - Throws `USAGE` if there are several new passkeys, or if the only one is not invited.
  */
 export function passkeysOf(
   name: string,
@@ -119,8 +120,8 @@ export function classifyOffers(
     try {
       const policy = readApprovalPolicy(text, `the approval policy of ${peer}`);
       // Accept a policy that is in force at two peers, even if `enrolments` lacks its passkeys. The operators
-      // of these two peers have vouched for the passkeys. The enrolments may be gone, because a daemon
-      // deletes an enrolment once its policy contains the passkey.
+      // of these two peers have vouched for the passkeys. A missing enrolment is normal here: a daemon
+      // deletes an enrolment once the daemon's own policy contains the passkey.
       const isVouched = offers.filter(({ hash }) => hash === policy.hash).length >= 2;
       const [, unknown] = [...fingerprintsIn(policy)].find(([each]) => !seen.has(each)) ?? [];
       if (policy.people.size === 0) doubts.push(`the approval policy of ${peer} has no approvers`);

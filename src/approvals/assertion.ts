@@ -46,7 +46,8 @@ export const passkeyDecisionSchema: z.ZodType<PasskeyApproval> = z.strictObject(
 
 /**
  * This schema and the next are for approvals and rejections that arrive from peers and consoles. They refuse
- * an `until` after the year 9999. The schemas above accept it, because version 0.3.0 stored such times.
+ * an `until` after the year 9999. The two schemas above accept such a time, so that approvals stored by
+ * version 0.3.0 can still be read.
  */
 export const receivedApprovalSchema: z.ZodType<PasskeyApproval> = z.strictObject({
   ...passkeyApproval,
@@ -58,11 +59,12 @@ export const receivedDecisionSchema: z.ZodType<PasskeyApproval> = z.strictObject
 });
 
 /**
- * An operator can suspend an approver, and can later end the suspension. Ending it is called a *lifting*. The
- * challenge of an approval lists the ids of liftings, which proves that the approval was given after them.
+ * An operator can suspend an approver, and can later end the suspension. Ending it is called a *lifting*, and
+ * each lifting has an id. The challenge that the passkey signs for an approval includes these ids. This
+ * proves that the approval was given after the liftings.
  *
- * `LIFTING_ID_BYTES` is the length of one id. `MAX_LIFTINGS` is the maximum number of ids, because the
- * challenge must fit into `clientData`.
+ * `LIFTING_ID_BYTES` is the length of one id. `MAX_LIFTINGS` limits the number of ids, so that the challenge
+ * fits into `clientData`.
  */
 export const LIFTING_ID_BYTES = 6;
 export const MAX_LIFTINGS = 64;
@@ -146,9 +148,12 @@ export function checkAssertion(
 }
 
 /**
- * Verifies a rejection of the request `id` against the passkeys in `policy`. Unlike an approval, a rejection
- * may contain the hash of any policy. A rejection is final, so it must count at every party, even though the
- * parties activate a new policy at different moments. Returns and throws like {@link checkPasskeyApproval}.
+ * Verifies a rejection of the request `id` against the passkeys in `policy`. Returns and throws like
+ * {@link checkPasskeyApproval}.
+ *
+ * Unlike an approval, a rejection may contain the hash of any policy. A rejection is final, so it must count
+ * at every party. But the parties activate a new policy at different moments. If the hash had to match, some
+ * parties could ignore the rejection.
  */
 export const checkRejection = (policy: ApprovalPolicy, id: string, rejection: PasskeyApproval): PartyName =>
   checkPasskeyApproval({ ...policy, hash: rejection.policy }, id, rejection);

@@ -1,11 +1,11 @@
 /**
  * Assigns the *parts* of a request to approval rules. A part is one contract call inside a message (such as a
- * batch), or a whole message that has no inner calls. Each part must match one rule, and no rule may exceed
- * its limits.
+ * batch), or a whole message that has no inner calls. Each part must be assigned to a rule that allows it.
+ * The parts of one rule must together stay within that rule's limits.
  *
  * Only rules that have the field `allow` are considered, because other rules do not see inner calls. The
- * message around the calls, such as a Safe transaction, needs no rule of its own. A rule that matches only
- * this outer message allows none of the calls inside it.
+ * outer message that contains the calls, such as a Safe transaction, needs no rule of its own. A rule that
+ * matches only the outer message allows none of the calls inside it.
  */
 import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS } from './conditions.js';
@@ -51,8 +51,8 @@ export class CallAssigner {
   readonly #matchingRules: ReadonlyMap<RequestPart, readonly Rule[]>;
   /**
    * For each rule, the conditions that fail when all parts are evaluated together. Only these conditions are
-   * checked again for single parts. A condition that holds for all parts together also holds for any subset
-   * of them.
+   * checked again for single parts. The other conditions hold for all parts together, so they also hold for
+   * any subset of the parts.
    */
   readonly #failedConditions = new Map<Rule, typeof CONTENT_ROWS>();
 

@@ -1,7 +1,7 @@
 /**
  * The conditions that an approval rule can put on contract calls: the allowed risk flags, the paying account,
- * the function and its arguments. A risk flag marks a message that can do more than its recipient and amount
- * suggest.
+ * the called contract function and its arguments. A risk flag marks a message that can do more than its
+ * recipient and amount suggest.
  *
  * In each condition, `refusals` yields the reasons why a request fails the condition. `covers` says whether
  * one rule's value (`wide`) allows everything that another rule's value (`narrow`) allows.
@@ -31,8 +31,9 @@ export const allow = condition({
     ofEach(judged, function* ({ riskFlags }) {
       const others = riskFlags.filter((name) => !allowed?.includes(name));
       if (others.length > 0) yield `the rule does not allow ${others.join(', ')}`;
-      // A delegation gives the account the code of another contract. That contract can then do everything
-      // that the key can do, with no time limit. The rule must therefore name it in `contract`.
+      // A delegation (EIP-7702) makes the key's account run the code of a contract. That code can then do
+      // everything that the key can do, with no time limit. The rule must therefore name the contract in its
+      // field `contract`.
       else if (riskFlags.includes('delegations') && judged.rule.contract === undefined)
         yield 'the rule does not name the contract of the delegation';
     }),
@@ -48,14 +49,14 @@ export const ANY = '*';
 
 /**
  * The types of EIP-712 typed data that the key signs as an owner of a smart account, such as a Safe. The
- * smart account pays for such a message. The key must not count as the payer, even if the rule does not see
- * the calls inside the message.
+ * smart account pays for such a message, not the key. So if the decoded fields name no payer, the condition
+ * `account` below does not assume that the key pays.
  */
 const FOR_SMART_ACCOUNTS: ReadonlySet<unknown> = new Set(['SafeTx', 'SafeMessage', 'PackedUserOperation']);
 
 /**
- * The condition on the paying account. A rule covers only the key's own funds, unless this field names other
- * accounts.
+ * The condition on the paying account. A rule without this field allows payments only from the key's own
+ * account.
  */
 export const account = {
   fact: 'account' as const,
@@ -87,7 +88,7 @@ export const account = {
   }),
 };
 
-/** The only functions that a rule can match if it has no `allow` field. */
+/** The only contract functions that a rule may name in `function` if the rule has no `allow` field. */
 export const BASIC_FUNCTIONS: readonly string[] = ['transfer', 'transferFrom', 'approve', 'permit'];
 
 const functionName = textField(
@@ -193,8 +194,8 @@ export const plainName = (name: string): string => name.replace(/(^|\.)_+/g, '$1
 export const shortName = (name: string): string => plainName(name.slice(name.lastIndexOf('.') + 1));
 
 /**
- * Indexes the values of all arguments under two keys: the {@link plainName} and the {@link shortName} of the
- * argument.
+ * Indexes the values of the arguments by name. Each argument is entered under its {@link plainName} and under
+ * its {@link shortName}.
  */
 const byPlainName = memoized((given: Arguments): ReadonlyMap<string, readonly string[]> => {
   const lists = new Map<string, (readonly string[])[]>();
@@ -207,13 +208,13 @@ const byPlainName = memoized((given: Arguments): ReadonlyMap<string, readonly st
 });
 
 /**
- * Returns the values of the argument `name`. An argument with exactly this name takes precedence. Otherwise
- * the result has the values of all arguments whose {@link plainName} or {@link shortName} matches.
+ * Returns the values of the argument `name`. If an argument has exactly this name, returns only its values.
+ * Otherwise returns the values of all arguments whose {@link plainName} or {@link shortName} matches.
  *
- * There is one exception: the exact name takes no precedence if the struct `permitted` has a member of that
- * name. A Permit2 transfer has its real amount in `permitted.amount`. It can also have an extra field (the
- * witness), whose name the requester chooses. Without the exception, a witness called `amount` would hide the
- * real amount from the rule.
+ * An exact match is not preferred if the struct `permitted` has a member of the same name. This protects
+ * Permit2 transfers, whose real amount is `permitted.amount`. The requester can add a field with any name
+ * (the witness) to such a transfer. A witness called `amount` would otherwise hide the real amount from the
+ * rule.
  */
 function valuesOf(given: Arguments, name: string): readonly string[] {
   const isExact = Object.hasOwn(given, name) && !Object.hasOwn(given, `permitted.${plainName(name)}`);

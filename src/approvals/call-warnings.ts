@@ -1,8 +1,9 @@
 /**
  * Warns about approval rules for contract calls that allow more or less than their authors probably intended.
  *
- * The section `contracts` of the approval policy lists contracts, with an *entry* for each function that can
- * be decoded. An entry can also say which asset the function moves, and which argument is the recipient.
+ * The section `contracts` of the approval policy lists contracts. It has an *entry* for each contract
+ * function whose calls can be decoded. An entry can also say which asset the function moves, and which
+ * argument is the recipient.
  */
 import type { ChainId, Contract, ListedFunction } from '../content/catalog.js';
 import { signatureOf } from '../content/ethereum/function-entry.js';
@@ -47,7 +48,10 @@ export function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<
     yield `attaches coin without human approval or a daily limit: perDay counts ${asset} only`;
 }
 
-/** Functions that can be decoded for some contracts without an entry in `contracts`. */
+/**
+ * The *built-in* contract functions. For some contracts, such as tokens, calls of these functions are decoded
+ * without an entry in `contracts`.
+ */
 const BUILT_IN: ReadonlySet<string> = new Set([
   ...BASIC_FUNCTIONS,
   ...[
@@ -96,8 +100,8 @@ export function entriesOf(rule: Rule, policy: ApprovalPolicy): readonly ListedCo
 }
 
 /**
- * Returns the arguments of a function that have the type `address`, except the recipient. For each argument,
- * the result has both names that a rule can use for it, such as `params.token` and `token`.
+ * Returns the arguments of a contract function that have the type `address`, except the recipient. For each
+ * argument, the result has both names that a rule can use for it, such as `params.token` and `token`.
  */
 const addressesOf = memoized((entry: ListedFunction): readonly (readonly string[])[] =>
   [...plainTypesOf(signatureOf(entry).parameters)]
@@ -106,9 +110,9 @@ const addressesOf = memoized((entry: ListedFunction): readonly (readonly string[
 );
 
 /**
- * Warns if the rule allows any value for an address argument of these functions. Each of `entries` says that
- * its function always moves the same asset. But an address argument could select a different token, which the
- * rule's limits would not count.
+ * Warns if the rule allows any value for an address argument of the contract functions in `entries`. Each
+ * entry says that its function always moves the same asset. But an address argument could select a different
+ * token, which the rule's limits would not count.
  */
 export function* unrestrictedAddressWarnings(
   rule: Rule,
@@ -140,8 +144,8 @@ function* warningsOfEntries(rule: Rule, policy: ApprovalPolicy): Generator<strin
   if (kind !== undefined && !kind.includes('ethereum') && rule.account === undefined) return;
   const lacks = (field: 'asset' | 'to'): boolean =>
     rule[field] !== undefined && entries.every((entry) => entry[field] === undefined);
-  // start-warnings.ts already gives this warning for a rule that names a contract and whose asset is the
-  // native coin.
+  // Skip this warning if the rule names a contract and its asset is the chain's native coin.
+  // start-warnings.ts already warns about that case.
   if (lacks('asset') && !(isForCoin(rule, policy) && contract !== undefined))
     yield 'names an asset, and no entry of its functions does: add asset and amount to the entry in contracts';
   if (

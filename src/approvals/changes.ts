@@ -33,8 +33,8 @@ const ofItems =
     itemDifferences(plural, itemsOf(before), itemsOf(after));
 
 /**
- * Returns a function that takes the name of a group or list, and says in words which rules refer to it. A
- * rule refers to a group or list as `@name`. `textsOf` returns the values of a rule in which to look for such
+ * Returns a function that takes the name of a group or list, and says in words which rules refer to that
+ * group or list. A reference has the form `@name`. `textsOf` returns the strings of a rule that may be such
  * references.
  */
 function usedBy(
@@ -222,8 +222,8 @@ export const stillSuspended = (person: string): string =>
  * Returns the warnings for a policy change. These are the dangers of the change itself, and the warnings that
  * apply to `after` but not to `before`.
  *
- * `suspended` lists approvers who are still suspended although they are not in the policy in force. A change
- * that adds one of them gets a warning.
+ * An approver's suspension continues after the approver is removed from the policy. `suspended` lists such
+ * approvers. A change that adds one of them again gets a warning.
  */
 export function newWarnings(
   before: ApprovalPolicy,

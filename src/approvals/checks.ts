@@ -32,8 +32,9 @@ const membersOf = memoized(({ groups }: ApprovalPolicy, ...of: string[]) => [
  * Returns the number of different consoles at which a rule needs approvals. The default is two, or
  * `approvals` if that is less.
  *
- * With only one console, a single compromised party would be enough. It could submit a harmful request, and
- * its console could show the approvers a harmless request while their passkeys sign the harmful one.
+ * If one console were enough, a single compromised party could trick the approvers. The party could submit a
+ * harmful request, and show a harmless one at its console. The approvers' passkeys would then sign the
+ * harmful request.
  */
 export const consolesOf = ({ approvals, consoles }: Pick<Rule, 'approvals' | 'consoles'>): number =>
   consoles ?? Math.min(2, approvals);
@@ -65,9 +66,9 @@ export function* problemsOf(policy: ApprovalPolicy): Generator<ConfigProblem> {
 }
 
 /**
- * The maximum number of values and approvers in all rules together, after lists and groups are expanded. This
- * is enough for a list of 3,000 addresses in every rule. Without a limit, a peer could propose a short file
- * that expands to a hundred million values.
+ * The maximum number of values and approvers in all rules together, after each reference (`@name`) is
+ * replaced by the items of its list or group. This is enough for a list of 3,000 addresses in every rule.
+ * Without a limit, a peer could propose a short file that expands to a hundred million values.
  */
 const MAX_EXPANDED_VALUES = 300_000;
 
@@ -246,7 +247,7 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
 const LIST_CONDITIONS = CONTENT_ROWS.filter(({ lists }) => lists !== undefined).map(({ field }) => field);
 const ADDRESSES = CONTENT_ROWS.filter(({ lists }) => lists === 'addresses').map(({ field }) => field);
 
-/** The conditions that accept the placeholder `@own`, which stands for the sender's own address. */
+/** The conditions that accept the placeholder `@own`, which stands for the address of the paying account. */
 const WITH_OWN: readonly ConditionName[] = [...ADDRESSES, 'arguments'];
 
 type ConditionFields = { readonly [K in ConditionName]?: unknown };
@@ -366,8 +367,8 @@ export function* checksumProblems({ lists, tokens, rules, tests }: ApprovalPolic
     new Set(rules.flatMap((rule) => fields.flatMap((name) => textsOf(rule, name))));
   const [named, namedForAddresses] = [namedBy(LIST_CONDITIONS), namedBy(ADDRESSES)];
   for (const [list, items] of lists) {
-    // If the rules never use this list for addresses, it holds other values, such as user names or JWT
-    // subjects. Such a value can look like a Base58 address by chance. In such a list, check only the items
+    // A list that rules use, but never in an address field, holds other values, such as user names or JWT
+    // subjects. Such a value can look like a Base58 address by chance. So in that list, check only the items
     // that are clearly addresses: those that start with `0x` or `bc1`.
     const holdsOtherValues = named.has(`@${list}`) && !namedForAddresses.has(`@${list}`);
     for (const [index, item] of items.entries())

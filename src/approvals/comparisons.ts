@@ -35,7 +35,7 @@ export function isSubset(some: readonly string[] | undefined, all: readonly stri
 /**
  * Defines how to compare a value in a rule with a value in a request. `allowed` converts the rule's value
  * into a list of normalised strings, and `forms` does the same for the request's value. The two values match
- * if the two lists have a string in common.
+ * if the two lists have a string in common, or if a name pattern matches (see `hasPatterns`).
  */
 export interface ValueComparison {
   readonly allowed: (text: string, lists: NamedLists) => readonly string[];
@@ -46,8 +46,8 @@ export interface ValueComparison {
 export const exactly: ValueComparison = { allowed: (text) => [text], forms: (value) => [value] };
 /**
  * Compares addresses. If an address in a rule has a wrong checksum, it matches nothing, because it is
- * probably mistyped. A new policy with such an address is refused, but a policy that is already in force may
- * contain one.
+ * probably mistyped. A new policy with such an address is refused, but an earlier version of ecdsa-mpc may
+ * have accepted the policy that is in force.
  */
 export const asAddress: ValueComparison = {
   allowed: (text, lists) => (isMistyped(lists, text) ? [] : [normalizedAddress(text) ?? text]),
@@ -69,8 +69,9 @@ function asNames(caseless?: RegExp): ValueComparison {
 const asName = asNames();
 const asServerName = asNames(/^[\w*.-]+$/);
 /**
- * Compares the names in a certificate that is not just for a TLS server, such as a client certificate. Domain
- * names are case-insensitive. A name without a dot may be a user name, so it stays case-sensitive.
+ * Compares the names in a certificate whose purposes are not limited to TLS servers, such as a client
+ * certificate. Domain names are case-insensitive. A name without a dot may be a user name, so it stays
+ * case-sensitive.
  */
 const asCertificateName = asNames(/^[\w*-]+\.[\w*.-]+$/);
 /**
@@ -100,10 +101,12 @@ export const asValue: ValueComparison = {
 };
 const isHex = (text: string): boolean => /^0x[0-9a-fA-F]*$/.test(text);
 /**
- * Compares the purposes (extended key usages) of certificates. A rule that allows `ANY_PURPOSE` also allows
- * the TLS purposes, because a certificate with `ANY_PURPOSE` works for TLS anyway. Such a certificate does
- * not work for everything: for example, it cannot sign OCSP responses. A rule must therefore list all other
- * purposes explicitly.
+ * Compares the purposes (extended key usages) of certificates. A certificate that names no purpose has
+ * `ANY_PURPOSE`. Such a certificate works for TLS, so a rule that allows `ANY_PURPOSE` also allows the TLS
+ * purposes.
+ *
+ * Despite its name, `ANY_PURPOSE` does not work for everything, for example not for signing OCSP responses. A
+ * rule must therefore list all other purposes explicitly.
  */
 export const asPurpose: ValueComparison = {
   allowed: (text) =>
@@ -112,9 +115,9 @@ export const asPurpose: ValueComparison = {
 };
 
 /**
- * A cache of the values that each condition allows, with lists expanded. A list can be long, and a request
- * can have many recipients to check against it. Without the cache, even a request that nobody has approved
- * could cause a lot of work.
+ * A cache of the values that each condition allows, with each `@name` replaced by the items of its list. A
+ * list can be long, and a request can have many recipients. Without the cache, the list would be processed
+ * again for each recipient. Even a request that nobody has approved could then cause a lot of work.
  */
 const allowedValuesCache = memoized(
   (_: ValueComparison) => new WeakMap<readonly string[], ReadonlySet<string>>(),
@@ -151,8 +154,8 @@ export function allows(
 const distinctCache = new WeakMap<readonly string[], ReadonlySet<string>>();
 
 /**
- * Returns `values` without duplicates. The result is cached, because all rules evaluate the same list of
- * recipients again and again while a request waits.
+ * Returns `values` without duplicates. The result is cached, because a request's list of recipients is
+ * evaluated by every rule, and repeatedly while the request waits for approvals.
  */
 export function distinct(values: readonly string[]): ReadonlySet<string> {
   const once = distinctCache.get(values) ?? new Set(values);
@@ -162,7 +165,10 @@ export function distinct(values: readonly string[]): ReadonlySet<string> {
 
 export const NO_LISTS: NamedLists = new Map();
 
-/** The placeholder for the paying account. A list named `own` in the policy overrides it. */
+/**
+ * The placeholder for the address of the paying account. If the policy has a list named `own`, `@own` refers
+ * to that list instead.
+ */
 export const OWN = '@own';
 
 export const meansOwn = (text: string, lists: NamedLists): boolean =>
@@ -179,8 +185,8 @@ const isOwn = (
   allowed.some((text) => meansOwn(text, lists));
 
 /**
- * Yields a reason if `value` is unknown or is not among the `allowed` values. `own` is the address that
- * {@link OWN} refers to.
+ * Yields a reason for refusing the request if `value` is unknown or is not among the `allowed` values. Yields
+ * nothing if `allowed` is undefined. `own` is the address that {@link OWN} refers to.
  */
 export function* mustBeOne(
   title: string,

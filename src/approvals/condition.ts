@@ -34,8 +34,8 @@ export interface ConditionRequest {
   /** The key id, in hex. */
   readonly key?: string | undefined;
   /**
-   * The name of the key, which is compared with a rule's `key` field. `namesOf` in key-names.ts determines
-   * it.
+   * The name of the key, as `namesOf` in key-names.ts determines it. This name is compared with a rule's
+   * `key` field.
    */
   readonly keyName?: string | undefined;
   readonly messages: readonly RuleMessage[];
@@ -82,8 +82,9 @@ export interface ConditionContext {
    */
   readonly spent: (rule: string, sum: TotalName) => string;
   /**
-   * A transaction can replace earlier ones that use the same nonce or input. For each message, this list
-   * gives the amounts of those earlier transactions, which already count towards the daily limits.
+   * A transaction can replace earlier transactions that use the same nonce or Bitcoin input. For each message
+   * of the request, this list gives the amounts of the transactions that the message replaces. Those amounts
+   * already count towards the daily limits.
    */
   readonly replaced?: readonly (ReplacedTotals | undefined)[] | undefined;
 }
@@ -107,14 +108,14 @@ export interface RuleCondition<V, S extends z.ZodType = z.ZodType> {
     rules: { readonly wide: RelatedRuleFields; readonly narrow: RelatedRuleFields },
   ): boolean;
   /**
-   * Set if the field may refer to the named lists of the approval policy, as in `@payees`. The value says
+   * Set if the field may refer to the named lists of the approval policy, as in `@payees`. This property says
    * whether those lists hold addresses or other strings.
    */
   readonly lists?: 'texts' | 'addresses';
   /**
    * True if the condition limits what a signature can be used for, as `names` does for a certificate. A
-   * condition on the message type or the contract is not such a limit, because the message may still move any
-   * amount. warnings.ts uses this flag to find rules that have neither approvers nor a limit.
+   * condition on the message type or the contract does not count, because the message could still move any
+   * amount. warnings.ts uses this flag to warn about rules that need no approvers and limit nothing.
    */
   readonly narrowsUse?: true;
 }
@@ -146,10 +147,13 @@ type FactOf<T> = {
 }[keyof DecodedFields];
 
 /**
- * Returns a function that defines a condition on one decoded field (`fact`) of a message. In a rule, such a
- * condition is a list of allowed strings. `mustBe` compares the decoded field with that list. `title` is the
- * name of the decoded field in the reasons for a refusal. `example` is the schema of the decoded field in a
- * policy's tests.
+ * The common code of {@link oneText} and {@link allTexts}, which define a condition on one decoded field of a
+ * message. In a rule, such a condition is a list of allowed strings.
+ *
+ * - `example` is the schema of the decoded field in a policy's sample requests (`tests`).
+ * - `mustBe` compares the decoded field with the allowed strings.
+ * - `fact` is the name of the decoded field.
+ * - `title` is what the reasons for a refusal call the decoded field.
  */
 const onTexts =
   <T>(

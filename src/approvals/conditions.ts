@@ -1,11 +1,11 @@
 /**
- * The table of all conditions that an approval rule can have, with one row for each. Schemas, checks,
- * warnings and the evaluation of rules are all derived from this table, so a rule cannot have a condition
- * that is never evaluated. Each condition also needs an English description in sentences.ts.
+ * The table of all conditions that an approval rule can have, with one row for each. The schema of a rule and
+ * the evaluation of a rule are both derived from this table. So a rule cannot have a condition that is never
+ * evaluated. Each condition also needs an English description in sentences.ts.
  *
- * In each row, `refusals` yields the reasons why a request fails the condition. A condition fails if the
- * decoded field that it checks is unknown. `covers` says whether one rule's value (`wide`) allows everything
- * that another rule's value (`narrow`) allows.
+ * In each row, `refusals` yields the reasons why a request fails the condition. If a rule restricts a value,
+ * such as the recipient, a request in which that value is unknown fails. `covers` says whether one rule's
+ * value (`wide`) allows everything that another rule's value (`narrow`) allows.
  */
 
 import { z } from 'zod';
@@ -83,9 +83,9 @@ export const REQUEST_CONDITIONS = {
  * Makes the compiler check that every decoded field of a message has a row with the same name. The row's
  * `example` is the schema of that field in the sample requests (`tests`) of a policy.
  *
- * Three decoded fields have no row of their own: `expires` is checked by `days`, `revokedFrom` by `statuses`,
- * and `servers` by `host`. The `Record` at the end adds the conditions that do not belong to a single decoded
- * field.
+ * Three decoded fields have no row of their own. The row `days` checks `expires`, the row `statuses` checks
+ * `revokedFrom`, and the row `host` checks `servers`. The `Record` at the end adds the conditions that do not
+ * belong to a single decoded field.
  */
 export type ContentConditions = {
   readonly [K in Exclude<
@@ -172,6 +172,7 @@ export const CONTENT_CONDITIONS = {
     refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<string> =>
       recipients.refusals(
         wanted,
+        // Skip Solana transactions that only cancel a payment, because they have no recipient.
         judged.parts.some(isCancellation)
           ? { ...judged, parts: judged.parts.filter((part) => !isCancellation(part)) }
           : judged,
@@ -320,7 +321,7 @@ export const ruleShapeOf = <T extends ConditionTable>(table: T) =>
     [K in keyof T]: T[K]['schema'];
   };
 
-/** The schemas of the decoded fields, as they are written in the request of a policy test. */
+/** The schemas of the decoded fields, as they are written in the sample requests (`tests`) of a policy. */
 export const EXAMPLE_FACTS = Object.fromEntries(
   Object.values(CONTENT_CONDITIONS).flatMap((row) => ('fact' in row ? [[row.fact, row.example]] : [])),
 ) as { [K in keyof ContentConditionTable & keyof DecodedFields]: ContentConditionTable[K]['example'] };

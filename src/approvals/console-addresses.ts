@@ -1,7 +1,7 @@
 /**
- * Checks that one passkey can work at all consoles (WebAuthn Level 3, §5.1.3). These checks run only when a
- * console gets a new address. They do not run when an approval policy is loaded, because the policy in force
- * must always load.
+ * Checks that one passkey can work at all consoles (WebAuthn Level 3, §5.1.3). These checks are for new
+ * console addresses. They are not applied when an approval policy is parsed, because they must not stop the
+ * policy in force from loading.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
@@ -11,8 +11,8 @@ import { commonDomain } from './draft.js';
 /** Debian, Ubuntu and Fedora keep the Public Suffix List here. */
 const SYSTEM_SUFFIXES = '/usr/share/publicsuffix/public_suffix_list.dat';
 /**
- * Patterns for top-level domains and the most common other public suffixes, for machines that lack the Public
- * Suffix List.
+ * Patterns for top-level domains and for the most common other public suffixes, such as `co.uk`. They are the
+ * fallback for machines that lack the Public Suffix List.
  */
 const COMMON_SUFFIXES = [
   /^[^.]+$/,

@@ -23,8 +23,8 @@ export interface PolicyItem {
   /** Returns one phrase for each property of the item. */
   readonly phrases: () => readonly string[];
   /**
-   * Returns a description of the whole item. If it is defined, an added or removed item is described with it
-   * instead of with `phrases`.
+   * Returns a description of the whole item. If this function is defined, it describes an added or removed
+   * item in place of `phrases`.
    */
   readonly whole?: () => string;
   /** Returns the consequences of adding the item. */

@@ -17,16 +17,16 @@ export interface NewPasskey {
 const DEFAULT_APPROVALS = 2;
 
 /**
- * The conditions that the two payment rules below share. They allow the recipients in the list `payees`, and
- * the key's own address (`@own`). The own address is needed because a stuck transaction is replaced by a
- * payment from the key to itself.
+ * The conditions that both payment rules below have. They allow the recipients in the list `payees`, and the
+ * key's own address (`@own`). To cancel a stuck transaction, the key replaces it with a payment to its own
+ * address.
  */
 const PAYMENT = { operation: 'sign', to: ['@payees', '@own'] };
 
 /**
  * The default rules for signing. There is deliberately no rule that allows every message, because such a rule
- * would also allow payments without limits. The default rules for managing keys and the policy (see
- * config/operations.ts) need as many approvers as these rules.
+ * would also allow payments without limits. The default rules for managing keys and the policy are in
+ * config/operations.ts.
  */
 const SIGN_RULES = [
   { name: 'texts and files', operation: 'sign', kind: ['text', 'bytes'] },
@@ -58,7 +58,8 @@ export const enrolmentDraft = (consoles: ReadonlyMap<PartyName, string>): string
   textOf({ ...headOf(consoles), rules: [] });
 
 /**
- * Returns the text of the first policy. It has no approvers yet: they enrol at the consoles that it names.
+ * Returns the text of the first policy. It has no approvers yet. They will enrol their passkeys at
+ * `consoles`.
  */
 export function firstDraft(
   consoles: ReadonlyMap<PartyName, string>,

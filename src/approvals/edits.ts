@@ -1,10 +1,11 @@
 /**
- * The common changes to an approval policy, used by commands and by the console's forms. Each function takes
- * the text of the policy in force, and returns the validated text of the next policy. Everything that the
- * change does not affect stays exactly as its authors wrote it.
+ * The common edits of an approval policy, used by commands and by the console's forms. Each edit takes the
+ * text of a policy, and returns the validated text of the next policy. Everything that the edit does not
+ * affect stays exactly as its authors wrote it.
  *
- * Each function throws `USAGE` if the change makes no sense or makes a rule impossible to satisfy. It throws
- * `CONFIG` if the next policy is invalid or one of its tests fails.
+ * An edit throws `USAGE` if the change makes no sense or makes a rule impossible to satisfy. It throws
+ * `CONFIG` if the next policy is invalid, or if one of the policy's tests (sample requests with an expected
+ * decision) fails.
  */
 
 import { show } from '../config/json-file.js';
@@ -102,7 +103,9 @@ export interface NewApprover {
   /** The passkeys that the approver has enrolled. */
   readonly passkeys: readonly Passkey[];
   readonly groups?: readonly string[] | undefined;
-  /** The parties that the approver operates. The approver cannot approve the requests of these parties. */
+  /**
+   * The parties that the approver operates. The approver cannot approve requests that start at these parties.
+   */
   readonly asks?: readonly PartyName[] | undefined;
 }
 
@@ -135,9 +138,9 @@ export const addApprover: PolicyTextEdit<NewApprover> = edit(
 );
 
 /**
- * Removes an approver from the policy, including its groups and rules. The policy's tests (sample requests)
- * may also name the approver. Such a test gets another approver with the same permissions instead. If there
- * is no such approver, the test is removed.
+ * Removes an approver from the policy, and from all groups and rules that name the approver. The policy's
+ * tests may also name the approver. Such a test gets another approver with the same permissions instead. If
+ * there is no such approver, the test is removed.
  */
 export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((policy, { name }) => {
   if (!policy.people.has(name))
@@ -231,8 +234,8 @@ export const addPayee: PolicyTextEdit<NewPayee> = edit((policy, { address, name,
       `${address} is in the list ${list} already`,
       'for another name, remove the recipient first',
     );
-  // A name must belong to one address only, because approvers rely on it and a recipient can be removed by
-  // name.
+  // A name must belong to one address only. Approvers recognise a recipient by its name, and `removePayee`
+  // also finds a recipient by its name.
   const namesake = [...policy.names].find(
     ([other, its]) => isSameName(its, name) && !isSameAddress(other, address),
   );
@@ -366,8 +369,8 @@ export function checkParty({ consoles }: ApprovalPolicy, party: PartyName): void
 }
 
 /**
- * Adds the console of a party, so that approvals given there count. If the party already exists, its address
- * is replaced.
+ * Adds the console of a party, so that approvals given at that console count. If the policy already has a
+ * console for the party, the console's address is replaced.
  */
 export const addParty: PolicyTextEdit<{ readonly name: PartyName; readonly console: string }> = edit(
   ({ text, consoles }, { name, console: address }) => {

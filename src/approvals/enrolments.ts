@@ -3,13 +3,14 @@
  * information, and each stores it in `people.json`.
  *
  * An approver creates a passkey at the console of one party, and then uses it at the console of a second
- * party. Each of the two parties reports this *first use* to all parties. Two reports are needed, so that no
- * single party can enrol its own passkey under an approver's name.
+ * party. At each of the two consoles, this is the passkey's *first use*, and the console's party reports it
+ * to all parties. Two reports are needed, so that no single party can enrol its own passkey under an
+ * approver's name.
  *
- * Anyone who enrols can claim any name. Each party therefore also reports whether the passkey is *invited*:
- * whether the party's operator has invited the approver to enrol it. An invitation can be withdrawn, and a
- * withdrawal is permanent. A command adds an uninvited passkey to the policy only if the operator gives its
- * fingerprint.
+ * Anyone who enrols can claim any name. Each report therefore also says whether the passkey is *invited*,
+ * which means that the reporting party's operator has invited the approver to enrol it. A command adds an
+ * uninvited passkey to the policy only if the operator gives its fingerprint. Once a passkey's invitation is
+ * withdrawn, the passkey stays uninvited.
  */
 import { z } from 'zod';
 import { toHex } from '../core/bytes.js';
@@ -28,8 +29,8 @@ export { approverField, firstUse, passkeyField };
 
 /**
  * The suspension of an approver, as versions up to 0.3 stored it. `by` is the party that issued the
- * suspension, and `times` counts how often that party did so. The states `lifted` and `ignored` were set by
- * this party's operator.
+ * suspension, and `times` counts how often that party issued it. The state is `stands`, unless this party's
+ * operator has ended the suspension (`lifted`) or chosen to ignore it (`ignored`).
  */
 const suspensionSchema = z.strictObject({
   person: approverField,
@@ -58,8 +59,8 @@ export const enrolmentId = (person: string, { id, algorithm, key }: Passkey): st
   toHex(hash('enrolment', [person, id, BigInt(-algorithm), key]));
 
 /**
- * A first use as it is stored. `invited` is missing in files from versions up to 0.4, which let every
- * signed-in approver enrol under any name.
+ * A first use as it is stored. `invited` is missing in files from versions up to 0.4. Those versions let
+ * every signed-in approver enrol under any name, so a missing value counts as false.
  */
 const storedUse = firstUse.extend({ invited: z.boolean().optional() });
 export type FirstUse = z.output<typeof storedUse>;
@@ -80,8 +81,8 @@ const secondVersion = peopleSchema
   .transform((file): PeopleFile => ({ ...file, version: 3 }));
 
 /**
- * Converts a file of version 1. There, `suspended` lists the approvers that each party has suspended.
- * `trusted` lists the approvers whose suspension this party's operator has lifted.
+ * Converts a file of version 1. In that version, `suspended` lists the approvers that each party has
+ * suspended. `trusted` lists the approvers whose suspension this party's operator has ended.
  */
 const firstVersion = z
   .strictObject({
@@ -172,18 +173,19 @@ export class Enrolments {
     const fingerprint = enrolmentId(person, passkey);
     const before = this.#uses.get(party) ?? [];
     if (before.some((each) => enrolmentId(each.person, each.passkey) === fingerprint)) {
-      // The first use is already known. But `party` may have withdrawn the invitation since then, because a
-      // proposed policy with this passkey was rejected. This party may have missed that rejection.
+      // The first use is already known, but its invitation may have changed. `party` withdraws the invitation
+      // if a proposed policy with this passkey is rejected. The local daemon may have missed that rejection,
+      // so it takes over the withdrawal here.
       if (!use.invited) this.withdrawInvitations(new Set([fingerprint]));
       return fingerprint;
     }
     if (keyOf(passkey) === undefined)
       throw new MpcError('FORBIDDEN', `the new passkey of ${person} has no valid public key`);
     const people = new Map([[person, { passkeys: [passkey], asks: [] }]]);
-    // While the consoles move to a new domain (`policy.next`), approvers enrol passkeys for that domain.
-    // Accept the proof of such a passkey whichever policy hash it contains. The policy can change several
-    // times during a move. If the hash had to match, a party that receives the proof after a change would
-    // never learn the passkey.
+    // While the consoles move to a new domain (`policy.next`), approvers enrol passkeys for that domain. The
+    // proof of such a passkey may contain the hash of any policy, because the policy can change several times
+    // during a move. If the hash had to match, a party that receives the proof after a change would never
+    // learn the passkey.
     const site =
       policy.next && !isForDomain(proof, policy.rpId) ? { ...policy.next, hash: proof.policy } : policy;
     const console = checkPasskeyApproval({ ...policy, ...site, people }, fingerprint, proof);
@@ -194,8 +196,8 @@ export class Enrolments {
   }
 
   /**
-   * Marks the passkeys with these fingerprints as not invited. Returns the changed first uses of this party's
-   * own console, so that the caller can report them to the peers.
+   * Marks the passkeys with these fingerprints as not invited. Returns those changed first uses that took
+   * place at this party's own console, so that the caller can report them to the peers.
    */
   withdrawInvitations(fingerprints: ReadonlySet<string>): readonly FirstUse[] {
     const needsWithdrawal = ({ person, passkey, invited = false }: FirstUse): boolean =>

@@ -16,7 +16,8 @@ import { evaluatePolicy, type PolicyEvaluation, type RuleVerdict } from './rules
 
 /**
  * Parses a new approval policy, and checks that it has no flaws. `shown` is the name of the file in error
- * messages. Throws `CONFIG` with one line that names the field or test and the fix.
+ * messages. Throws `CONFIG` with a one-line message that names the faulty field or test, and says how to fix
+ * it.
  */
 export function readApprovalPolicy(content: string, shown: string): ApprovalPolicy {
   const policy = parseAcceptedPolicy(content, shown);
@@ -30,8 +31,8 @@ export function checkFlawless(policy: ApprovalPolicy, shown: string): void {
 }
 
 /**
- * Yields the addresses with a wrong checksum, and the tests whose decision differs from the expected one. A
- * policy that an earlier version has accepted may have such flaws, and stays in force despite them.
+ * Yields the addresses with a wrong checksum, and the tests whose decision differs from the expected one. An
+ * earlier version of ecdsa-mpc may have accepted a policy with such flaws. That policy stays in force.
  */
 export function* flawsOf(policy: ApprovalPolicy): Generator<ConfigProblem> {
   yield* checksumProblems(policy);

@@ -23,9 +23,8 @@ import type { VerifiedApproval } from './rules.js';
 const { person, ...assertion } = passkeyAssertion;
 
 /**
- * The fields that identify a freeze. They include the approver (`person`). Otherwise somebody could make a
- * freeze with the same `id` as another approver's freeze, and the lifting of the copy would also end the
- * original.
+ * The fields that identify a freeze. They include the approver (`person`). Otherwise approver bea could make
+ * a freeze with the same `id` as ann's freeze. Lifting bea's freeze would then also end ann's.
  */
 export const freezeNameSchema = z.strictObject({ key: shortId, person, id: shortId });
 export type FreezeName = z.output<typeof freezeNameSchema>;
@@ -45,8 +44,8 @@ export const liftingSchema = freezeNameSchema.extend({
   noteHash: assertion.policy.nullable(),
   approvals: z.array(passkeyApprovalSchema).min(1).max(64),
   /**
-   * The signatures with which parties confirm that they have committed to the request (see gate-records.ts).
-   * Liftings from version 0.3 do not have this field.
+   * The signatures with which parties confirm that the request has passed their last check (see
+   * gate-records.ts). Liftings from version 0.3 do not have this field.
    */
   gateRecords: gateRecords.exactOptional(),
 });
@@ -80,8 +79,8 @@ export function checkFreeze(policy: ApprovalPolicy, freeze: ApproverFreeze): voi
 }
 
 /**
- * Returns the line that identifies the freeze in the `items` of an `unfreeze` request. The request id is
- * computed from these items.
+ * Returns the line that identifies the freeze in an `unfreeze` request. The line is the only entry in the
+ * request's `items`, which go into the request id.
  */
 export function unfreezeItem(name: FreezeName): string {
   const text = textOfName(name);
@@ -152,7 +151,7 @@ export const freezeRecord = (
 
 /**
  * Builds the audit record of a lifting. If this party took no part in the `unfreeze` request, `parties` lists
- * the peers that reported it.
+ * the peers that reported the lifting.
  */
 export function liftingRecord(
   lifting: FreezeLifting,

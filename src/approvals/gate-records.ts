@@ -1,10 +1,10 @@
 /**
  * Verifies gate records. The *gate* is the last check that a party makes before it commits to a request. A
- * *gate record* is the party's signature that confirms that the request has passed this check.
+ * *gate record* is a signature with which the party confirms that the request has passed this check.
  *
- * A policy change or an `unfreeze` request takes effect only with gate records from a majority of the
- * parties. That majority must include the initiator. Approvals alone are not enough, because a request can be
- * cancelled after it was approved.
+ * Approvals alone do not prove that a request was carried out, because a request can be cancelled after it
+ * was approved. So a policy change or an `unfreeze` request also needs gate records from a majority of the
+ * parties, including the initiator. {@link isCommittedByMajority} describes the one exception.
  */
 import { type ClusterConfig, partiesOf } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
@@ -18,13 +18,13 @@ export { gateRecords as gateRecordsSchema } from '../storage/audit/fields.js';
 export const gateDigest = (id: string): Uint8Array => hash('gate record', [id]);
 
 /**
- * Whether a majority of the parties has committed to the request. A gate record counts only if it was signed
- * with the party's current certificate.
+ * Whether a majority of the parties, including the initiator `from`, has committed to the request. A gate
+ * record counts only if it was signed with the party's current certificate.
  *
- * `senders` are the peers that have told this party directly that the request has taken effect at their end.
- * Such a report counts like a gate record of that peer. If a majority has reported, not even the initiator's
- * gate record is needed. Reports are accepted because valid gate records can be missing: a party may have
- * renewed its certificate since, or may run an old version that makes no gate records.
+ * A valid gate record can be missing: a party may have renewed its certificate after signing, or may run an
+ * old version that makes no gate records. So a peer's direct report that the request has taken effect counts
+ * like that peer's gate record. `senders` are the peers that have sent such a report. If they alone are a
+ * majority, the initiator is not needed.
  */
 export function isCommittedByMajority(
   { cluster, identity }: { readonly cluster: ClusterConfig; readonly identity: PartyIdentity },
@@ -55,9 +55,11 @@ export const genuineRecords = (
   );
 
 /**
- * Checks the gate records in one record of the audit log, and returns the problem if there is one. This
- * function cannot check who issued the certificates, because an audit log does not name the CA. It cannot
- * check that the signers are a majority, because the log does not list all parties.
+ * Checks the gate records in one entry of the audit log, and returns the problem if there is one. Two things
+ * cannot be checked from a log:
+ *
+ * - Who issued the signers' certificates. The log does not name the CA.
+ * - Whether the signers are a majority. The log does not list all parties.
  */
 export function problemOfGateRecords(record: AuditRecord): string | undefined {
   if (record.event !== 'approval-policy' && record.event !== 'unfreeze') return undefined;

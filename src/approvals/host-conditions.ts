@@ -23,9 +23,9 @@ const literally: ValueComparison = { allowed: asHost.allowed, forms: asHost.form
 function isNamed(server: string, wanted: readonly string[], lists: NamedLists): boolean {
   const isWanted = (name: string): boolean => {
     if (isHashed(name)) return itemsOf(wanted, lists).some((text) => isHashOf(name, text));
-    // A name in `known_hosts` can itself be a pattern. There, `*.example.com` also covers `a.b.example.com`,
-    // while a `*` in a rule matches only one label. So a pattern in the rule must not match a pattern from
-    // `known_hosts`: the rule must contain exactly the same text.
+    // A name in `known_hosts` can itself be a pattern, and can match more than the same pattern in a rule. In
+    // `known_hosts`, `*.example.com` also matches `a.b.example.com`. In a rule, it matches only names such as
+    // `a.example.com`. So if `name` is a pattern, the rule must contain exactly the same text.
     return allows(wanted, name, lists, isHostPattern(name) ? literally : asHost);
   };
   return allows(wanted, server, lists, literally) || server.split(',').some(isWanted);
@@ -47,11 +47,12 @@ function serverCondition<K extends 'host' | 'claimedHost'>(fact: K, title: strin
           yield `the ${title} is not known`;
           return;
         }
-        // It is also enough if the rule contains exactly the text of `host`. That text is the full list of
-        // names from `known_hosts`, or the fingerprint of the host key if all its names are hashed.
+        // The rule also matches if it contains exactly the text of `host`. That text lists all names that
+        // `known_hosts` has for the host key. If all these names are hashed, the text is the host key's
+        // fingerprint.
         if (allows(wanted, host, lists, literally)) return;
-        // The sample requests in a policy's `tests`, and older audit logs, have no `servers` field. There,
-        // `host` lists the servers, separated by spaces.
+        // The sample requests in a policy's `tests`, and older audit logs, have no `servers` field. In those
+        // cases, `host` lists the servers, separated by spaces.
         const servers = facts.servers ?? host.split(' ');
         const other = servers.find((server) => !isNamed(server, wanted, lists));
         if (other === undefined) return;

@@ -67,8 +67,8 @@ const indentUnitOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ??
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
 /**
  * Matches a `"name": "…"` member of an approval policy. Such a member holds a display name, or the title of a
- * rule or test. The first alternative consumes whole `arguments` objects, so that nothing inside them
- * matches: there, `name` is an argument of a contract call.
+ * rule or test. Inside an `arguments` object, however, `name` is an argument of a contract call. The first
+ * alternative of the pattern consumes whole `arguments` objects, so that their members do not match.
  */
 const NAME = new RegExp(
   String.raw`"arguments"\s*:\s*\{(?:${STRING}|[^{}"]|\{[^{}]*\})*\}|("name"[ \t\n]*:[ \t\n]*)(${STRING})`,
@@ -76,8 +76,8 @@ const NAME = new RegExp(
 );
 
 /**
- * Replaces the display names and titles in the text with spaces. Only these may contain non-ASCII characters,
- * so the result must be pure ASCII for a valid approval policy.
+ * Replaces the display names and titles in the text with spaces. They are the only places where an approval
+ * policy may contain non-ASCII characters. So for a valid policy, the result is pure ASCII.
  */
 export const withoutNames = (text: string): string =>
   text.replace(NAME, (all, label?: string, name = '') => (label ? label + ' '.repeat(name.length) : all));

@@ -1,8 +1,8 @@
 /**
  * Determines the key names against which approval rules are matched. A rule that names a key, such as
  * `treasury`, applies to whichever key has that name. Renaming a key can therefore put it under different
- * rules, just as a policy change can. So the approvers who can change the policy must also agree to such a
- * renaming.
+ * rules, just as a policy change can. So if a rule mentions the old or the new name, the renaming also needs
+ * the approvals that a policy change needs.
  */
 
 import { OPERATION_ROWS, type OperationName } from '../config/operations.js';
@@ -19,13 +19,13 @@ export interface KeyNames {
 }
 
 /**
- * Returns the key names of a request, as this party sees them. `stored` holds this party's attributes of the
- * key, if it has a share. `after` is the name that the request gives the key: `null` for no name, or
- * undefined if the request does not change the name.
+ * Returns the key names of a request, as this party sees them. `stored` holds the key's attributes at this
+ * party, and is undefined if this party has no share. `after` is the name that the request gives the key:
+ * `null` for no name, or undefined if the request does not change the name.
  *
- * A party that becomes a new holder has no stored name, so it trusts the name in the request. This is safe,
- * because a resharing needs a quorum of the existing holders. Each of them refuses the resharing if the name
- * in the request differs from its own stored name.
+ * A party that becomes a new holder in a resharing has no stored name, so it trusts the name in the request.
+ * This is safe, because the resharing also needs a quorum of the existing holders. Each existing holder
+ * refuses if the name in the request differs from the name that it has stored.
  */
 export function namesOf(
   stored: Pick<KeyAttributes, 'name'> | undefined,
@@ -43,18 +43,18 @@ export function namesOf(
 }
 
 /**
- * Whether the rule is for deleting keys, and lists these keys in its `key` field. Deleting a key frees its
- * name for another key, which normally needs the approvers of policy changes too. Under such a rule they are
- * not needed, because the rule's authors have already agreed that these keys may be deleted and their names
- * reused.
+ * Whether the rule is for deleting keys, and lists specific keys in its `key` field. Deleting a key frees its
+ * name for another key. If a rule mentions that name, the deletion normally also needs the approvals of a
+ * policy change. A deletion rule that lists the key is the exception: its authors have already agreed that
+ * the name may become free.
  */
 export const freesOwnNames = (rule: Rule): boolean =>
   OPERATION_ROWS[rule.operation].keyName === 'freed' && rule.key !== undefined;
 
 /**
- * Returns those of `names` that some rule has in its `key` field. A request in which a key gains or loses
- * such a name must satisfy two rules: `rule`, and a rule for policy changes (the operation `approvals`). The
- * result is empty if {@link freesOwnNames} is true for `rule`.
+ * Returns the names in `names` that occur in the `key` field of any rule. If a key gains or loses such a
+ * name, the request must satisfy two rules: `rule`, and a rule for policy changes (the operation
+ * `approvals`). The result is empty if {@link freesOwnNames} is true for `rule`.
  */
 export function guardedNames(
   { rules }: ApprovalPolicy,

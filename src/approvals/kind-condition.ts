@@ -1,15 +1,16 @@
 /**
  * The condition `kind` of an approval rule, which lists the allowed message types. A rule without `kind` does
- * not allow everything: it never matches `digest`, and in some cases it does not match `dsse`.
+ * not allow everything. It never matches `digest` (blind signing), and in some cases it does not match `dsse`
+ * (attestations).
  */
 import { isSubset, mustBeOne } from './comparisons.js';
 import { condition, ofEach, type RelatedRuleFields } from './condition.js';
 import { kindName, oneOf } from './fields.js';
 
 /**
- * Whether the rule has `names` or `type`. This matters only for a rule without `kind`. Attestations (`dsse`)
- * also have names and a type, but the authors of such a rule probably meant certificates or EIP-712 typed
- * data. The rule must therefore not match attestations.
+ * Whether the rule has the condition `names` or `type`. If such a rule has no `kind`, its authors probably
+ * meant certificates or EIP-712 typed data. Attestations (`dsse`) also have names and a type, but must not
+ * match that rule by accident.
  */
 const isForOtherMessageTypes = ({ names, type }: RelatedRuleFields): boolean => (names ?? type) !== undefined;
 

@@ -1,7 +1,7 @@
 /**
  * The conditions `days` and `minutes` of an approval rule. They limit how long a certificate, JWT,
- * certificate revocation list (CRL) or OCSP response is valid. Both conditions allow the same few extra
- * minutes for clock differences (see `withoutTolerance`).
+ * certificate revocation list (CRL) or OCSP response is valid. Both conditions allow a few extra minutes for
+ * clock differences (see `withoutTolerance`).
  */
 import { z } from 'zod';
 import { DAY, MINUTE, withoutTolerance } from '../content/duration.js';
@@ -9,9 +9,11 @@ import { condition, ofEach } from './condition.js';
 import { REVOCATION_KINDS } from './revocation-conditions.js';
 
 /**
- * Returns the seconds from `now` until `expires`, which is in seconds since 1970. Returns undefined if either
- * time is unknown. An `expires` of 1 or less also counts as unknown. Some verifiers round such a JWT `exp`
- * down to 0, and then treat the JWT as one that never expires.
+ * Returns the seconds from `now` until `expires`. `expires` is in seconds since 1970. Returns undefined if
+ * either time is unknown.
+ *
+ * An `expires` of 1 or less also counts as unknown, because some JWT verifiers round such an `exp` claim down
+ * to 0. They then treat the JWT as one that never expires.
  */
 const secondsLeft = (expires: number | undefined, now: Date | undefined): number | undefined =>
   expires === undefined || expires <= 1 || now === undefined ? undefined : expires - now.getTime() / 1000;

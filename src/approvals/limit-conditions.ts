@@ -47,21 +47,23 @@ export const dailySum = (fact: TotalName, description: string) =>
       const { [fact]: sum, counted } = totals();
       if (sum === undefined) yield `the ${fact} is not known`;
       else {
-        // If the request replaces earlier transactions, `counted` is the portion of `sum` that `spent`
-        // already includes.
+        // `spent` includes earlier transactions that this request replaces. `counted` is the portion of `sum`
+        // that was already counted for them. Subtract it, so that it does not count twice.
         const total = sum - counted[fact] + unitsOf(spent(rule.name, fact));
         if (total > unitsOf(limit))
           yield `the ${fact} ${decimal(sum, MAX_DECIMALS)} would make ${decimal(total, MAX_DECIMALS)} in 24 hours, above ${limit}`;
       }
     },
-    // A rule with a daily limit never makes another rule redundant. Each rule counts its own spending, so the
-    // other rule still allows more when this limit is used up.
+    // `covers` says whether the rule `wide` allows everything that another rule allows. This is never true if
+    // `wide` has a daily limit. Each rule counts its own spending, so the other rule can still allow requests
+    // after the limit of `wide` is used up.
     covers: (wide) => wide === undefined,
   });
 
 /**
- * The `value` condition, which limits the attached coin. In a rule for a token, the other limits count only
- * that token. Such a rule therefore allows no attached coin unless `value` sets a maximum.
+ * The `value` condition, which limits the attached coin. In a rule for a token, `amount` and `perDay` count
+ * only that token, so they would not limit the attached coin. Such a rule therefore allows no attached coin
+ * unless `value` sets a maximum.
  */
 export const attachedCoin = {
   fact: 'value' as const,

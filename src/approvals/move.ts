@@ -3,7 +3,7 @@
  *
  * - The first change puts the new addresses into the policy's field `next`. Approvers can enrol passkeys at
  *   these addresses, but can do nothing else there.
- * - The second change replaces all addresses and passkeys at once.
+ * - The second change replaces all addresses at once. If the domain changes, it also replaces all passkeys.
  *
  * As a result, each party always has exactly one address at which approvals count. Both changes are approved
  * with the old passkeys.
@@ -50,8 +50,8 @@ export interface MoveReadiness {
   /** The passkeys that approvers have enrolled and confirmed at the new addresses. */
   readonly passkeys: readonly NewPasskey[];
   /**
-   * The console address that each party reports. A wrong report can only block the move; it cannot change an
-   * address.
+   * The console address that each party reports. It is only compared with the planned address in `next`. So a
+   * false report cannot change an address.
    */
   readonly served: ReadonlyMap<PartyName, string | undefined>;
 }

@@ -2,9 +2,9 @@
  * Patterns for names in approval rules, such as `*.example.com` and `web.*.example.com`. A *label* is one
  * dot-separated part of a name.
  *
- * A `*` that forms a whole label matches exactly one label. Any other `*` is a literal character. The text
- * `*` alone is also literal. Otherwise it would match every name without a dot, including the user name
- * `root`.
+ * A `*` that forms a whole label matches exactly one label. Any other `*` is a literal character. As an
+ * exception, the text `*` alone is not a pattern. If it were, it would match every name without a dot,
+ * including the user name `root`.
  */
 
 const ANY = '*';
@@ -30,8 +30,8 @@ export const hasLiteralAsterisk = (text: string): boolean =>
 
 /**
  * Whether software that verifies the signed message may treat `name` as a wildcard. `kind` is the message
- * type. Some verifiers accept a `*` anywhere in the name, and OpenSSH also accepts a `?`. The name of an
- * organisation (`O=…` or `OU=…`) is never a wildcard.
+ * type. Some verifiers treat a `*` anywhere in the name as a wildcard, and OpenSSH does the same for `?`. In
+ * an X.509 certificate, the name of an organisation (`O=…` or `OU=…`) is not a wildcard.
  */
 export const isWildcard = (name: string, kind: string): boolean =>
   kind === 'ssh-certificate' ? /[*?]/.test(name) : name.includes(ANY) && !/^OU?=/.test(name);

@@ -1,8 +1,9 @@
 /**
  * Checks this party's console settings against what browsers and the approval policy need.
  *
- * The consoles can move to new addresses. During such a move, the policy lists the planned addresses in
- * `next`. The daemon then serves two addresses: the settings `console` and `formerConsole`.
+ * The consoles can move to new addresses. During such a move, the policy lists the planned addresses in its
+ * field `next`. The daemon then serves two addresses: the new one in the setting `console`, and the old one
+ * in the setting `formerConsole`.
  */
 import { X509Certificate } from 'node:crypto';
 import type { ConsoleAddress, Settings } from '../config/settings.js';
@@ -15,8 +16,8 @@ import type { ApprovalPolicy, PasskeySite } from './policy.js';
 type Consoles = Pick<Settings, 'console' | 'formerConsole'>;
 
 /**
- * Returns the setting, `console` or `formerConsole`, whose origin equals this party's console address in
- * `site`.
+ * Looks up this party's console address in `site`, and returns the setting that has this address: `console`
+ * or `formerConsole`. `site` is the approval policy, or the policy's field `next`.
  */
 export const consoleAt = (
   settings: Consoles,
@@ -63,9 +64,9 @@ export function consoleMismatch(
 }
 
 /**
- * Returns the console address that a daemon reports to its peers. During the first setup or a move, the
- * parties are still agreeing on addresses, and the daemon reports its new address. It does not report the new
- * address if browsers would refuse the certificate for that address.
+ * Returns the console address that a daemon reports to its peers. Normally this is its current address.
+ * During the first setup or a move, the daemon reports its new address instead, so that the parties can agree
+ * on it. The new address is not reported if browsers would refuse its certificate.
  */
 export function reportedOrigin(
   settings: Consoles,

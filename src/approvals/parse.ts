@@ -58,8 +58,9 @@ const words: FileErrorTexts = {
 
 /**
  * Parses an approval policy, and also verifies its address checksums. `shown` is the name of the file in
- * error messages. Throws `CONFIG` with one line that names the field and the fix. The policy's tests are not
- * run; `readApprovalPolicy` in flaws.ts does that.
+ * error messages. Throws `CONFIG` with a one-line message that names the faulty field, and says how to fix
+ * it. This function does not run the policy's tests (sample requests). `readApprovalPolicy` in flaws.ts runs
+ * them.
  */
 export function parseApprovalPolicy(content: string, shown: string): ApprovalPolicy {
   const policy = parseAcceptedPolicy(content, shown);
@@ -68,8 +69,8 @@ export function parseApprovalPolicy(content: string, shown: string): ApprovalPol
 }
 
 /**
- * Parses a policy that is or was in force. Address checksums are not verified, because an earlier version may
- * have accepted wrong ones.
+ * Parses a policy that is or was in force. Address checksums are not verified, because an earlier version of
+ * ecdsa-mpc may have accepted wrong ones.
  */
 export function parseAcceptedPolicy(content: string, shown: string): ApprovalPolicy {
   const file = parseFields(approvalPolicySchema, readJson(content, shown), shown, words);

@@ -36,12 +36,12 @@ export interface RequestPart {
    * transaction. The list is empty if the paths are unknown.
    */
   readonly paths: readonly Path[];
-  /** The index of the message in the request. All parts of one message share one fee. */
+  /** The index of the message in the request. The fee of a message counts once, however many parts it has. */
   readonly message: number;
   /** The index of the call in the message, or undefined if the part is a whole message. */
   readonly call: number | undefined;
   /**
-   * Identifies the native coin that is sent along with the call (its `value`). Several calls can share one
+   * An id for the native coin that is sent along with the call (its `value`). Several calls can use the same
    * `value`, as in a `multicall`. Such calls have the same `purse`, so that the `value` counts only once.
    */
   readonly purse: string;
@@ -92,9 +92,9 @@ const viewOf = memoized((messages: readonly RuleMessage[], view: 'basic' | 'whol
 );
 
 /**
- * Returns the parts that a rule evaluates. A rule without the field `allow` sees no inner calls, and only the
- * `basicFacts` of each message. Such a rule was written for plain payments and permits, and must not match
- * other messages by accident.
+ * Returns the parts that a rule evaluates. A rule without the field `allow` sees no inner calls. It also sees
+ * only the decoded fields that plain payments and token permits need (`basicFacts`). Such a rule was written
+ * for those messages. With all decoded fields, it could match other messages by accident.
  */
 export const partsOf = (
   messages: readonly RuleMessage[],
@@ -116,7 +116,7 @@ const ZERO = daily(() => 0n);
 
 /**
  * The totals of some parts, in units of 10^-78 (see `unitsOf`). A total is undefined if one of the parts
- * lacks that field.
+ * lacks the decoded field of that name.
  */
 export interface PartTotals extends Readonly<Record<SummedField, bigint | undefined>> {
   /**
@@ -127,9 +127,9 @@ export interface PartTotals extends Readonly<Record<SummedField, bigint | undefi
 }
 
 /**
- * Returns the amount or fee that a rule has already counted for a group of transactions that replace each
- * other. Each group has one such function, which all its messages share. {@link PartTally} therefore uses the
- * function as the key of the group.
+ * Returns the amount or fee that a rule has already counted for one group of transactions that replace each
+ * other. All messages of a group refer to the same function object. {@link PartTally} therefore uses this
+ * object as the group's key in a map.
  */
 export type ReplacedTotals = (rule: string, sum: TotalName) => bigint;
 
@@ -199,8 +199,9 @@ export class PartTally {
         ? (earlier ?? ZERO)
         : (this.#largest.get(group) ?? daily((sum) => group(this.rule.name ?? '', sum)));
     const largest = daily((sum) => larger(top[sum], message[sum]));
-    // The part adds `more` to the totals, but only the rise of the group's maximum is new for the daily
-    // limit. The rest of `more` is already counted.
+    // The part adds `more` to the totals. But the daily limit counts only the largest message of a group,
+    // which grows from `top` to `largest`. Only this growth is new for the daily limit. The rest of `more` is
+    // already counted.
     const counted = daily((sum) => this.#totals.counted[sum] + more[sum] - (largest[sum] - top[sum]));
     return {
       totals: { amount: plus('amount'), fee: plus('fee'), value: plus('value'), counted },

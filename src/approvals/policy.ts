@@ -1,17 +1,17 @@
 /**
  * The schema and types of `approvals.json`, the approval policy, which says who must approve what. Every
- * daemon has the same file. Its rules are permissions: any one rule is enough to allow a request, their order
- * does not matter, and anything that no rule allows is denied. docs/approvals/approvers.md describes the
- * file.
+ * daemon has the same file. Its rules are permissions: a request needs only one rule that allows it, and
+ * anything that no rule allows is denied. The order of the rules does not matter. docs/approvals/approvers.md
+ * describes the file.
  *
  * This folder parses, checks, edits and evaluates the approval policy. Its main files are:
  *
  * - Parsing and validation: parse.ts, checks.ts, flaws.ts and warnings.ts.
  * - Evaluation of a request: rules.ts, with the table of conditions in conditions.ts. parts.ts and
- *   call-assignment.ts handle inner calls.
+ *   call-assignment.ts handle contract calls inside a message.
  * - Daily limits: spending.ts, spend-entries.ts and replacements.ts.
- * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and enrolments.ts tracks
- *   enrolments.
+ * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and enrolments.ts tracks new
+ *   passkeys.
  * - Policy changes: draft.ts, edits.ts and move.ts create them. changes.ts and sentences.ts describe them in
  *   words.
  * - Offline verification of audit logs: recorded-approvals.ts, recorded-conditions.ts and
@@ -191,8 +191,9 @@ export const approvalPolicySchema = z.strictObject({
 export type Passkey = Readonly<z.output<typeof passkeySchema>>;
 export type Approver = Readonly<z.output<typeof approverSchema>>;
 /**
- * A rule, which grants a permission. Each condition that the rule has must hold for every message of a
- * request.
+ * A rule, which grants a permission. Each condition of the rule must hold for every message of a request. As
+ * an exception, the contract calls inside a message can be divided among several rules (see
+ * call-assignment.ts).
  */
 export type Rule = Readonly<z.output<typeof ruleSchema>>;
 /** A sample request, with the decision that the rules are expected to reach. */

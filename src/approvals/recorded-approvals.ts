@@ -43,16 +43,16 @@ interface RecordedDecision extends Pick<AuditEventOf<'decided'>, 'id' | 'by' | '
   readonly approvers?: readonly string[];
 }
 
-/** A request that has arrived but has not ended, at the current position in the log. */
+/** An *open* request: at the current position in the log, the request has arrived and has not ended. */
 interface OpenAuditedRequest {
   readonly request: RecordedRequest['request'];
   readonly given: RecordedApproval[];
   keyNames: RecordedRequest['keyNames'];
   read?: AuditEventOf<'facts'> | undefined;
   /**
-   * `needsPolicy` is true if the approval policy has decided on requests for the whole time since this
-   * request arrived. `hasFacts` is true if the setting `audit.facts` was on for that whole time. This setting
-   * makes the log record the decoded fields of messages.
+   * `needsPolicy` is true if the setting `approval` has been `"policy"` ever since this request arrived.
+   * `hasFacts` is true if the setting `audit.facts` has been on ever since then. `audit.facts` makes the log
+   * record the decoded fields of messages.
    */
   needsPolicy: boolean;
   hasFacts: boolean;
@@ -72,9 +72,10 @@ export class RecordedApprovals {
   readonly #open = new Map<string, OpenAuditedRequest>();
   /**
    * A *lifting* ends the suspension of an approver, and invalidates that approver's earlier approvals. For
-   * each approver, this map has the id of the latest lifting by each party. It is cleared when the log shows
-   * a restart of the daemon: a crash may have lost the record of a later lifting, so the ids may be out of
-   * date.
+   * each approver, this map has the id of each party's latest lifting.
+   *
+   * The map is cleared when the log shows a restart of the daemon or has a gap. The record of a later lifting
+   * may then be missing, for example after a crash, so the ids may be out of date.
    */
   readonly #liftings = new Map<string, Map<PartyName, string>>();
   /**
@@ -197,9 +198,9 @@ export class RecordedApprovals {
   }
 
   /**
-   * Whether `decided` is a valid rejection under any policy that the log has shown so far. A rejection
-   * contains a policy hash, but a daemon ignores that hash and verifies the rejection against its own policy.
-   * All policies are therefore tried here.
+   * Whether `decided` is a valid rejection. Every policy that the log has shown so far is tried. The policy
+   * hash in a rejection does not tell which policy to use: a daemon ignores that hash, and verifies the
+   * rejection against the policy that the daemon has in force.
    */
   #isRejection(id: string, decided: PasskeyApproval): boolean {
     return (
@@ -219,9 +220,9 @@ export class RecordedApprovals {
       return undefined;
     }
     const policy = this.#policies.get(hash);
-    // An approval under an unknown policy is an error only if the log is complete. Otherwise that policy may
-    // be in an earlier log file that was not provided. In that case it is not the policy in force, so the
-    // approval cannot count and is ignored.
+    // An approval under an unknown policy is an error only if the log is complete. If the log is incomplete,
+    // the policy may be in an earlier log file that was not provided. The approval is then ignored: it cannot
+    // count, because its policy is not the one in force.
     if (policy === undefined)
       return this.#isLogComplete
         ? `has a decision of ${person} that no approval policy of the log proves`
@@ -262,8 +263,8 @@ export class RecordedApprovals {
 
   /**
    * Checks a `signing` or `committed` record. A party writes this record at its last check of a request (the
-   * gate), just before it signs or commits. If the record names a rule, it is checked like a `decided`
-   * record. Only approvals by the record's `approvers` count for this check.
+   * gate), just before it signs or commits. A record that names a rule is checked like a `decided` record,
+   * except that only the approvals of the people in the record's `approvers` count.
    */
   #problemOfGate(
     record: AuditRecord & { event: 'signing' | 'committed' },
@@ -346,9 +347,10 @@ export class RecordedApprovals {
     if (request === undefined || before === undefined) return undefined;
     if (policy.previous !== before.hash)
       return 'has an approval policy that does not follow the one before it';
-    // An operator may accept a policy without approvals in two cases. Either the setting `approval` is
-    // `"manual"`, or the old policy has no approvers and does not decide on requests. The report of `audit
-    // verify` then lists the new policy as `Installed`.
+    // An operator may accept a new policy without approvals in two cases:
+    //
+    // - The setting `approval` is `"manual"`.
+    // - The old policy has no approvers, and does not decide on requests.
     const isByOperator =
       this.#settings.approval === 'manual' || (!this.#decidesByPolicy() && before.people.size === 0);
     if (isByOperator && approvals.length === 0) return undefined;
@@ -368,14 +370,15 @@ export class RecordedApprovals {
 }
 
 /**
- * Whether the request was recorded in version 4 or later of the log format. Only these versions record the
- * nonce. Earlier versions lack the data for some checks.
+ * Whether the log has the request's nonce. This is the case from version 4 of the log format on. Earlier
+ * formats also lack other data, so some checks are skipped for them.
  */
 const hasNonce = ({ request }: OpenAuditedRequest): boolean => request.nonce !== undefined;
 
 /**
- * Collects the recorded data of an open request. The log has no `facts` record for a request that has neither
- * a note nor decoded fields. So if `hasFacts` is true, a missing record counts as an empty one.
+ * Collects the recorded data of an open request. Even while the setting `audit.facts` is on (`hasFacts`), the
+ * log has no `facts` record for a request that has neither a note nor decoded fields. In that case the
+ * missing record counts as an empty one.
  */
 const recordedRequestOf = (
   { request, keyNames, hasFacts, read }: OpenAuditedRequest,

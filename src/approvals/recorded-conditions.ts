@@ -1,8 +1,8 @@
 /**
- * Checks that the rules which an audit log names for a request really match that request. It evaluates their
- * conditions again, with the data in the log. This detects a signature that the log attributes to the wrong
- * rule, such as a rule that needs fewer approvers. The totals of earlier requests are not checked against
- * daily limits.
+ * An audit log says which rules allowed a request. This file checks that claim: it evaluates the conditions
+ * of those rules again, with the data in the log. This detects a request that the log attributes to the wrong
+ * rule, such as a rule that needs fewer approvers. For daily limits, the amounts of earlier requests are not
+ * counted.
  */
 import type { RiskFlag } from '../content/risk-flags.js';
 import { type RecordedDecoding, unpackCalls } from '../storage/audit/facts.js';
@@ -13,13 +13,13 @@ import { hasCoin, isForCoin, partsOf, type RequestPart, type RuleMessage, totals
 import { pathOf } from './paths.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
-/** The data that an audit log has about an open request. */
+/** The data that an audit log has about a request that has arrived and has not ended yet. */
 export interface RecordedRequest {
   /** The version of the log format in which the decision was recorded. */
   readonly format: number;
   /**
-   * The version of ecdsa-mpc that recorded the decision. Only the record of the daemon's start names the
-   * version. The field is undefined if that record is in a log file that was not provided.
+   * The version of ecdsa-mpc that recorded the decision. The log names the version only when the daemon
+   * starts. This field is undefined if that start is in a log file that was not provided.
    */
   readonly version: string | undefined;
   readonly request: AuditEventOf<'requested' | 'carried'>;
@@ -37,8 +37,8 @@ export interface RecordedRequest {
 }
 
 /**
- * A busy daemon records a decision a little later than it evaluates the request. This is the longest delay
- * that is assumed. Conditions are therefore tried both at the time of the record, and this much earlier.
+ * A busy daemon records a decision a little later than it evaluates the request. This constant is the longest
+ * delay that is assumed. Conditions are tried at the time of the record, and also `RECORDING_MILLIS` earlier.
  */
 const RECORDING_MILLIS = 60_000;
 
@@ -79,8 +79,9 @@ export function unmetConditions(
 }
 
 /**
- * Whether the log has all the data that is needed to evaluate the condition `field`. The log omits decoded
- * values that exceed its size limit (`omitted`). `onlyArguments` says that it omitted only call arguments.
+ * Whether the log has all the data that is needed to evaluate the condition `field`. `read.omitted` is set if
+ * the log has left out decoded values because of their size. `read.onlyArguments` is true if all those values
+ * were call arguments.
  */
 const canEvaluate = (field: string, read: RecordedRequest['read']): boolean =>
   field === 'kind' ||

@@ -18,8 +18,8 @@ export function problemOfFreeze(
   record: AuditRecordOfEvent<'freeze' | 'unfreeze'>,
 ): string | undefined {
   if (record.by === 'operator') return undefined;
-  // `parties` is set if the party that wrote the log could not verify this freeze, and trusted the reports of
-  // these peers. Such a freeze cannot be verified here either.
+  // `parties` is set if the party that wrote the log could not verify this freeze. It then trusted the
+  // reports of the peers in `parties`. Such a freeze cannot be verified here either.
   if (record.event === 'freeze' && record.parties !== undefined) return undefined;
   if (policy === undefined) return `is ${record.event} by people, and no approval policy is in force`;
   return record.event === 'freeze' ? problemOfSignature(policy, record) : problemOfLifting(policy, record);

@@ -14,7 +14,10 @@ export interface ConditionFailure {
   readonly reason: string;
   /** The field of the rule that is not met. */
   readonly field: ConditionName | 'operation' | 'approvals';
-  /** A recipient that the rule would allow if the address were added to the given list. */
+  /**
+   * Set if the rule refuses a recipient, and would accept it if `address` were added to the policy's list
+   * `list`.
+   */
   readonly payee?: { readonly address: string; readonly list: string } | undefined;
 }
 
@@ -89,8 +92,8 @@ const LIMIT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
  * probably written for this request, so a failure of `asset` or `allow` adds only 1.
  */
 function weightOf(field: ConditionFailure['field'], namesCalledContract: boolean): number {
-  // A rule with an infinite distance is left out of the explanation. Clients see the explanation, and must
-  // learn nothing about the rules for other keys.
+  // An infinite distance keeps the rule out of the explanation that clients see (`notApproved` in rules.ts).
+  // Clients must learn nothing about the rules for other keys.
   if (field === 'operation' || field === 'key') return Number.POSITIVE_INFINITY;
   if (field === 'kind') return 2 * MAX_REASONS;
   if (field === 'allow') return namesCalledContract ? 1 : 5;
@@ -98,8 +101,8 @@ function weightOf(field: ConditionFailure['field'], namesCalledContract: boolean
 }
 
 /**
- * Converts a rule's distance into the number of {@link SUBJECT_FIELDS} that have failed. A failure of `kind`
- * counts twice.
+ * Converts a rule's distance into the number of {@link SUBJECT_FIELDS} that have failed. The count follows
+ * {@link weightOf}, so a failure of `kind` counts twice.
  */
 export const subjectMismatches = (distance: number): number => Math.floor(distance / MAX_REASONS);
 

@@ -3,13 +3,14 @@
  * the same Bitcoin input, so the chain can accept only one of them.
  *
  * The *spend totals* (spending.ts) are the sums that enforce the daily limits of approval rules. For each
- * rule, a group counts only once towards these totals, with its largest amount and its largest fee. Its 24
- * hours start with its newest transaction.
+ * rule, a group counts only once towards these totals, with its largest amount and its largest fee. The group
+ * counts until 24 hours after its newest transaction.
  *
- * There may be a million groups in a day. They are therefore stored in the *journal*, the daemon's key-value
- * store on disk, and not in the file of the totals. Three things make this safe in a crash:
+ * There may be a million groups in a day, which is too many for the file that holds the spend totals. Groups
+ * are therefore stored in the *journal*, the daemon's key-value store on disk. Three things make this safe in
+ * a crash:
  *
- * - The totals are always written first. So the journal never has a group that the totals do not count.
+ * - The totals are written before the journal. So every group in the journal has been counted.
  * - Until the journal has been synced to disk, the file of the totals also holds a copy of each changed
  *   group.
  * - If a group is lost, the only effect is that the next replacement counts with its full amount.
@@ -22,7 +23,8 @@ import { DAY_MILLIS, entrySchema, isSameAccount, type SpendEntry } from './spend
 
 /**
  * The maximum number of members (transactions) in a group. Beyond this number, the oldest members are merged
- * into one. The amount of a merged member cannot be removed from the spend totals any more.
+ * into one. After the merge, their amounts cannot be taken back out of the spend totals, even if their
+ * signing fails.
  */
 const MAX_MEMBERS = 64;
 
@@ -33,9 +35,9 @@ export const groupSchema = z.strictObject({
   /** The key under which the journal stores the group. */
   key: z.string(),
   /**
-   * The nonces or inputs that all members use. A new member must use one of these, so that it conflicts with
-   * every other member. A conflict with just one member is not enough: if A conflicts with B, and B with C,
-   * the chain may still accept both A and C.
+   * The nonces or inputs that all members use. A new member must use one of these, so that the chain cannot
+   * accept it together with any other member. It is not enough to have an input in common with just one
+   * member: if A and B use one input, and B and C use another, the chain may still accept both A and C.
    */
   common: z.array(z.string()),
   /** The transactions of the group, oldest first. */
@@ -131,8 +133,8 @@ export class Replacements {
   }
 
   /**
-   * Puts groups into the journal. The spend totals on disk must already contain these groups. Call the
-   * returned function after the journal's next sync: it drops the copies in memory.
+   * Puts groups into the journal, and keeps a copy of each in memory. The spend totals on disk must already
+   * count these groups. Returns a function that drops the copies. Call it after the journal's next sync.
    */
   store(groups: readonly ReplacementGroup[]): () => void {
     for (const group of groups) this.#unsynced.set(group.key, group);

@@ -49,8 +49,9 @@ export const statuses = {
         const other = facts.statuses?.find((each) => !isSubset([each], wanted));
         if (facts.statuses === undefined) yield 'the statuses are not known';
         else if (other !== undefined) yield `the status ${other} is not ${shownAll(wanted)}`;
-        // A revocation that is dated in the future acts like the status `good` until then. Compare its date
-        // with this party's clock, because the requester chooses all dates in the message.
+        // A revocation that is dated in the future acts like the status `good` until that date. Compare the
+        // date with this party's clock, not with another date in the message. The requester chooses all dates
+        // in the message.
         else if (!wanted.includes('good') && isInFuture(facts.revokedFrom, judged.now))
           yield 'a revocation is dated in the future, and some clients treat the certificate as valid until then';
       }),

@@ -34,8 +34,8 @@ import {
 } from './refusals.js';
 
 /**
- * The properties of a request that rules evaluate. To get such an object, add the names of the key to the
- * daemon's `ApprovalRequest`.
+ * The properties of a request that rules evaluate. This is the daemon's `ApprovalRequest`, plus the key names
+ * that `namesOf` in key-names.ts returns.
  */
 export interface RuleRequest extends ConditionRequest {
   /** The names that the key gains or loses through the request. */
@@ -191,9 +191,9 @@ const refusing = ({ failures, distance }: RuleExplanation): RuleEvaluation => ({
 });
 
 /**
- * Returns the amounts that a rule adds to its spend totals for these parts. Each transaction gets its own
- * {@link SpendCount}, because another transaction may later replace just that one. All other messages are
- * added up together.
+ * Returns the amounts that a rule adds to its spend totals for these parts. A transaction with a nonce or
+ * inputs (`consumes`) is counted separately, because a later transaction may replace it. All other messages
+ * are added up together.
  */
 function countsOf(
   rule: Rule,
@@ -251,9 +251,9 @@ function notApproved(judged: readonly EvaluatedRule[]): PolicyEvaluation {
   const sorted = judged
     .filter(({ distance = 0 }) => Number.isFinite(distance))
     .toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
-  // `subjectMismatches` counts the essential fields, such as `function`, in which a rule differs from the
-  // request. Always list the rules that differ in only one such field, because the requester may have had
-  // such a rule in mind.
+  // List the rules with the fewest mismatches. A mismatch is a failed field that defines what the rule is
+  // about, such as `function` or `chain`. A rule with a single mismatch is listed even if another rule has
+  // none, because the requester may have had it in mind.
   const maxMismatches = Math.max(1, subjectMismatches(sorted[0]?.distance ?? 0));
   const nearest = sorted.filter(({ distance = 0 }) => subjectMismatches(distance) <= maxMismatches);
   return {
@@ -283,8 +283,8 @@ function evaluateCalls(asked: EvaluationCase, whole: readonly EvaluatedRule[]): 
   );
   const assigner = new CallAssigner([...people.keys()], setting);
   // First try only the rules that already have enough approvals. If a call is left over, also try the rules
-  // that still wait for approvals. A call that is still `left` after that makes these rules refuse the
-  // request.
+  // that still wait for approvals. If a call is still left over (`left`), these rules cannot allow the
+  // request even with more approvals, so they refuse it.
   const now = assigner.assignTo((rule) => people.get(rule)!.state === 'allows');
   const { left } =
     now.left === undefined ? now : assigner.assignTo((rule) => people.get(rule)!.state !== 'refuses');
@@ -383,10 +383,10 @@ function judgeApprovers(rule: Rule, asked: EvaluationCase): RuleEvaluation {
 }
 
 /**
- * Adjusts a rule's verdict (`own`) for a request in which the key gains or loses `names` that rules mention.
- * Renaming a key in this way puts it under different rules, just as a policy change can. A rule for policy
- * changes (the operation `approvals`) must therefore allow the request too. `judgeChange` evaluates one such
- * rule.
+ * Adjusts a rule's verdict (`own`) for a request that changes a key's name. `names` are the old or new names
+ * that occur in the `key` field of some rule. Such a renaming puts the key under different rules, just as a
+ * policy change can. A rule for policy changes (the operation `approvals`) must therefore allow the request
+ * too. `judgeChange` evaluates one rule for policy changes.
  */
 export function withNames(
   own: RuleEvaluation,
@@ -473,9 +473,9 @@ export function evaluateApprovals(
  * Returns the size of the largest set of approvals in which no approver and no console occurs twice. This is
  * a maximum matching between approvers and consoles.
  *
- * The number measures how hard the approvals are to fake. To produce all approvals in `given`, an attacker
- * must control the approver or the console of each one. By Konig's theorem, the attacker needs at least this
- * many approvers and consoles in total.
+ * The result measures how hard the approvals are to fake. To fake an approval, an attacker must control its
+ * approver or its console. If the result is n, the attacker must control at least n approvers or consoles in
+ * total to fake all approvals in `given` (Konig's theorem).
  */
 export function countIndependentApprovals(given: readonly VerifiedApproval[]): number {
   /** The approver to whom each console is currently matched. */

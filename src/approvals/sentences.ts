@@ -76,8 +76,8 @@ const TOLERANCE = ` (plus ${durationText(CLOCK_TOLERANCE)} for clock differences
 const OWN_ADDRESS = "the key's own address";
 
 /**
- * Returns the phrase for the placeholder `@own` in a rule's recipients and arguments. There, `@own` stands
- * for the account that pays.
+ * Returns the phrase for the placeholder `@own` in a rule's recipients and arguments. In these two fields,
+ * `@own` stands for the account that pays.
  */
 const payerOf = ({ rule }: RuleInPolicy): string =>
   rule.account === undefined ? OWN_ADDRESS : 'the account that pays';
