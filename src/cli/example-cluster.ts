@@ -1,7 +1,7 @@
 /**
- * The example cluster, with alice, bob, charlie and dave on this machine. Its certificates are created
- * automatically, but only for the demo ceremony (`run` and `demo`), which discards its key. No other cluster
- * gets certificates automatically.
+ * The example cluster, with alice, bob, charlie and dave on this machine. The commands `run` and `demo` use
+ * it for the demo ceremony, which creates a key, signs with it and discards it. Only these commands create
+ * missing certificates through this file, and only for the example cluster.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,8 +18,8 @@ const HOST = '127.0.0.1';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 /**
- * A script that runs a command under a lock. It exists in a clone of the repository, but not in an installed
- * package.
+ * A script that runs a command while it holds a lock, so that two such commands cannot run at once. The
+ * script exists in a clone of the repository, but not in an installed package.
  */
 const LOCK_SCRIPT = join(ROOT, 'scripts', 'alone.js');
 
@@ -48,8 +48,9 @@ const isExampleOfClone = ({ path, parties }: ClusterConfig): boolean =>
  * its certificate, and that error names the missing file.
  */
 export async function certifyExample(cluster: ClusterConfig, signal: AbortSignal): Promise<void> {
-  // Check that all certificates exist, not only the CA's. A party in another terminal may have written the
-  // CA's certificate, and still be writing the others.
+  // Check that all certificates exist, and not only the CA's. A party in another terminal may have written
+  // the CA's certificate, but not yet the others. This party must then wait for the lock, so that it does not
+  // start too early.
   const files = [cluster.caCertPath, ...cluster.parties.map(({ certPath }) => certPath)];
   if (!isExampleOfClone(cluster) || files.every(exists)) return;
   const certs = [join(ROOT, 'dist', 'cli', 'main.js'), 'certs', '--if-none'];

@@ -1,4 +1,7 @@
-/** The file formats that `backup export` writes. `src/cli/private-key-file.ts` can read each of them. */
+/**
+ * The file formats in which `backup export` writes a private key. `src/cli/private-key-file.ts` can read each
+ * of them.
+ */
 import { networkOf } from '../content/networks.js';
 import { fromHex, Secret, toHex } from '../core/bytes.js';
 import { invariant, MpcError } from '../core/errors.js';
@@ -58,9 +61,11 @@ export async function formOf(
 const lineOf = (text: string): Secret => Secret.own(new TextEncoder().encode(`${text}\n`));
 
 /**
- * Writes an Ed25519 key as a scalar in hex. PEM is not possible: it stores the seed from which the scalar is
- * derived, and a key that the parties generated has no seed. As a check, the text is parsed back as the
- * command `import` would parse it, and compared with the public key `X`.
+ * Writes the Ed25519 private key `x` as a scalar in hex. PEM cannot be used, because a PEM file stores the
+ * seed from which the scalar is derived. A key that the parties have generated has no such seed.
+ *
+ * As a check, this function reads the hex back in the same way as the command `import`. The result must match
+ * the public key `X`.
  */
 function scalarFile(x: Secret, X: Point): Secret {
   using littleEndian = Secret.own(Uint8Array.from(x.bytes).reverse());

@@ -1,7 +1,9 @@
 /**
- * Finds a request by the first digits of its id, for commands that only read requests. The daemon knows the
- * unfinished requests and the durable requests. Finished requests are in the history, which is stored in the
- * state folder.
+ * Finds a request by the first digits of its id, for commands that only read requests. There are two places
+ * to search:
+ *
+ * - The daemon has all unfinished requests, and some durable requests that have finished.
+ * - The history in the state folder has the finished requests.
  */
 
 import { MpcError } from '../core/errors.js';
@@ -28,8 +30,8 @@ export interface FoundRequest {
 }
 
 /**
- * Finds the request whose id begins with `digits`. Throws `USAGE` unless there is exactly one. A full id is
- * returned without a lookup.
+ * Finds the request whose id begins with `digits`. Throws `USAGE` if no request matches, or if several do. If
+ * `digits` is a full id, it is returned without checking that the request exists.
  */
 export async function findRequest(
   digits: string,
@@ -51,9 +53,9 @@ export async function findRequest(
 }
 
 /**
- * Returns the newest requests in the history whose ids begin with `digits`. Returns an empty list if the
- * history cannot be read. That happens to a user who may use the daemon's socket but may not read the state
- * folder.
+ * Searches the history for requests whose ids begin with `digits`, and returns at most the newest `MAX_IDS`
+ * of them. Does not throw if the history cannot be read, because a user may have access to the daemon's
+ * socket but not to the state folder.
  */
 export async function endedRequests(
   digits: string,

@@ -21,9 +21,11 @@ import { hasStateFolder, ownerOf, stateFolder } from './party-files.js';
 export type Evidence = 'none' | 'key' | 'all';
 
 /**
- * Returns the party, or undefined if nothing points to any party. `named` is the value of the environment
- * variable. If the evidence is ambiguous or invalid, the error is returned and not thrown. The command throws
- * it later, and only if it needs a party.
+ * Returns the party that the command acts as, or undefined if there is no evidence. `named` is the value of
+ * `ECDSA_MPC_SELF`.
+ *
+ * If the evidence is ambiguous or invalid, the error is returned and not thrown. Some commands work without a
+ * party, so `requireSelf` throws the error later, when a party is needed.
  */
 export function findSelf(
   options: SharedOptions,
@@ -40,8 +42,10 @@ export function findSelf(
 }
 
 /**
- * Returns the party that the environment names. Throws `USAGE` if the state folder or the cluster file
- * contradicts that name.
+ * Checks and returns `named`, the party in `ECDSA_MPC_SELF`. Throws `USAGE` in two cases:
+ *
+ * - The folder in `--state` belongs to another party.
+ * - The party has no state folder, and the cluster file exists but does not list the party.
  */
 function validatedPartyName(named: string, options: SharedOptions): PartyName {
   const { state, config } = options;
@@ -68,9 +72,9 @@ function byFiles(options: SharedOptions, evidence: Evidence): PartyName | undefi
   if (owner !== undefined) return owner;
   const { parties, withKey } = knownParties(options, evidence);
   const withState = parties.filter((name) => exists(stateFolder({ ...options, state: undefined }, name)));
-  // In a cluster for trying things out, the TLS keys of all parties are on one machine, so the keys identify
-  // nobody. Therefore ignore the keys if some party has both a key and a state folder here. This does not
-  // apply with --state, because the command then does not use the default state folders.
+  // In a trial cluster, the TLS keys of all parties are on one machine, so a TLS key does not identify a
+  // party. If some party has both a TLS key and a state folder here, go by the state folders alone. Do not do
+  // that with `--state`, because the command then uses none of the state folders in `withState`.
   const ignoresTlsKeys =
     evidence === 'all' && state === undefined && withState.some((name) => withKey.includes(name));
   const here = [...withState, ...(ignoresTlsKeys ? [] : withKey)];

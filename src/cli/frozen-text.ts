@@ -3,7 +3,8 @@ import type { FrozenDescription } from '../service/freeze-schemas.js';
 
 /**
  * Returns one line for each operator or approver who has frozen the key, and a last line that says whether
- * the key can still sign.
+ * the key can still sign. `at` lists the parties at which the key is frozen, and `others` lists the other
+ * holders.
  */
 export function frozenLines({ operators, people, at, others, othersCanSign }: FrozenDescription): string[] {
   const elsewhere = at.filter((party) => !operators.includes(party));

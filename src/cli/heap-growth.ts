@@ -6,25 +6,28 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
  * The largest allowed growth, in percent: a small heap may grow to three times its size.
  *
  * By default, V8 chooses a growth factor between 1.1 and 4, based on how fast objects are allocated. V8 does
- * not count the megabytes of message buffers in that rate. Under load it therefore runs three full
- * collections a second.
+ * not count the daemon's large message buffers in that rate. So it chooses too small a factor, and runs three
+ * full collections a second under load.
  *
- * The V8 flag `--heap-growing-percent` overrides that choice. Its effect was measured in alternating runs
- * with and without the flag, on Node.js 20, signing with oblivious transfer. With 64 concurrent requests, the
- * flag saves 8 to 10 % of the CPU time of a signature. With one request at a time, there is no clear gain. A
- * daemon under load uses 30 to 50 MB more memory.
+ * The V8 flag `--heap-growing-percent` overrides that choice. These effects of the flag were measured on
+ * Node.js 20, signing with oblivious transfer:
+ *
+ * - With 64 concurrent requests, a signature needs 8 to 10 % less CPU time.
+ * - With one request at a time, there is no clear gain.
+ * - A daemon under load uses 30 to 50 MB more memory.
  */
 const MAX_GROWTH_PERCENT = 200;
 
 /**
- * Above this size, the heap may grow by only a tenth. Thousands of waiting requests can make it this large.
+ * A heap above this size may grow by only a tenth. Thousands of waiting requests can make the heap this
+ * large.
  */
 const LARGE_BYTES = 192 * 1024 * 1024;
 const MIN_GROWTH_PERCENT = 10;
 
 /**
- * Returns the allowed growth, in percent, for a heap with `bytes` in use. The heap may grow up to
- * `LARGE_BYTES`, but the result is always between `MIN_GROWTH_PERCENT` and `MAX_GROWTH_PERCENT`.
+ * Returns the allowed growth, in percent, for a heap with `bytes` in use. That is the growth with which the
+ * heap would reach `LARGE_BYTES`, clamped between `MIN_GROWTH_PERCENT` and `MAX_GROWTH_PERCENT`.
  */
 const growthOf = (bytes: number): number =>
   Math.min(

@@ -1,6 +1,6 @@
 /**
- * The daemon keeps what approvers saw when they decided on a request. This file fetches that content and
- * formats it.
+ * When approvers decide on a request, the daemon stores the content that they saw: the summary, the
+ * requester's note and the messages. This file fetches that content and formats it.
  */
 
 import { loadSetting, type SettingsSource } from '../config/settings.js';

@@ -9,9 +9,9 @@ import type { MergedHistory } from '../storage/history/merged-history.js';
 import { locationOf, verifyFiles } from './actions/audit.js';
 
 /**
- * Verifies the audit logs that the paths in `given` name, and reads them into `ledger`. Returns notes that
- * tell the user which logs were merged and what is missing. Throws `FILE` if the logs are invalid or belong
- * to several clusters.
+ * Verifies audit logs, and reads them into `ledger`. `given` has the paths of log files, or of folders with
+ * log files. Returns notes that tell the user which logs were merged and what is missing. Throws `FILE` if
+ * the logs are invalid or belong to several clusters.
  */
 export async function readLedger(
   ledger: MergedHistory,

@@ -1,7 +1,9 @@
 /**
- * Formats finished requests as human-readable lines. Long lines are broken here, and each continuation begins
- * with `>`. Otherwise a requester or a peer could write a text that the terminal breaks so that it looks like
- * another line of the output.
+ * Formats finished requests as human-readable lines.
+ *
+ * This file breaks long lines itself, and begins each continuation with `>`. Otherwise the terminal would
+ * break them. A requester or a peer could then pad a text so that its end lands on a new line and looks like
+ * real output.
  */
 
 import { countOf } from '../content/message-type.js';
@@ -46,8 +48,8 @@ const pays = (
   payeesOf(facts).some((each) => each.toLowerCase() === payee) || calls.some((call) => pays(call, payee));
 
 /**
- * Formats a message for the list of requests. Some messages only wrap other calls, such as an Ethereum
- * transaction with a batch of contract calls. Then these calls are shown instead of the message.
+ * Formats one message of a request, for the list of requests. An Ethereum transaction may only wrap other
+ * contract calls, for example a batch of calls. Then those calls are shown instead of the transaction.
  */
 function messageTexts(message: RecordedMessage, payee: string | undefined): string[] {
   const { calls } = message;

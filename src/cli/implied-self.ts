@@ -8,16 +8,17 @@ import type { Evidence } from './find-self.js';
 import { SELF_VARIABLE, type SharedOptions } from './options.js';
 
 /**
- * By default, both a private TLS key and a state folder on this machine may identify the party. The commands
- * here are exceptions: `key` allows only the TLS key, and `none` allows no files.
+ * Says which files on this machine may identify the party. By default, both a private TLS key and a state
+ * folder may. The commands in this table are exceptions: `key` allows only the TLS key, and `none` allows no
+ * files.
  */
 const EVIDENCE: Readonly<Record<string, Evidence>> = {
   // These commands do not use an existing state folder. So an existing folder says nothing about the party:
   // it may belong to another party that was set up earlier on this machine.
   run: 'key',
   init: 'key',
-  // This command also works without a party: it then writes a first draft of the approval policy. Files on
-  // this machine must not change that choice.
+  // Without a party, this command writes a first draft of the approval policy. A user who leaves out `--self`
+  // may want exactly that, so files on this machine must not supply a party.
   'approvals init': 'none',
 };
 

@@ -4,8 +4,8 @@ import { policyWords } from '../crypto/access/policy-words.js';
 import type { KeyDescription } from '../service/schemas.js';
 
 /**
- * Up to this many keys are shown one by one. With more keys, the command `keys` prints a table, and the
- * command `status` prints a count.
+ * If there are at most this many keys, the commands `keys` and `status` describe each key separately. If
+ * there are more, `keys` prints a table, and `status` prints a count.
  */
 export const FEW_KEYS = 10;
 

@@ -1,6 +1,7 @@
 /**
- * Entry point of `ecdsa-mpc`: runs a command, prints its error, and exits. No other code exits the process.
- * After an interruption, a command has less than a second to stop, unless it asks for more time.
+ * Entry point of `ecdsa-mpc`: runs a command, prints the error if the command fails, and exits. Commands
+ * never exit the process themselves. After an interruption such as Ctrl-C, a command has less than a second
+ * to stop, unless it has asked for more time.
  *
  * This folder is the command-line interface.
  *
@@ -81,9 +82,9 @@ function endSoon(reason: MpcError): void {
 }
 
 /**
- * Prints the fatal error, and returns the exit status. After an interruption, the interruption is printed
- * instead of `cause`. There is one exception: a command may wrap the interruption in an error that adds a
- * hint. Then that error is printed.
+ * Prints the fatal error `cause`, and returns the exit status. If the command was interrupted, prints the
+ * error of the interruption instead. The exception is a `cause` that only wraps the interruption's error to
+ * add a hint. Such a `cause` is printed, so that the user sees the hint.
  */
 function fail(cause: unknown): number {
   const { aborted, reason } = interruption.signal;

@@ -64,9 +64,9 @@ export async function messagesOf(
       );
     } catch (error) {
       const { code } = Object((error as Error).cause) as NodeJS.ErrnoException;
-      // There are two size limits: one for signing through a daemon, and the higher `MAX_MESSAGE_BYTES`.
-      // `tooLong` reports the daemon's limit. Use it only if the file could be signed without a daemon. A
-      // file above both limits keeps its original error.
+      // `EFBIG` means that the input is too large. `tooLong` builds an error about the daemon's size limit.
+      // That error would mislead if the file also exceeds `MAX_MESSAGE_BYTES`, the higher limit for signing
+      // without a daemon. So keep the original error for such a file.
       const fitsWithoutDaemon = (): boolean => isStandardInput(file) || sizeOf(file) <= MAX_MESSAGE_BYTES;
       throw code === 'EFBIG' && maxBytes === remainingBytes && fitsWithoutDaemon() ? tooLong() : error;
     }

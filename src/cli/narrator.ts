@@ -19,7 +19,7 @@ export interface DoneEvent extends CeremonyDone {
 
 const RULE = '='.repeat(54);
 
-/** Titles of the steps. */
+/** The titles of the steps of the demo ceremony. */
 export const STEP_TITLES: Readonly<Record<StepName, string>> = {
   policy: 'Agreeing on the access structure',
   keygen: 'Performing threshold ECDSA DKG',
@@ -55,8 +55,9 @@ export class Narrator {
   }
 
   /**
-   * Wraps a line that contains text from peers. If the terminal wrapped it instead, a peer could choose where
-   * the break falls, and so forge lines of output.
+   * Breaks a long line that contains text from peers, and begins each continuation with `>`. Otherwise the
+   * terminal would break the line. A peer could then pad its text so that the end lands on a new line and
+   * looks like real output.
    */
   #folded = (line: string): string[] => folded(line, '', '  > ', WIDTH - this.#linePrefix.length);
 
@@ -179,7 +180,7 @@ export class Narrator {
       case 'stopping':
         return 'reason' in event ? daemonLines(event).flatMap(this.#folded) : daemonLines(event);
       case 'recovery-key-overruled':
-        // Only `backup setup` gets this event, and prints it as a warning.
+        // This event occurs only in the command `backup setup`, which prints its own warning for it.
         return [];
       case 'lot-key':
       case 'progress':
@@ -197,7 +198,7 @@ export class Narrator {
     return [`Connected to ${peer}${count}`];
   }
 
-  /** Whether this party waits for peers before it begins. A daemon does not. */
+  /** Whether this party waits for its peers to connect before it starts working. A daemon does not wait. */
   #isAwaiting(): boolean {
     return (this.#start ?? this.#command) !== undefined;
   }
@@ -246,7 +247,10 @@ export const requesterOf = ({
 export const noteLines = ({ note }: { readonly note?: string | undefined }): string[] =>
   note === undefined ? [] : [`  note (unverified): ${quotedText(note, Number.POSITIVE_INFINITY)}`];
 
-/** Formats the events of a daemon. Ids are shortened, because nobody bases an approval on these lines. */
+/**
+ * Formats the events of a daemon. Most request ids are shortened. That is safe here, because nobody approves
+ * a request on the basis of these lines.
+ */
 function daemonLines(event: DaemonEvent): string[] {
   switch (event.event) {
     case 'serving':
@@ -328,8 +332,9 @@ const because = (reason: string | undefined): string => (reason === undefined ? 
 const parties = (count: number): string => `${count} ${count === 1 ? 'party' : 'parties'}`;
 
 /**
- * The operations that need no share of a key: changing the approval policy, and lifting a freeze. Their
- * events do have a curve and a signing policy, but those values are only placeholders.
+ * The operations that need no share of a key: changing the approval policy, and lifting a freeze. The
+ * `command` event of such an operation still has a curve and a signing policy. Those values are only
+ * placeholders, and must not be printed.
  */
 export const OPERATIONS_WITHOUT_SHARES = ['approvals', 'unfreeze'];
 

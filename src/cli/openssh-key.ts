@@ -15,8 +15,8 @@ const CURVES: ReadonlyMap<string, CurveName> = new Map([
   ['ssh-ed25519', 'Ed25519'],
 ]);
 /**
- * The maximum number of bcrypt rounds. ssh-keygen uses 16 or 24 by default, and 100 rounds take about a
- * second.
+ * The maximum number of bcrypt rounds that an encrypted key file may ask for. ssh-keygen uses 16 or 24 by
+ * default, and 100 rounds take about a second.
  */
 const MAX_ROUNDS = 2000;
 
@@ -58,7 +58,8 @@ class SshFieldReader {
 
 /**
  * Gets the passphrase from the user, calls `attempt` with it, and returns the resulting key. `attempt`
- * returns undefined for a wrong passphrase, and may be called several times.
+ * returns undefined for a wrong passphrase. It may then be called again with a variant of the passphrase, for
+ * example without surrounding spaces.
  */
 export type Unlock = (attempt: (passphrase: Secret) => Secret | undefined) => Promise<Secret>;
 
@@ -96,8 +97,8 @@ export async function opensshKey(pem: string, unlock: Unlock): Promise<{ key: Se
 }
 
 /**
- * Parses the public key, which is not encrypted. An unsupported key type is therefore refused before the user
- * is asked for a passphrase.
+ * Parses the public key, and throws `FILE` for an unsupported key type. The public key is not encrypted in
+ * the file, so this check can run before the user is asked for a passphrase.
  */
 function publicKeyOf(blob: Uint8Array): SshPublicKey {
   const fields = new SshFieldReader(blob);
@@ -171,9 +172,9 @@ function extractPrivateKey(plain: Uint8Array, { curve, point }: SshPublicKey): S
 }
 
 function readScalar(fields: SshFieldReader, curve: CurveName): Secret {
-  // The section begins with two check numbers, which are meant to reveal a wrong passphrase. Skip them,
-  // because the caller makes a stronger check: it compares the private key with the public key. Then skip the
-  // key type, the curve name (only for P-256) and the public key.
+  // The private section begins with two check numbers, which are meant to reveal a wrong passphrase. Skip
+  // them, because the caller makes a stronger check: it compares the private key with the public key. Then
+  // skip the key type, the curve name (only for P-256) and the public key.
   fields.bytes(8);
   for (let left = curve === 'P-256' ? 3 : 2; left > 0; left -= 1) fields.string();
   const secret = fields.string();

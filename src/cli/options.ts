@@ -33,7 +33,7 @@ export interface SharedOptions extends SubmitFlags {
   readonly isSelfImplied?: boolean;
   /**
    * The error that explains why `self` could not be inferred, for example because this machine has the files
-   * of several parties. Undefined if there was simply nothing to infer it from.
+   * of several parties. Undefined if neither the environment nor any file points to a party.
    */
   readonly selfDoubt?: MpcError;
   readonly verbose?: boolean;
@@ -176,8 +176,8 @@ export function digitsOption(text: string): string {
 }
 
 /**
- * The maximum number of requests that the command `requests` lists for each requesting party. Otherwise one
- * party could submit so many requests that those of the others scroll out of view.
+ * The maximum number of requests that the command `requests` lists for each requesting party. Without this
+ * limit, one party could submit so many requests that the requests of other parties scroll out of view.
  */
 export const LISTED_REQUESTS = 5;
 

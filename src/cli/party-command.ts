@@ -14,7 +14,7 @@ import { humanSink, isBeingConsumed, jsonSink, type OutputSink } from './ui.js';
 
 /**
  * The default of `--timeout` for each security level (112 or 128 bits). Most of this time is needed to
- * generate safe primes, which takes much longer at the higher level.
+ * generate the safe primes for Paillier keys, which takes much longer at the higher level.
  */
 const TIMEOUT_MILLIS = { 112: 90_000, 128: 300_000 } as const;
 
@@ -23,8 +23,8 @@ const CONNECT_TIMEOUT_MILLIS = 300_000;
 
 /**
  * Returns the party that the command acts as. The party comes from `--self`, or was inferred from the
- * environment or from the files on this machine. Throws `USAGE` if there is none. `alternative` is appended
- * to the hint of that error.
+ * environment or from the files on this machine. Throws `USAGE` if the party is missing or ambiguous, and
+ * appends the text `alternative` to the hint of that error.
  */
 export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''): PartyName {
   if (self !== undefined) return self;
@@ -37,11 +37,13 @@ export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''
 }
 
 /**
- * Runs `body`, and passes it a function `emit` that prints the events of the party `self`. If `body` fails,
- * this function emits an `error` event and rethrows. Human-readable output goes to `textStream`.
+ * Runs `body`, and passes it two functions:
  *
- * To have key names printed instead of key ids, `body` can call `nameKeys` with a function that looks up the
- * names.
+ * - `emit` prints an event of the party `self`. Human-readable output goes to `textStream`.
+ * - `nameKeys` accepts a function that looks up the name of a key. After that call, the brief output shows
+ *   key names instead of key ids.
+ *
+ * If `body` fails, `asParty` emits an `error` event and rethrows.
  */
 export async function asParty(
   self: PartyName,
@@ -83,9 +85,9 @@ export function partyOptions(
 const require = createRequire(import.meta.url);
 
 /**
- * Loads the logging library. A daemon calls this at start-up, and does not wait for its first log message.
- * That message may be the warning that the process can open no more files, and then the library could not be
- * loaded.
+ * Loads the logging library. A daemon calls this at start-up, instead of loading the library for its first
+ * log message. Otherwise a daemon that has run out of file descriptors could not load the library to report
+ * that problem.
  */
 export const loadPino = (): typeof import('pino') => require('pino');
 

@@ -23,8 +23,8 @@ export function ownerOf(folder: string): PartyName | undefined {
 }
 
 /**
- * Whether `self` has a state folder. A name with a state folder is accepted as a party, even if the cluster
- * file is missing or does not list the name.
+ * Whether the party `self` has a state folder. If it has, commands accept `self` as a party's name without
+ * looking it up in the cluster file.
  */
 export function hasStateFolder(options: SharedOptions, self: PartyName): boolean {
   if (options.state === undefined) return isPartyName(self) && exists(stateFolder(options, self));

@@ -5,7 +5,7 @@ import type { OperationName, ParamsOf } from '../party/operations/table.js';
 import type { CommandParams, CommandResult, OperationResult } from '../service/schemas.js';
 import type { CommandContext, SharedOptions } from './options.js';
 
-/** The properties of a key that the parameters of an operation may depend on. */
+/** The properties of a key that a command may need in order to build the parameters of an operation. */
 export interface KeyProperties {
   readonly keyId: string;
   readonly kinds: readonly string[];
@@ -51,8 +51,9 @@ export interface PartyAccess {
   /** Whether to create the state folder if it does not exist. */
   readonly create?: boolean;
   /**
-   * Whether to print reminders when the state folder is opened. A deleted key has a waiting period before its
-   * share may be erased. There is one reminder for each key whose period is over. Default: true.
+   * Whether to print reminders about deleted keys when the state folder is opened. After a key is deleted,
+   * its share is kept for a waiting period. A reminder says that this period is over, and that the share can
+   * be erased. Default: true.
    */
   readonly tellsDue?: boolean;
 }

@@ -37,13 +37,16 @@ export interface PrivateKeyFile extends Disposable {
   readonly privateKey: Secret;
   /** The curve, if the file names one. */
   readonly curve?: CurveName;
-  /** The 32-byte chain code in hex, if the key is an extended key from which others are derived. */
+  /**
+   * The 32-byte chain code in hex, which is needed to derive child keys (BIP-32). Set only for an extended
+   * private key.
+   */
   readonly chainCode?: string;
   /** The Bitcoin network, if the file names one. `testnet` means any test network. */
   readonly network?: WrittenNetwork;
   /** The default message types for the key, if the file format shows what the key is used for. */
   readonly kinds?: readonly MessageTypeName[];
-  /** A warning that the user must see before destroying the file. */
+  /** A warning that the user must see before they destroy the original key file. */
   readonly warning?: string | undefined;
 }
 
@@ -109,9 +112,9 @@ function hintFor(word: string): string {
 }
 
 /**
- * Asks for a passphrase, passes it to `attempt`, and returns what `attempt` has decrypted. `what` names the
- * encrypted thing in the question. If `attempt` returns undefined, other forms of the passphrase are tried,
- * such as without spaces that were pasted around it.
+ * Asks for a passphrase, passes it to `attempt`, and returns what `attempt` has decrypted. The user sees the
+ * question "passphrase of `what`". If `attempt` returns undefined, variants of the passphrase are tried, for
+ * example without surrounding spaces. Throws `FILE` if no variant works.
  */
 async function decryptWithPassphrase<T>(
   ask: Prompt,
@@ -175,7 +178,7 @@ async function opensslKey(
   return found(Secret.own(Buffer.from(d, 'base64url')), { curve });
 }
 
-/** The error codes that mean that a key is encrypted, for PKCS #8 and SEC 1. */
+/** The error codes with which `createPrivateKey` reports that a key is encrypted and needs a passphrase. */
 const NO_PASSPHRASE = ['ERR_MISSING_PASSPHRASE', 'ERR_OSSL_CRYPTO_INTERRUPTED_OR_CANCELLED'];
 
 /**
@@ -225,8 +228,9 @@ const isBase58Pair = (word: string): boolean =>
   /^[1-9A-HJ-NP-Za-km-z]{86,88}$/.test(word) && /[^0-9a-f]/i.test(word);
 
 /**
- * Reads a Solana key pair, and wipes `bytes`. The key is limited to the message type `solana`. With the
- * default message type, the parties would sign Solana payments without decoding them.
+ * Reads a Solana key pair, and wipes `bytes`. The result limits the key to the message type `solana`.
+ * Otherwise the key would get the default message type, and the parties would sign Solana payments without
+ * decoding them.
  */
 function solanaKey(bytes: Uint8Array): PrivateKeyFile {
   using pair = Secret.own(bytes);

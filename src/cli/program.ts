@@ -1,7 +1,7 @@
 /**
  * Assembles all commands, parses the command line, and reports usage errors. The files in `src/cli/commands`
- * declare flags and help, and import nothing heavy. Each command loads its module from `src/cli/actions` only
- * when it runs.
+ * only declare flags and help, so they load quickly. The implementation of a command is in `src/cli/actions`,
+ * and is loaded only when that command runs.
  */
 import { Command, CommanderError } from 'commander';
 import { MpcError } from '../core/errors.js';
@@ -85,8 +85,8 @@ export function buildProgram(context: CommandContext): Command {
 }
 
 /**
- * Copies the root command's settings to `command` and its subcommands, which Commander's `addCommand` does
- * not do.
+ * Copies the root command's Commander settings to `command` and its subcommands. Commander's `addCommand`
+ * does not copy them.
  */
 function inherit(program: Command, command: Command): Command {
   command.copyInheritedSettings(program);
@@ -95,12 +95,12 @@ function inherit(program: Command, command: Command): Command {
 }
 
 /**
- * Runs the command that `args` name, and returns the exit status after success or help. Throws `USAGE` for an
- * invalid command line, and passes on any error of the command.
+ * Runs the command that `args` name. Returns the exit status if the command succeeds, or if only help was
+ * printed. Throws `USAGE` for an invalid command line, and passes on any error of the command.
  */
 export async function runProgram(program: Command, args: readonly string[]): Promise<number> {
-  // Node.js replaces bytes that are not valid UTF-8 with U+FFFD. Refuse such arguments, because the bytes
-  // signed would differ from the bytes given.
+  // In command-line arguments, Node.js replaces bytes that are not valid UTF-8 with U+FFFD. Refuse such
+  // arguments. Otherwise the parties could sign a different message than the user gave.
   if (args.some((arg) => arg.includes('\ufffd')))
     throw new MpcError('USAGE', 'the command line is not UTF-8', {
       hint: 'use a UTF-8 terminal, or write the message into a file and name the file with --message-file',

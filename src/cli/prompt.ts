@@ -29,14 +29,14 @@ export function terminalPrompt(signal: AbortSignal): Prompt | undefined {
 const interrupted = (): MpcError => new MpcError('INTERRUPTED', 'interrupted');
 
 /**
- * Rejects when the input ends or `signal` aborts. The npm package `read` notices neither, and would wait
- * forever.
+ * Rejects when standard input ends or `signal` aborts. The npm package `read` notices neither event, so
+ * without this function the prompt would wait forever.
  */
 function unanswered(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true });
-    // Standard input is paused when the input ends, but also after a normal answer. So delay the rejection:
-    // if there is an answer, it then wins the `Promise.race` above.
+    // The `pause` event fires when the input ends, but also after a normal answer. So delay the rejection. A
+    // normal answer then arrives first, and wins the `Promise.race` in `terminalPrompt`.
     process.stdin.once('pause', () => setImmediate(() => reject(interrupted())));
   });
 }

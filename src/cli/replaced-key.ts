@@ -1,7 +1,9 @@
 /**
- * A party that was restored from backups may have an old copy of its settings. These settings may name a
- * recovery key that has been replaced since. This file detects that case, for commands that run without a
- * daemon.
+ * Detects an outdated recovery key in the settings, for commands that run without a daemon.
+ *
+ * A party that was restored from backups may have an old copy of its settings. If the newest of those backups
+ * are encrypted to a different recovery key than the settings name, the key in the settings may have been
+ * replaced.
  */
 import { loadSetting } from '../config/settings.js';
 import { MpcError, type PartyName } from '../core/errors.js';

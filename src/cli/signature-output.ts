@@ -50,7 +50,10 @@ export async function outputSignatures(
     return print({}, result.receivers ? [`✓ Signature created for ${result.receivers.join(' and ')}`] : []);
   const outputs = await write(signatures);
   const lines = [signers.length > 0 ? `✓ Signed by ${joined(signers)}` : '✓ Signed'];
-  /** The first error in writing a file. It is thrown only after the signatures have been printed. */
+  /**
+   * The first error that occurs while the files are written. It is thrown only after the signatures have been
+   * printed.
+   */
   let failure: unknown;
   const made = outputs.map(({ text, bytes, recovery }, at) => {
     const file = out === undefined ? undefined : fileOf(out, at, outputs.length);

@@ -15,8 +15,9 @@ import { type MessageOptions, messagesOf } from './messages.js';
 import type { FindKey } from './party-keys.js';
 
 /**
- * The formats that show a signature alone, without its message. Each has a function that encodes the
- * signature in hex. The function returns undefined if the signature scheme has no such format.
+ * The formats that show a signature alone, without its message. Each format has a function that encodes the
+ * signature in hex. That function returns undefined for a format that the signature scheme lacks, such as
+ * `der` for Ed25519.
  */
 const ENCODINGS = {
   der: ({ der }) => der,
@@ -67,9 +68,9 @@ export const signatureWriter =
     });
 
 /**
- * Returns a writer that combines the messages with their signatures. `publicKey` is the public key that the
- * signatures belong to, in the hex form that is shown to users. Throws `USAGE` if these messages cannot be
- * combined with a signature.
+ * Returns a writer that combines the messages with their signatures. `publicKey` is the public key of the
+ * signing key, in the hex form that is shown to users. Throws `USAGE` if the format of a message has no place
+ * for a signature.
  */
 export async function signedWriter(
   kind: MessageTypeName,
@@ -140,9 +141,11 @@ export class SignCommandRequest {
 }
 
 /**
- * Builds the parameters of the `sign` call. A message may be given in a text form, such as hex. If the
- * message type is known, the message is converted to raw bytes here and not in the daemon. The text form is
- * longer, and may exceed the size limit of the daemon's socket.
+ * Builds the parameters of the `sign` call.
+ *
+ * The user may give a message in a text form, such as hex. That form is longer than the raw bytes, and may
+ * exceed the size limit of the daemon's socket. So if the message type is known, this function converts the
+ * message to raw bytes before it is sent.
  */
 async function paramsOf(
   { derive: path, quorum, receiver }: SigningOptions,

@@ -17,8 +17,8 @@ export function printToStandardError(severity: Severity, lines: string): void {
 }
 
 /**
- * Whether standard error goes to systemd's journal. systemd identifies the journal's stream by device and
- * inode; see $JOURNAL_STREAM in systemd.exec(5).
+ * Whether standard error goes to systemd's journal. systemd puts the device and inode numbers of the
+ * journal's stream into `$JOURNAL_STREAM`; see systemd.exec(5).
  */
 function isReadByJournal(): boolean {
   const { JOURNAL_STREAM } = process.env;

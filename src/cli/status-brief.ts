@@ -13,9 +13,11 @@ export type StatusLine = readonly [name: string, text: string];
 export const field = (name: string, text: string): StatusLine => [name, text];
 
 /**
- * Shortens `lines`, which are the verbose output. The map `instead` replaces all lines with a given label,
- * and an empty list removes them. Lines with other labels are kept, but key ids in them are replaced with key
- * names.
+ * Turns `lines`, the verbose output, into the short output. Each line is a label and a text.
+ *
+ * - If the map `instead` has a label, its value replaces all lines with that label. An empty list removes
+ *   them.
+ * - Other lines are kept, but the key ids in them are replaced with key names.
  */
 export function briefStatus(status: Status, lines: readonly StatusLine[]): StatusLine[] {
   const instead = new Map([
@@ -51,12 +53,13 @@ function linkText({ peer, up, version, problem }: Status['links'][number], own: 
   return `${peer} is up${version === own ? '' : version === undefined ? ', no daemon' : `, version ${version}`}`;
 }
 
-/** Of the keys that lack a backup, at most this many are named. */
+/** The output names at most this many of the keys that lack a backup. */
 const MAX_NAMED_MISSING_BACKUPS = 3;
 
 /**
- * Lists the keys. If there are more than `FEW_KEYS`, shows only how many there are, and up to `FEW_KEYS` keys
- * that need attention.
+ * Returns one line for each key. If there are more than `FEW_KEYS` keys, returns a line with their number
+ * instead. That line is followed by the keys that need attention, such as frozen keys, up to `FEW_KEYS` of
+ * them.
  */
 function keyLines({ keys, moreKeys = 0 }: Status): StatusLine[] {
   const lineOf = (key: Status['keys'][number]): StatusLine =>

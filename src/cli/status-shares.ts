@@ -1,7 +1,12 @@
 /**
- * The lines of `status` about missing, recovered and outdated shares. They also cover scheduled refreshes,
- * stuck transactions, a failing webhook, and key attributes that differ between parties. Each line is a label
- * and a text.
+ * Builds some of the lines that the command `status` prints. Each line is a label and a text. The lines
+ * cover:
+ *
+ * - shares that are missing, outdated or restored from a backup
+ * - key attributes that differ between parties
+ * - stuck Ethereum transactions
+ * - a failing notification webhook
+ * - scheduled refreshes
  */
 import { formatPeriod } from '../core/duration.js';
 import type { Status } from '../service/schemas.js';

@@ -15,13 +15,13 @@ import { terminalPrompt } from './prompt.js';
 export interface StoreOptions extends CommandContext {
   readonly self: PartyName;
   /**
-   * Whether to create the folder if it does not exist, and tell the user about it. Set by commands that may
-   * be the first one that a party runs, such as `init`.
+   * Whether to create the state folder if it does not exist. The user is told when that happens. Commands
+   * such as `init` set this option, because they may be the first command that a party ever runs.
    */
   readonly create?: boolean;
   /**
-   * Whether to print reminders about deleted keys. A deleted key has a waiting period before its share may be
-   * erased. There is one reminder for each key whose period is over. Default: true.
+   * Whether to print reminders about deleted keys. After a key is deleted, its share is kept for a waiting
+   * period. A reminder says that this period is over, and that the share can be erased. Default: true.
    */
   readonly tellsDue?: boolean;
   /** The cluster configuration to use if the cluster file has not been written yet. */
@@ -44,7 +44,7 @@ export async function withStore<T>(
   return await withKeystore(stateFolder(options, self), options, how, (keystore) => body(keystore, cluster));
 }
 
-/** Opens the state folder for a command that needs no cluster file. */
+/** Like {@link withStore}, but does not read the cluster file. */
 export async function withKeystore<T>(
   folder: string,
   options: SharedOptions,

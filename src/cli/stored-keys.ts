@@ -1,6 +1,6 @@
 /**
- * Runs the key commands directly on the state folder when no daemon is running. See
- * `src/cli/daemon-or-store.ts`.
+ * Runs the key commands directly on the state folder when no daemon is running. `src/cli/daemon-or-store.ts`
+ * chooses between this file and the daemon.
  */
 
 import { clusterParty, loadCluster } from '../config/cluster.js';
@@ -44,9 +44,9 @@ type KeyCommandHandlers = {
 type BackupFields = Partial<Record<'backup' | 'backups', { readonly to: string } | undefined>>;
 
 /**
- * Guards a party that was restored from backups against outdated settings. The backups may suggest that the
- * recovery key in the settings has been replaced with another one. Throws `CONFIG` if the call would encrypt
- * a backup to that old recovery key.
+ * Throws `CONFIG` if the call would encrypt a backup to an outdated recovery key. A party that was restored
+ * from backups may have an old copy of its settings. The recovery key in the settings counts as outdated if
+ * the newest of those backups are encrypted to a different key.
  */
 function checkRecipient(store: Keystore, params: BackupFields, { options, self }: PartyAccess): void {
   const to = (params.backup ?? params.backups)?.to;
@@ -114,7 +114,8 @@ export async function withStoredKeys<T>(
         const approval = loadSetting(source, 'approval');
         const backup = SHARE_CREATING_OPERATIONS.has(name) ? loadSetting(source, 'backup') : undefined;
         const autoBackup = backup && new AutoBackup(backup, cluster, self);
-        // Only operations with peers need the network, so its code is imported lazily below.
+        // `party` is used for operations with peers, which need the networking code. That code is imported
+        // lazily below, so that other commands do not load it.
         const party = {
           ...partyOptions({ self, cluster, emit }, options, context),
           store,

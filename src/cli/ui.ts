@@ -15,9 +15,9 @@ export const printLine = (line: string): void => {
 };
 
 /**
- * Prints a line that may contain untrusted text. A long line is broken here, and each continuation begins
- * with `>`. Otherwise the text's author could choose where the terminal breaks the line, and so forge lines
- * of output.
+ * Prints a line that may contain untrusted text. This function breaks a long line, and begins each
+ * continuation with `>`. Otherwise the terminal would break the line. The text's author could then pad the
+ * text so that its end lands on a new line and looks like real output.
  */
 export const printFolded = (line: string, begin = ''): void => {
   const indent = /^ */.exec(line)![0];
@@ -40,8 +40,8 @@ export function printError(error: MpcError, debug: boolean, self?: PartyName, is
       ? 'run the command again with --log-level debug, and report its output'
       : undefined);
   // Errors with exit status 3 or 4 involve peers, and may quote text from a peer. Break such a message into
-  // short lines. Otherwise the peer could choose where a terminal breaks it, and so forge lines of output. Do
-  // this even if the output goes to a file, because the file may later be shown on a terminal.
+  // short lines, for the reason given at `printFolded`. Do this even if the output goes to a file, because
+  // the file may later be shown on a terminal.
   const width = error.exitStatus === 3 || error.exitStatus === 4 ? WIDTH : Number.POSITIVE_INFINITY;
   const lines = folded(
     terminalSafe(isBrief ? withPolicyWords(error.message) : error.message),

@@ -12,8 +12,9 @@ export function usageError(program: Command, error: CommanderError): MpcError {
   const isUnexpectedWord = ['commander.excessArguments', 'commander.unknownCommand'].includes(error.code);
   if (word !== undefined && command.commands.length > 0) {
     const names = command.commands.map((each) => each.name());
-    // Commander does not always report an unknown command as such. It may take the word for an argument: of
-    // the default command `run`, or of a command such as `requests` that also works without a subcommand.
+    // Commander does not always report a mistyped command as unknown. It may treat `word` as an argument
+    // instead. That happens with the default command `run`, and with commands such as `requests` that also
+    // work without a subcommand.
     const takesArgument = command.registeredArguments.length > 0;
     if (command === program || (takesArgument ? similarNames(word, names).length > 0 : isUnexpectedWord))
       return unknownCommand(command, word);
@@ -32,13 +33,16 @@ export function usageError(program: Command, error: CommanderError): MpcError {
 
 const defaultOf = (program: Command): Command => program.commands.find((each) => each.name() === 'run')!;
 
-/** Returns the innermost command that the command line names, and the word after it. */
+/**
+ * Returns the innermost command that the command line names, and the word after it. For `keys frezee`, these
+ * are the command `keys` and the word `frezee`.
+ */
 function lastCommand(command: Command): { readonly command: Command; readonly word: string | undefined } {
   const [first] = command.args;
   const next = command.commands.find((each) => each.name() === first);
   if (next !== undefined) return lastCommand(next);
-  // If the command line begins with an option, that option belongs to the default command `run`. The word is
-  // then the first argument that `run` has found after its options.
+  // If the command line begins with an option, that option belongs to the default command `run`. In that
+  // case, take the first argument that `run` has found after its options.
   const [word] = !command.parent && first?.startsWith('-') ? defaultOf(command).args : command.args;
   return { command, word: word?.startsWith('-') ? undefined : word };
 }
@@ -51,7 +55,10 @@ function meantOption(what: string, command: Command): string {
   return similar.length === 0 ? '' : `did you mean ${similar.map((name) => `--${name}`).join(' or ')}? `;
 }
 
-/** Names that users often type, each with the curves or message types that the user probably means. */
+/**
+ * Maps words that users often type as an option's value to the curves or message types that they probably
+ * mean.
+ */
 const MEANT = new Map([
   ['taproot', ['BIP-340', 'bitcoin']],
   ['p2tr', ['BIP-340', 'bitcoin']],

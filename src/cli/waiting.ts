@@ -88,7 +88,8 @@ export class WaitingReporter {
     const begin = `[${self}] `;
     let printed = '';
     while (await sleep(PAUSE_MILLIS, true, { signal }).catch(() => false)) {
-      // Ignore errors. The command itself reports an unreachable daemon or a finished request.
+      // Ignore errors here. If the daemon is unreachable or the request has finished, the command that
+      // submitted the request reports that.
       const waits = await runCommand({ socket: this.#socket, signal }, 'waits-for', { id: this.#id! }).catch(
         () => undefined,
       );

@@ -1,7 +1,7 @@
 /**
  * Reads private keys in Bitcoin's wallet import format (WIF). A WIF key is the Base58Check encoding of three
- * parts: a byte for the network, the 32 bytes of the key, and an optional byte 1. That last byte means that
- * the public key is compressed.
+ * parts: a byte for the network, the 32 bytes of the key, and an optional byte with the value 1. That last
+ * byte means that the public key is compressed.
  */
 
 import { createHash } from 'node:crypto';

@@ -19,8 +19,8 @@ const OF_ONE_PARTY = [
 const COMMAND = new RegExp(`ecdsa-mpc (?:${OF_ONE_PARTY.join('|')})\\b[^\`;,]*`, 'g');
 
 /**
- * Returns `text` with `--self` added to each command that needs it. A command is left unchanged if the words
- * around it, such as "at all" or "there", say that it must be run at other parties.
+ * Returns `text` with `--self` added to each command that needs it. Some hints say that a command must be run
+ * at other parties, with words such as "there" or "at all parties". Such a command is left unchanged.
  */
 export function withSelf(text: string, self: PartyName | undefined): string {
   if (self === undefined) return text;

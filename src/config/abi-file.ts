@@ -1,6 +1,6 @@
 /**
- * Extracts the functions of a contract from a file of another tool: a JSON ABI, an Etherscan response or a
- * compiler artifact.
+ * Extracts the functions of an Ethereum contract from a file that another tool has written: a JSON ABI, an
+ * Etherscan response or a compiler artifact.
  */
 import { MAX_NESTING, parseSignature } from '../content/ethereum/signature.js';
 import { MpcError } from '../core/errors.js';
@@ -8,8 +8,8 @@ import { invalidFileError, parseJson, show } from './json-file.js';
 
 export interface AbiDeclarations {
   /**
-   * The Solidity declarations of the functions that change state. They can be copied into the `contracts`
-   * list of cluster.json or the approval policy.
+   * The Solidity declarations of the contract's functions, except for read-only functions. The declarations
+   * can be copied into the `contracts` list in cluster.json or in the approval policy.
    */
   readonly functions: readonly string[];
   /** Remarks about the file, to be shown to the user. */
@@ -22,8 +22,8 @@ const fieldsOf = (value: unknown): JsonFields =>
   typeof value === 'object' && value !== null ? (value as JsonFields) : {};
 
 /**
- * Returns the function declarations in `json`. Throws `CONFIG` if it contains no ABI. `shown` is the name of
- * the file in messages.
+ * Returns the function declarations in `json`. Throws `CONFIG` if it contains no ABI. `shown` is the file
+ * name to use in errors and remarks.
  */
 export function declarationsIn(json: unknown, shown: string): AbiDeclarations {
   const functions = new Map<string, string>();

@@ -1,6 +1,7 @@
 /**
- * The *catalog* is the set of tokens, chains, contracts and wallets that users list, so that the daemon can
- * decode messages about them. Both cluster.json and the approval policy have these four fields.
+ * The *catalog* consists of four lists: `tokens`, `chains`, `contracts` and `wallets`. Users write these
+ * lists, so that the daemon can decode transactions that involve the listed items. Both cluster.json and the
+ * approval policy can contain the four lists.
  */
 
 import type { z } from 'zod';
@@ -33,8 +34,8 @@ export const catalogShape = (remark = '') =>
 const ITEMS = { tokens: tokenSchema, chains: chainSchema, contracts: contractSchema, wallets: walletSchema };
 
 /**
- * Returns the field names of the object at the given path in a file, or undefined if that object is not part
- * of the catalog.
+ * Returns the field names that an object in the catalog may have. The argument is the object's path in the
+ * JSON, such as `['tokens', 0]`. Returns undefined if the path is outside the catalog.
  */
 export function catalogFieldsAt([field, , part]: readonly PropertyKey[]): string[] | undefined {
   if (typeof field !== 'string' || !Object.hasOwn(ITEMS, field)) return undefined;
@@ -42,9 +43,11 @@ export function catalogFieldsAt([field, , part]: readonly PropertyKey[]): string
 }
 
 /**
- * Yields the problems of a catalog that its schemas cannot detect. The checksums of token addresses are not
- * checked here, but by `tokenProblems`. An approval policy that is already in force may have wrong checksums,
- * and must still load.
+ * Yields the problems of a catalog that its schemas cannot detect.
+ *
+ * This function does not check the checksums of token addresses. An approval policy that is already in force
+ * may have wrong checksums, and must still load. Callers that want that check also call `tokenProblems` in
+ * token-list.ts.
  */
 export function* catalogProblems(catalog: Catalog): Generator<ConfigProblem> {
   for (const field of ['chains', 'contracts', 'wallets'] as const)

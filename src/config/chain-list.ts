@@ -12,10 +12,12 @@ import { type ConfigProblem, rule, show } from './json-file.js';
 import { symbolSchema } from './token-list.js';
 
 /**
- * The schema for the name of a chain or contract. Approvers see the name without quotes, so an unmatched
- * bracket could make a part of the name look like the text around it. Brackets must therefore come in pairs.
- * ASCII names are exempt, because an approval policy that is already in force may contain such a name, and
- * must still load.
+ * The schema for the name of a chain or contract. Brackets in the name must come in pairs. Approvers see the
+ * name without quotes, so after an unmatched bracket they could mistake the rest of the name for text from
+ * ecdsa-mpc.
+ *
+ * Names that consist only of ASCII are exempt from the bracket check. An approval policy that is already in
+ * force may have such a name with an unmatched bracket, and must still load.
  */
 export const nameSchema = z
   .string()

@@ -1,12 +1,14 @@
 /**
  * Parses `cluster.json`, which lists the parties, their addresses and certificates, and the cryptographic
- * parameters. The file is parsed once, into a {@link ClusterConfig} with absolute paths and all defaults
- * filled in.
+ * parameters. The result is a {@link ClusterConfig} with absolute paths and all defaults filled in.
  *
- * This folder parses and validates the configuration files that users write. settings.ts handles
- * `settings.json`, with endpoint-settings.ts and notification-settings.ts for parts of it. catalog.ts
- * combines the lists of tokens, chains, contracts and wallets. operations.ts lists the operations that
- * settings and rules can name, and json-file.ts turns schema errors into messages for the user.
+ * This folder parses and validates the configuration files that users write.
+ *
+ * - settings.ts handles `settings.json`. endpoint-settings.ts and notification-settings.ts handle parts of
+ *   it.
+ * - catalog.ts combines the lists of tokens, chains, contracts and wallets.
+ * - operations.ts lists the operations that settings and approval rules can name.
+ * - json-file.ts turns schema errors into messages for the user.
  */
 
 import { dirname, normalize, resolve } from 'node:path';
@@ -70,12 +72,14 @@ export interface ClusterConfig extends Catalog {
   /** Whether the file specifies a signing policy. */
   readonly policyGiven: boolean;
   /**
-   * Maps addresses to the labels that approvers see next to them. The labels come from the lists in the
-   * approval policy, not from the cluster file. Set only if the approval policy decides on requests.
+   * Maps blockchain addresses to the labels that approvers see next to them. The labels come from the address
+   * lists in the approval policy. This field is not read from the cluster file: the daemon adds it, and only
+   * if the approval policy decides on requests.
    */
   readonly names?: ReadonlyMap<string, string> | undefined;
   /**
-   * The recipient addresses that the rules of the approval policy contain directly, and not through a list.
+   * The recipient addresses that are written directly in a rule of the approval policy, and not in an address
+   * list. The daemon adds this field together with `names`.
    */
   readonly payees?: ReadonlySet<string> | undefined;
   /**
@@ -247,8 +251,8 @@ function duplicate(values: readonly (readonly [string, string])[]): ConfigProble
 }
 
 /**
- * Finds a name, address or file path that is used twice. Also finds a party whose host is the name of another
- * party.
+ * Finds a party name, network address or file path that is used twice. Also finds a party whose host name
+ * equals the name of another party.
  */
 function crossCheck(file: z.output<typeof clusterSchema>): ConfigProblem | undefined {
   const parties = file.parties.map((party, index) => ({ ...party, field: `parties[${index}]` }));
@@ -338,9 +342,9 @@ export const partiesOf = ({ parties }: Pick<ClusterConfig, 'parties'>): readonly
   parties.map(({ name }) => name);
 
 /**
- * Throws `FILE` if another system user can change one of the files that determine who can ask the daemon to
- * sign. These are the cluster file, the CA's certificate, the `known_hosts` file, and the certificate and TLS
- * key of the party `self`.
+ * Throws `FILE` if another system user can change the cluster file, the CA's certificate, the `known_hosts`
+ * file, or the certificate or TLS key of the party `self`. These files must be protected, because they
+ * determine who can ask the daemon to sign.
  */
 export function checkClusterUnalterable(cluster: ClusterConfig, self: PartyName): void {
   const { certPath, keyPath } = clusterParty(cluster, self);

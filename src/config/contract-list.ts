@@ -1,6 +1,6 @@
 /**
- * The list `contracts` in cluster.json and in the approval policy. For each contract, it declares the
- * functions whose calls can be decoded.
+ * The list `contracts` in cluster.json and in the approval policy. Each entry describes an Ethereum contract
+ * and declares its functions, so that the parties can decode calls to those functions.
  */
 
 import { z } from 'zod';
@@ -50,8 +50,10 @@ export const contractList = z.array(contractSchema);
 
 /**
  * Checks the listed contracts. A contract is looked up by chain and address, so it must be listed only once.
- * Its name must not imitate the symbol of a token at another address. `prefix` replaces `contracts[i].`
- * before the field names in the messages.
+ * Its name must not imitate the symbol of a token at another address.
+ *
+ * The messages name a field like `contracts[0].address`. If `prefix` is given, it replaces `contracts[0].`.
+ * For example, the prefix `--` gives the command-line flag `--address`.
  */
 export function* contractProblems(
   catalog: Omit<Catalog, 'wallets'>,

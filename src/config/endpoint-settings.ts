@@ -27,7 +27,8 @@ const listenField = (example: string) =>
     .describe(`\`HOST:PORT\` to listen on, such as \`${example}\``);
 
 const isLoopback = (address: string): boolean =>
-  // Treat an invalid address as loopback here, because another check already reports it.
+  // Treat an invalid address as loopback, so that it causes no second error. `listenField` already reports
+  // it.
   ['127.0.0.1', '::1'].includes(parseListenAddress(address)?.host ?? '::1');
 
 const needsTls = (otherwise: string) =>
@@ -85,7 +86,9 @@ export const apiSchema = z
   .refine(({ address, tls }) => tls || isLoopback(address), needsTls('leave out "tls"'))
   .transform(withAddress);
 
-/** Whether browsers allow passkeys at an origin. It must use HTTPS, or be `localhost`. */
+/**
+ * Whether `text` is an origin at which browsers allow passkeys: an HTTPS origin, or `localhost` over HTTP.
+ */
 function isConsoleOrigin(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { origin, protocol, hostname } = new URL(text);

@@ -1,6 +1,6 @@
 /**
- * Parses and validates JSON files that users write. Each error is one line that names the field and the fix.
- * The parameter `shown` is always the name of the file in error messages.
+ * Parses and validates JSON files that users write. Each error names the invalid field in one line, and has a
+ * hint on how to fix it. In this file, the parameter `shown` is the file name to use in error messages.
  */
 
 import type { z } from 'zod';
@@ -36,8 +36,8 @@ export function show(value: unknown): string {
 }
 
 /**
- * Serialises a value as JSON. This can fail, because `JSON.parse` accepts deeper nesting than
- * `JSON.stringify` can write.
+ * Serialises a value as JSON, or returns a placeholder if that fails. It can fail even for a parsed value,
+ * because `JSON.parse` accepts deeper nesting than `JSON.stringify` can write.
  */
 function jsonOf(value: unknown): string {
   try {

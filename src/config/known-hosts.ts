@@ -18,8 +18,8 @@ const FIELDS: ReadonlyMap<string, number> = new Map([
 ]);
 
 /**
- * An entry should be on one line, but a long entry may have been broken into several lines. This is the
- * maximum number of lines that are joined again. It is enough for an 8192-bit RSA key in lines of 40
+ * An entry should be on one line, but a long entry may have been broken into several lines. The parser joins
+ * at most this many lines to restore such an entry. That is enough for an 8192-bit RSA key in lines of 40
  * characters.
  */
 const MAX_LINES = 40;
@@ -28,8 +28,8 @@ const MAX_LINES = 40;
  * Maps the fingerprint of each host key, as `ssh-keygen -l` prints it, to the names of its servers.
  *
  * The comma-separated names of one line are kept as they are written. If several lines have the same host
- * key, their names are joined with spaces. If a line starts with `@cert-authority` or `@revoked`, the map key
- * starts with that marker, followed by a space and the fingerprint.
+ * key, their names are joined with spaces. If a line starts with the marker `@cert-authority` or `@revoked`,
+ * the fingerprint gets that marker as a prefix, as in `@revoked SHA256:…`.
  */
 export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
   const hosts = new Map<string, string>();

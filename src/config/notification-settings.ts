@@ -23,7 +23,10 @@ export const notificationsSchema = (folder: string) =>
   });
 export type NotificationSettings = SchemaOutput<typeof notificationsSchema>;
 
-/** Whether a URL, even one without its scheme, was given in place of a file name. */
+/**
+ * Whether `text`, which should be a file name, looks like a URL. Webhook URLs are recognised even without
+ * `https://`.
+ */
 export const looksLikeUrl = (text: string): boolean =>
   /:\/\/|\w\.[a-z]+(:\d+)?\/(services|hooks)\/\w{8}/i.test(text);
 
@@ -36,8 +39,9 @@ const hasUrl = (value: unknown, depth = 3): boolean =>
         .some((each) => hasUrl(each, depth - 1));
 
 /**
- * Throws `CONFIG` if a notification setting contains a URL. This runs before the schema, whose error would
- * quote the URL. In `notify`, only the path of the script is checked, because its arguments may contain URLs.
+ * Throws `CONFIG` if a notification setting contains a URL. This check runs before the schema, because the
+ * schema's error would quote the URL. The setting `notify` is a script with its arguments. Its arguments are
+ * allowed to contain URLs, so only the script's path is checked.
  */
 export function refuseInlineUrl(json: unknown, shown: string): void {
   const { notifications, notifyEvents, notify } = Object(json) as Record<string, unknown>;

@@ -1,34 +1,41 @@
 /**
  * The table of the operations that a request can ask for, with the properties that settings.json and
- * approvals.json need. The table is here, and not in party/operations, so that both files can be parsed
- * without importing that code. The compiler checks that each operation's implementation agrees with its row.
+ * approvals.json need. The operations are implemented in src/party/operations. The table is kept apart, so
+ * that the two JSON files can be parsed without loading the implementations. The compiler checks that each
+ * implementation agrees with its row.
  *
- * Two settings are relevant here. `approval` is the *approval mode*, which says who decides on requests: the
- * operator, an approval hook, the approval policy, or nobody (`"auto"`). `approveAlso` lists risky things
- * that `"auto"` and approval hooks may approve too.
+ * The comments below refer to two settings:
+ *
+ * - `approval` is the *approval mode*. It says who decides on requests: the operator, an approval hook, or
+ *   the approval policy. In the mode `"auto"`, the daemon approves automatically.
+ * - `approveAlso` lists the kinds of risky requests that `"auto"` and approval hooks may approve.
  */
 import { RISK_FLAG_NAMES, type RiskFlag } from '../content/risk-flags.js';
 
 interface OperationRow {
   /**
-   * Whether the approval mode `"auto"` and approval hooks reject the operation unless `approveAlso` lists it.
+   * Whether the operation counts as risky. The mode `"auto"` and approval hooks reject a risky operation,
+   * unless `approveAlso` lists it.
    */
   readonly needsPerson: boolean;
   /**
    * Set if the approval policy has no rules for this operation. The value is another operation, whose rules
-   * apply instead.
+   * apply instead:
    *
-   * - `approvals` is the operation that changes the approval policy. With this value, approvers decide in
-   *   every approval mode.
-   * - With the other values, this operation is a *batch operation*: it runs the other operation on many keys.
+   * - `approvals`: the rules for changing the approval policy apply. Approvers must then decide, whatever the
+   *   approval mode is.
+   * - `refresh` or `reshare`: this operation is a *batch operation*, which refreshes or reshares many keys.
    */
   readonly judgedAs?: 'approvals' | 'refresh' | 'reshare';
   /** Whether a rule for the operation can name a key. */
   readonly hasKey: boolean;
   /**
-   * What the operation does to the name of its key. The name stays (`kept`), is given by the request (`set`),
-   * or becomes available to other keys (`freed`). With `set at new holders`, the request tells the existing
-   * name to parties that get their first share.
+   * What the operation does to the name of its key:
+   *
+   * - `kept`: the name stays.
+   * - `set`: the request can give the key a name.
+   * - `set at new holders`: the name stays, but parties that get their first share learn it from the request.
+   * - `freed`: the name becomes available to other keys.
    */
   readonly keyName: 'kept' | 'set' | 'set at new holders' | 'freed';
   /**
@@ -37,14 +44,15 @@ interface OperationRow {
    */
   readonly draft: { readonly name: string; readonly approvals: number } | null;
   /**
-   * The warning for a rule that needs no approver. It completes the sentence "the rule … without human
-   * approval". With `null`, there is no warning.
+   * The warning about a rule that allows this operation without any approver. The text completes the sentence
+   * "the rule … without human approval". With `null`, there is no such warning.
    */
   readonly unseen: string | null;
   /**
-   * The text of a warning for a rule that needs fewer approvers than a rule for signing. It says how these
-   * fewer approvers could use the operation to bypass the rule for signing, and completes the sentence "they
-   * can …". The value is `null` if they cannot.
+   * The warning about a rule for this operation that needs fewer approvers than a rule for signing. For
+   * example, if signing needs three approvers and resharing needs one, that one approver could move the key
+   * to other holders. The text describes such a bypass, and completes the sentence "they can …". With `null`,
+   * the operation allows no bypass.
    */
   readonly bypass: string | null;
 }
@@ -56,18 +64,18 @@ const ROWS = {
     needsPerson: false,
     hasKey: true,
     keyName: 'kept',
-    // A new approvals.json has several rules for specific message types instead. A rule that allows every
-    // message would defeat the limits of those rules.
+    // A new approvals.json has several rules for specific message types, but no general rule for signing. A
+    // general rule would allow every message, and so defeat the limits in the specific rules.
     draft: null,
-    // The warnings for `sign` depend on the conditions of the rule.
+    // There is no fixed text, because the warnings about a rule for signing depend on what the rule allows.
     unseen: null,
     bypass: null,
   },
   keygen: {
     needsPerson: false,
     hasKey: false,
-    // The name is never changed: a new key has no previous name to lose. If the request completes a key whose
-    // creation was interrupted, that key keeps its name.
+    // `keygen` never takes a name away from a key. A new key has no earlier name. A request may also complete
+    // an interrupted key generation, and that key keeps the name that it has.
     keyName: 'kept',
     draft: { name: 'new keys', approvals: 2 },
     unseen: null,
@@ -118,7 +126,7 @@ const ROWS = {
     hasKey: false,
     keyName: 'kept',
     draft: { name: 'changes of this file', approvals: 2 },
-    // No warning is needed, because a rule for this operation without approvers is an error.
+    // No warning is needed: a rule that allows this operation without approvers is refused as an error.
     unseen: null,
     bypass: null,
   },
@@ -163,12 +171,12 @@ export const RULE_OPERATIONS = OPERATION_NAMES.filter(
 );
 
 /**
- * A value in the setting `approveAlso`. It allows one of these:
+ * A value in the setting `approveAlso`. Each value allows one kind of risky request:
  *
  * - `digests`: raw (blind) signing of a hash.
- * - `lots`: deciding on a whole batch operation at once.
- * - A risk flag: high-risk messages that have this flag.
- * - An operation whose row has `needsPerson`.
+ * - `lots`: an approval hook decides on a whole batch operation at once, and not on each key.
+ * - A risk flag: signing messages that have this flag. A flag names something dangerous in a message.
+ * - The name of an operation whose row has `needsPerson`: that operation.
  */
 export type ApproveAlsoValue =
   | 'digests'

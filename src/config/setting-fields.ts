@@ -6,8 +6,8 @@ import { MAX_DURATION_MILLIS, MAX_PERIOD_DAYS, parseDuration, parsePeriod } from
 import { rule } from './json-file.js';
 
 /**
- * The parsed type of a schema that contains paths. `F` is the function that builds the schema for a given
- * folder. The parsed paths are absolute, because they are resolved against that folder.
+ * The type of the value that a schema produces, for schemas that contain paths. Such a schema is built by a
+ * function `F`, which takes a folder. The schema resolves relative paths against that folder.
  */
 export type SchemaOutput<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
 

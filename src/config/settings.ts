@@ -1,11 +1,10 @@
 /**
- * Parses `settings.json`, which configures the daemon of one party and determines which requests of other
- * parties it approves. The file is optional, because every field has a default. Each setting is declared
- * once: its schema validates the field, describes it for docs/reference/cli.md, and produces the value and
- * the type that the daemon uses.
+ * Parses `settings.json`, which configures the daemon of one party and says who approves requests there. The
+ * file is optional, because no setting is required. Each setting is declared only once, as a schema. The
+ * schema provides the validation, the TypeScript type, and the description in docs/reference/cli.md.
  *
- * Anyone who can change this file, or an executable that it names, can decide what gets signed. The daemon
- * therefore uses these files only if nobody but its own user and root can change them. See
+ * Anyone who can change `settings.json`, or an executable that it names, can decide what gets signed. The
+ * daemon therefore uses these files only if nobody but its own user and root can change them. See
  * {@link checkUnalterable}.
  */
 
@@ -138,8 +137,9 @@ const backupSchema = (folder: string) =>
   });
 
 /**
- * Returns the schema of a settings file in `folder`. This schema accepts only a string as `approval`. If the
- * file has an object there, {@link settingsOf} replaces the schema of that field with {@link commandSchema}.
+ * Returns the schema of a settings file in `folder`. In this schema, `approval` must be a string. A file may
+ * instead have an object there, which describes an approval hook. For such a file, {@link settingsOf}
+ * validates `approval` with {@link commandSchema}.
  */
 export const settingsSchema = (folder: string) =>
   z.strictObject({
@@ -277,8 +277,8 @@ function hasApprovalHook(json: unknown): boolean {
 
 /**
  * Loads the settings of a party. Returns the defaults if no file was named and the default file does not
- * exist. Paths in the file are relative to its folder. If `only` is given, all other fields of the file are
- * ignored.
+ * exist. Paths in the file are relative to its folder. If `only` names a setting, all other settings in the
+ * file are ignored.
  *
  * Throws `CONFIG` with one line that names the field and the fix. Throws `FILE` if the file cannot be read or
  * other users can change it.
@@ -306,7 +306,7 @@ export function loadSettings(
   return warnings.length > 0 ? { path, warnings, ...settings } : { path, ...settings };
 }
 
-/** Warns about periods such as "3m", which mean minutes although their author may have meant months. */
+/** Warns about periods such as "3m". That means 3 minutes, but the user may have meant 3 months. */
 const minuteWarnings = (json: Record<string, unknown>): string[] =>
   ['refreshEvery', 'keepResults', 'keepMessages'].flatMap((field) => {
     const value = json[field];
@@ -366,8 +366,8 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
 }
 
 /**
- * Returns the default address of a party's console. Each party gets a different port, so that an approver can
- * use several consoles on one machine.
+ * Returns the default address of a party's console. Each party gets a different port, so that the consoles of
+ * several parties can be reached on `localhost` of one machine.
  */
 export function defaultConsole(
   parties: readonly PartyName[],
@@ -388,9 +388,9 @@ function checkNamedProgram(program: UserProgram, shown: string): void {
 }
 
 /**
- * Throws `FILE` if the executable cannot be run, or if another user can change it. The second check also
- * applies to each argument that names a file, such as a script for an interpreter. If the executable reads
- * any other files, it must check them itself.
+ * Throws `FILE` if the executable cannot be run, or if another user can change it. Also throws if another
+ * user can change a file that an argument names, such as the script in `python3 hook.py`. If the executable
+ * reads any other files, it must check them itself.
  */
 export function checkUserProgram({ program, args, folder }: UserProgram): void {
   checkUnalterable(program);

@@ -26,8 +26,8 @@ export const symbolSchema = z
   );
 
 /**
- * The schema of a chain id, or of `solana` in upper or lower case. It is not a zod union, because the error
- * of a union would not say what is wrong.
+ * The schema of a chain: a numeric chain id, or `solana` in upper or lower case. It is not written as a zod
+ * union, because a union's error message would not say what is wrong.
  */
 export const chainId = z.unknown().transform((input, context): ChainId => {
   if (typeof input === 'string' && /^sol(ana)?$/i.test(input)) return SOLANA;
@@ -44,8 +44,8 @@ export const tokenSchema = z.strictObject({
 });
 
 /**
- * Normalises the entry of a Solana token. Such an entry may write `mint` instead of `address`, and may omit
- * the chain, because no other chain has addresses of that form.
+ * Normalises the entry of a Solana token. Such an entry may use the field `mint` instead of `address`. It may
+ * also omit `chain`, because the form of the address already shows that the chain is Solana.
  */
 function normaliseSolanaToken(entry: unknown): unknown {
   if (typeof entry !== 'object' || entry === null) return entry;
@@ -69,8 +69,9 @@ const checkedToken = tokenSchema.check(({ value: { chain, address }, issues }) =
 
 /**
  * The schema of the token list in a file. On Ethereum, users must list only ERC-20 tokens, although the
- * schema cannot check this. An NFT collection has some of the same functions, but there the number is the id
- * of an item and not an amount.
+ * schema cannot check this. An NFT contract has some of the same functions, such as `transferFrom`, but their
+ * number argument is the id of an item. If such a contract were listed, that id would be mistaken for an
+ * amount.
  */
 export const tokenList = z
   .array(z.preprocess(normaliseSolanaToken, checkedToken))

@@ -29,8 +29,8 @@ export const walletSchema = z.strictObject({
 });
 
 /**
- * The schema of the wallet list in a file. Descriptors are validated separately, because a schema error would
- * quote the descriptor, which may contain a private key.
+ * The schema of the wallet list in a file. The schema does not validate descriptors: {@link walletProblems}
+ * does. A schema error would quote the descriptor, and the descriptor may contain a private key.
  */
 export const walletList = z.array(
   z.preprocess((item) => (typeof item === 'string' ? { descriptor: item } : item), walletSchema),

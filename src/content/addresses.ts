@@ -55,8 +55,8 @@ export interface ExtendedPublicKeys {
    */
   readonly xpub: string;
   /**
-   * The `zpub…` or `vpub…` encoding (SLIP-0132), which specifies native SegWit addresses. Some wallets need
-   * it, because they offer no choice of address type and would derive legacy addresses (`1…`) from an `xpub`.
+   * The `zpub…` or `vpub…` encoding (SLIP-0132), which specifies native SegWit addresses. It is for wallets
+   * that offer no choice of address type. From an `xpub`, such a wallet would derive legacy addresses (`1…`).
    * Absent for a BIP-340 key.
    */
   readonly zpub?: string;
@@ -97,8 +97,8 @@ export function normalizedAddress(text: string): string | undefined {
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return text.toLowerCase();
   if (isSegwit(text)) return text.toLowerCase();
   if (isSolanaAddress(text)) return text;
-  // Base58 addresses of the main network begin with 1 or 3. On the test networks they begin with m, n, 2M or
-  // 2N, and 33 more characters follow.
+  // Base58 addresses of Bitcoin's main network begin with 1 or 3. On the test networks they begin with m, n,
+  // 2M or 2N, and 33 more characters follow.
   const isBase58 = /^[1-9A-HJ-NP-Za-km-z]{26,35}$/.test(text);
   return isBase58 && /^([13]|([mn]|2[MN]).{33}$)/.test(text) ? text : undefined;
 }

@@ -48,9 +48,9 @@ function decodeTransaction(psbt: Uint8Array, context: DecoderContext): DecodedBi
 }
 
 /**
- * Returns the block height or time before which nodes reject the transaction, or 0 if there is none. Nodes
- * ignore the transaction's lock time if every input has the sequence number 0xffffffff, so the result is then
- * 0.
+ * Returns the transaction's lock time: the block height or time before which Bitcoin nodes reject it. Returns
+ * 0 if there is no lock time. Also returns 0 if every input has the sequence number 0xffffffff, because nodes
+ * then ignore the lock time.
  */
 function lockTimeOf(transaction: Transaction): number {
   const isFinal = (_: unknown, index: number) =>

@@ -19,8 +19,8 @@ export interface Cosigner {
   /** The compressed public key. */
   readonly publicKey: Uint8Array;
   /**
-   * The BIP-32 chain code. Empty if the descriptor has a plain public key in hex. No keys are derived from
-   * such a key.
+   * The BIP-32 chain code, which is needed to derive child keys. Empty if the descriptor gives this cosigner
+   * as a plain public key in hex. That one key is then used for all addresses.
    */
   readonly chainCode: Uint8Array;
   readonly origin: KeyOrigin;
@@ -156,9 +156,9 @@ function keyOf(text: string, which: string): Pick<Cosigner, 'publicKey' | 'chain
 }
 
 /**
- * Makes a descriptor cover both the receiving addresses (`/0/*`) and the change addresses (`/1/*`), if it
- * covers only one of the two. Wallets export a separate descriptor for each, and some export only the
- * descriptor for receiving.
+ * Extends a descriptor that covers only the receiving addresses (`/0/*`) or only the change addresses
+ * (`/1/*`), so that it covers both. This is needed because wallets export these as two separate descriptors,
+ * and some export only the first.
  */
 function withBothBranches(cosigners: readonly Cosigner[]): readonly Cosigner[] {
   const allEndWith = (step: number): boolean =>

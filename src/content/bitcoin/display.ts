@@ -45,9 +45,9 @@ const recipientWalletText = ({ wallet, index }: RecipientWallet): string =>
  */
 const HIGH_FEE = 100_000n;
 /**
- * A wallet numbers its addresses, and stops looking for coins after 20 to 1,000 unused addresses in a row. So
- * approvers get a warning if the index of a change address is more than this far above the highest index of
- * the inputs.
+ * Approvers get a warning if the address index of a change output exceeds the highest address index of the
+ * inputs by more than this. The wallet might not find such change: it scans its addresses in order, and gives
+ * up after 20 to 1,000 unused addresses in a row.
  */
 const FAR_INDEX_GAP = 100;
 /** An input counts as tiny if another input is more than this many times as large. */
@@ -96,8 +96,8 @@ function farChange({ inputs, change }: DecodedBitcoinTransaction): readonly stri
 
 /**
  * Returns a warning if an input has a relative timelock (BIP-68) of more than a day. Such a lock delays the
- * payment until the coin that the input spends has a certain age. The parties cannot see the chain, so they
- * assume that the coin is new.
+ * payment until the input's coin has a certain age. The parties cannot look up that age on the blockchain. So
+ * they assume the worst case, in which the coin is new and the whole delay applies.
  */
 function longLock({ inputs }: DecodedBitcoinTransaction): readonly string[] {
   const blocks = Math.max(...inputs.map(({ confirmations }) => confirmations));
@@ -115,8 +115,8 @@ function paymentText({ inputs, change }: DecodedBitcoinTransaction, outflows: re
 }
 
 /**
- * Matches known burn addresses: those whose hash is zero or nearly zero, those that spell words, and those
- * derived from an empty public key.
+ * Matches known burn addresses, from which nobody can spend. These are addresses whose hash is zero or nearly
+ * zero, addresses that spell words, and addresses of an empty public key.
  */
 const BURN_ADDRESS =
   /^((bc|tb|bcrt)1[qp]q{24}|1{16}|31h1vYVSYuKP6AhS86fb|mfWxJ45yp2SFn7UciZyN|2MsFDzHRUAMpjHxKyoEH|1BitcoinEaterAddress|1HT7xU2Ngenf7D4yocz2|1QLbz7JHiBTspS962RLK)|X{12}/;
@@ -170,7 +170,8 @@ const OP_PUSHDATA1 = 0x4c;
 
 /**
  * Returns the display fields of an OP_RETURN output, which carries data instead of a payment. The first field
- * is the script in hex. If the data is a single printable text, a second field shows that text.
+ * shows the bytes after OP_RETURN in hex. If the data is a single printable text, a second field shows that
+ * text.
  */
 function dataFields(script: Uint8Array): readonly DisplayField[] {
   const start = script[1] === OP_PUSHDATA1 ? 3 : 2;

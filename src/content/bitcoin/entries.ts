@@ -26,8 +26,8 @@ export const entry = (key: Uint8Array, value: Uint8Array): PsbtEntry => ({
  * Returns a copy of `psbt` in which the first `count` maps are edited. `editEntries` gets the entries of one
  * map, and returns the entries that replace them.
  *
- * Map 0 is the global map. One map for each input follows, and then one for each output. An empty key ends a
- * map. If the last map lacks this ending, it is copied unchanged.
+ * Map 0 is the global map. One map for each input follows, and then one for each output. Each map ends with
+ * an entry key of length 0. If the PSBT stops before that terminator, the incomplete map is copied unchanged.
  */
 export function withEntries(
   psbt: Uint8Array,

@@ -71,10 +71,10 @@ export function inputsOf(
       singleKeyOwner(input, coin, which, keys) ??
       (first && multisigOwner(input, coin, which, [first])) ??
       multisigOwner(input, coin, which, multisigWalletsOf(wallets, keys));
-    // Reject an input that seems to belong to somebody else, because the PSBT may be hiding that the coin is
-    // this key's. An attacker could submit the same transaction twice, and each time present a different half
-    // of the key's coins as somebody else's. All inputs would get signed, but approvers would never see the
-    // full amount.
+    // Reject the transaction if an input seems to belong to somebody else. The PSBT may be hiding that the
+    // coin belongs to the signing key. An attacker could submit the same transaction twice, and each time
+    // disguise a different half of the key's coins as somebody else's. All inputs would get signed, but
+    // approvers would never see the full amount.
     if (owner === undefined) throw foreignInputError(input, coin, which, catalogFile(context));
     if (index > 0 && owner.wallet !== first)
       throw refusal(
@@ -123,8 +123,8 @@ function multisigOwner(
   for (const wallet of wallets) {
     const found = wallet.find(script, bip32Derivation);
     if (found === undefined) continue;
-    // Several of the wallet's signers may be derived from the signing key. A request adds only one signature
-    // to an input, so pick a signer that has not signed yet.
+    // Several of the wallet's cosigners may be keys that are derived from the signing key. One signing
+    // request adds only one signature to an input, so prefer a cosigner that has not signed yet.
     const isMissing = (publicKey: Uint8Array) => !partialSig.some(([other]) => equalBytes(other, publicKey));
     const signer = found.own.find(({ publicKey }) => isMissing(publicKey)) ?? found.own[0];
     if (signer === undefined)
@@ -235,14 +235,13 @@ const [LOCK_DISABLED_BIT, LOCK_LENGTH_MASK] = [2 ** 31, 0xffff];
 
 /**
  * Returns the relative timelock of an input in blocks, or 0 if it has none. The lock makes nodes reject the
- * transaction until the coin has that many confirmations.
- *
- * Only a Taproot input may have such a lock, and only in blocks. Any other relative timelock causes a
- * `CONTENT` error.
+ * transaction until the coin has that many confirmations. Throws `CONTENT` if the lock is given as a time, or
+ * if the input is not Taproot.
  *
  * The lock is allowed for Taproot because wallets that follow BIP-326, such as Sparrow, use it. They set the
  * lock to the number of confirmations that the coin already has, which causes no delay. The parties do not
- * see the chain, so they cannot tell such a lock from a real delay. Approvers are therefore shown the number.
+ * see the blockchain, so they cannot tell such a lock from a real delay. Approvers are therefore shown the
+ * length of the lock.
  */
 function confirmationsOf(
   { sequence = FINAL_SEQUENCE }: PsbtInput,

@@ -4,7 +4,8 @@
  *
  * Bitcoin transactions use the same hash function, but the signature of a text can never authorise a
  * transaction. The signed data of a transaction ends with the four-byte sighash type, which contains three
- * zero bytes. A text with a zero byte is refused.
+ * zero bytes. The data signed here ends with the text, and a text with a zero byte is refused. So the two
+ * cannot be equal.
  */
 
 import { concatBytes } from '../../core/bytes.js';

@@ -2,7 +2,8 @@
  * Determines whether an output script belongs to a multisig wallet that the configuration lists.
  *
  * The partially signed transaction (PSBT) is not trusted for this. It only suggests which address index to
- * try. The script for that index is then derived from the wallet's configured descriptor, and compared.
+ * try. This file derives the script for that index from the wallet's configured descriptor, and compares the
+ * result with the output script.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { curveByName } from '../../crypto/curve/curve.js';
@@ -24,8 +25,8 @@ export interface MultisigAddress {
   readonly lock: LockingScript;
   readonly index: number;
   /**
-   * Those signers of this address that ecdsa-mpc can sign for: the signing key itself, and keys derived from
-   * it.
+   * The cosigners of this address that ecdsa-mpc can sign for. Each is either the signing key of the request,
+   * or a key derived from it.
    */
   readonly own: readonly { readonly publicKey: Uint8Array; readonly path: Path }[];
 }
@@ -41,8 +42,9 @@ export class MultisigWallet {
   readonly descriptor: MultisigDescriptor;
   readonly #keys: OwnKeys;
   /**
-   * A cache with one item for each branch: 0 for receiving addresses, and 1 for change. An item holds each
-   * cosigner's key for that branch. The key for an address is derived from it in one more step.
+   * A cache with one item for each branch of the wallet. Branch 0 has the receiving addresses, and branch 1
+   * has the change addresses. An item holds the branch's parent key for each cosigner. Deriving an address
+   * index from that parent key gives the cosigner's key for that address.
    */
   readonly #parents: (readonly ExtendedKey[] | undefined)[] = [];
 
@@ -53,9 +55,9 @@ export class MultisigWallet {
   }
 
   /**
-   * Returns the address of this wallet that has `script`, or undefined if none is found. It does not search
-   * all addresses. It takes the last step of each path in `derivations` as an address index, and tries only
-   * those indexes.
+   * Returns the address of this wallet that has `script`, or undefined if none is found. `derivations` are
+   * the derivation paths that the PSBT gives for the script. The last step of each path is taken as an
+   * address index, and only those indexes are tried.
    */
   find(script: Uint8Array, derivations: Derivations): MultisigAddress | undefined {
     const { threshold, cosigners, isSorted, isWrapped } = this.descriptor;
@@ -97,9 +99,9 @@ export class MultisigWallet {
   }
 
   /**
-   * If the given cosigner is the signing key or is derived from it, returns a list with just that cosigner
-   * and its path. Otherwise returns an empty list. It first tries the path that the descriptor gives for the
-   * cosigner, and then the path that the PSBT gives.
+   * Checks whether a cosigner's key is the signing key or is derived from it. If so, returns a list with one
+   * item: the cosigner's key and its path from the signing key. Otherwise returns an empty list. The path in
+   * the descriptor is tried first, and then the path in the PSBT.
    */
   #asOwn({ publicKey, origin }: DerivedCosigner, derivations: Derivations): MultisigAddress['own'] {
     const named = derivations.find(([other]) => equalBytes(other, publicKey))?.[1];

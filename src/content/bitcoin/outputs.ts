@@ -21,8 +21,8 @@ export interface PaymentOutput {
   readonly address: string;
   readonly amount: bigint;
   /**
-   * The configured multisig wallet that owns the address. Set only if a path in the PSBT leads from that
-   * wallet's keys to the address.
+   * The configured multisig wallet that owns the address. Set only if the PSBT gives a derivation path from
+   * which the address can be found in that wallet.
    */
   readonly home?: RecipientWallet | undefined;
 }
@@ -35,8 +35,8 @@ export interface RecipientWallet {
 /** Where a change output is among the addresses of the wallet that pays. */
 interface ChangeLocation {
   /**
-   * The path of the key that can spend the output. For a multisig wallet, the paths of all signers that are
-   * derived from the signing key.
+   * The derivation path of the key that can spend the output. For a multisig wallet, there is one path for
+   * each cosigner that is the signing key or is derived from it.
    */
   readonly paths: readonly Path[];
   /** The index of the address in its wallet. */
@@ -53,11 +53,11 @@ export interface ChangeOutput extends PaymentOutput, ChangeLocation {}
 export interface ClassifiedOutputs {
   readonly payments: readonly PaymentOutput[];
   /**
-   * The change outputs, largest first. An audit record may have no room for the paths of all of them, and
-   * then keeps the first paths.
+   * The change outputs, largest first. The order matters because an audit record has limited room. If the
+   * paths of all change outputs do not fit, the record keeps only the first ones.
    */
   readonly change: readonly ChangeOutput[];
-  /** The scripts of outputs that begin with OP_RETURN. They have no value. */
+  /** The scripts of outputs that begin with OP_RETURN. These outputs carry data, and their amount is 0. */
   readonly data: readonly Uint8Array[];
 }
 
@@ -98,10 +98,10 @@ export function outputsOf(
       place,
     ]);
   }
-  // An output to a non-standard branch is change only if the transaction pays no more into that branch than
-  // it spends from it. Merely having an input in the branch is not enough. An attacker could send a tiny
-  // amount to a secret path, use it as an input, and send all the change to that branch. The wallet would
-  // never find the change.
+  // An output to a non-standard branch counts as change only if the transaction pays no more into that branch
+  // than it spends from that branch. Merely having an input in the branch is not enough. Otherwise an
+  // attacker could send a tiny amount to a branch that the wallet does not watch, and use that coin as an
+  // input. The attacker could then send all the change to that branch, where the wallet would never find it.
   for (const [output, place] of outputs)
     if (place === undefined || (place.branch !== undefined && surplus.get(place.branch)! < 0n))
       payments.push(output);
@@ -110,9 +110,12 @@ export function outputsOf(
 }
 
 /**
- * Whether a wallet that was set up from the output of `ecdsa-mpc keys` watches this script. The script must
- * be native SegWit or Taproot. Its path must be empty, `branch/index` or `account/branch/index`, with branch
- * 0 or 1, and with an account below {@link SUB_ACCOUNTS}.
+ * Whether the script is standard, which means that a wallet app watches it after being set up with the data
+ * that `ecdsa-mpc keys` prints. All of these must hold:
+ *
+ * - The script is native SegWit or Taproot.
+ * - Its path is empty, `branch/index` or `account/branch/index`.
+ * - The branch is 0 or 1, and the account is below {@link SUB_ACCOUNTS}.
  */
 function isStandard({ lock, path }: OwnScript): boolean {
   const [, branch = 0, account = 0] = path.toReversed();
@@ -122,8 +125,8 @@ function isStandard({ lock, path }: OwnScript): boolean {
 
 /**
  * Returns a name for the branch that a script is in. The name consists of the script type, the account and
- * the branch number. Branches 0 and 1 get the same name. A script of the signing key itself has an empty
- * path, and counts as a branch of its own.
+ * the branch number. Branches 0 and 1 get the same name, so that an input in branch 0 can have its change in
+ * branch 1. A script of the signing key itself has an empty path, and counts as a branch of its own.
  */
 function branchOf({ lock: { script }, path }: OwnScript): string {
   if (path.length === 0) return toHex(script);
@@ -151,9 +154,10 @@ const MAX_INDEX = 1_000_000;
 /**
  * Returns a function that finds the configured multisig wallet, if any, that owns a recipient's script.
  *
- * The result is only a label for approvers, so this search must never cause the PSBT to be refused. An
- * `OwnKeys` object throws when it has derived too many keys. So the search uses a separate `OwnKeys` object,
- * and returns undefined when that object reaches its limit.
+ * The result is only a label for approvers, so this search must never cause the PSBT to be refused. But an
+ * `OwnKeys` object throws once it has derived too many keys. The search therefore has its own `OwnKeys`
+ * object, which does not use up the limit for the rest of the PSBT. If that object throws, the search returns
+ * undefined.
  */
 function recipientWalletFinder({
   key,
