@@ -1,10 +1,12 @@
 /**
  * Verifies audit logs. Checks the hash chain and the order of request records in each file, and then compares
- * files and parties with each other. Needs no passphrase, and works while the daemons are running.
+ * the files with each other, including those of different parties. Needs no passphrase, and works while the
+ * daemons are running.
  *
  * A party's log may consist of several files. Each later file begins by repeating the state that is still
- * needed, such as the open requests: it "carries over" that state. record.ts lists the numbered formats of
- * the log.
+ * needed, such as the requests that have not ended (the "open" requests). The file "carries over" that state.
+ *
+ * The log format has a version number, called its "format" here. record.ts lists the formats.
  */
 
 import type { PartyName } from '../../core/errors.js';
@@ -24,8 +26,8 @@ import { RequestTracker } from './request-tracker.js';
 export type { LogProblem, MissingRecords } from './log-comparison.js';
 
 /**
- * The number of requests that this party signed after the same kind of approval, such as by the operator, or
- * by one rule of the approval policy.
+ * The number of requests that a party signed on the same authority, such as its operator's decision, or one
+ * rule of the approval policy.
  */
 export interface ApprovalCount {
   /** Who approved the requests. Unknown for a request that was carried over into a file of format 2 or 3. */
@@ -49,11 +51,11 @@ export interface LogReport {
    * log.
    */
   readonly undecided: number;
-  // The next three fields report what cannot be verified, so that the user can compare it with what they
-  // know. A forged log could make any of these claims.
+  // The next three fields report claims of the log that cannot be verified. A forged log could make any of
+  // these claims, so the user should compare them with what really happened.
   readonly approved: readonly ApprovalCount[];
   /**
-   * The hashes of the approval policies that took effect without proof that approvers approved them. An
+   * The hashes of the approval policies that took effect without proof of approval by the approvers. An
    * example is a policy that the operator installed.
    */
   readonly installed: readonly string[];
@@ -92,8 +94,8 @@ export interface VerifyLogsOptions {
   /** Creates a checker for each party's log. If omitted, approvers' decisions are not verified. */
   readonly peopleChecker?: (() => ApproverChecker) | undefined;
   /**
-   * Hashes (hex) that the user saved earlier, each of the record that was then the last one of a log. The
-   * logs must still contain these records. Otherwise they were rewritten or truncated.
+   * Record hashes (hex) that the user saved earlier. Each was the hash of a log's last record at that time.
+   * If the logs do not contain one of these records, they were rewritten or truncated.
    */
   readonly heads?: readonly string[] | undefined;
   /**
@@ -102,10 +104,14 @@ export interface VerifyLogsOptions {
    */
   readonly lost?: ReadonlyMap<PartyName, string> | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Called with each record as it is read. Trust the records only if the result has no errors. */
+  /**
+   * Called with each record as it is read, so before the verification is complete. Trust the records only if
+   * the result has no `faults`.
+   */
   readonly visit?: (record: AuditRecord, party: PartyName, file: string) => void;
   /**
-   * If all files together are smaller than this, they are compared in memory at once (see reading-plan.ts).
+   * If the files have fewer bytes than this in total, they are compared in memory, without planning the order
+   * of reading (see reading-plan.ts).
    */
   readonly smallBytes?: number;
 }
@@ -207,8 +213,8 @@ class LogFileVerifier {
   #firstFormat: number | undefined;
   #format = 1;
   /**
-   * Whether an approval policy is in force. Only then are there known approvers whose signatures can prove a
-   * change of the policy.
+   * Whether an approval policy is in force. Without one, no approvers are known, so no signatures can prove
+   * that a policy change was approved.
    */
   #hasPolicy = false;
   /**
@@ -305,6 +311,9 @@ class LogFileVerifier {
       }
       case 'approval-policy': {
         const { policy, request, nonce } = record;
+        // A new policy counts as proved if approvers approved a request for it under an earlier policy. From
+        // format 4 on, the record must also have the `nonce`, which is needed to check that the request was
+        // for this policy text.
         const isBoundToText = nonce !== undefined || this.#format < FORMAT_WITH_IDS;
         const isByOperator = this.#mayOperatorDecide && !record.approvals?.length;
         const isProved = this.#hasPolicy && request !== undefined && isBoundToText && !isByOperator;
@@ -324,8 +333,9 @@ class LogFileVerifier {
   }
 
   /**
-   * Checks that the state which this file carried over matches the end of `earlier`, the previous file.
-   * Returns false if this file continues another file, but `earlier` is undefined.
+   * Checks that the state that this file carries over matches the end of `earlier`, the previous file.
+   * Mismatches are added to `faults`. Returns false if the check is not possible yet, because this file
+   * continues another file and `earlier` is undefined.
    */
   follows(earlier: LogFileVerifier | undefined): boolean {
     if (this.before !== undefined && earlier === undefined) return false;
@@ -339,8 +349,8 @@ class LogFileVerifier {
       const isSame = open?.isApproved === approved && (open.commitState === 'partial-released') === signing;
       const isSameDecider =
         JSON.stringify([by, rule, rules]) === JSON.stringify([open?.by, open?.rule, open?.rules]);
-      // Compare who approved the request only if the request has a nonce. Requests without a nonce come from
-      // formats 2 and 3, which do not carry that information over.
+      // Formats 2 and 3 do not carry over who approved a request, so skip that comparison for their requests.
+      // These are the requests without a nonce.
       if (!isSame || (open.request.nonce !== undefined && !isSameDecider))
         this.#add(line, `takes over ${id} in a state in which no earlier file has left it`);
     }

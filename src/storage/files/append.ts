@@ -125,9 +125,11 @@ const HINT = 'free up disk space, check that this user may write there, and star
 const replacementPathOf = (path: string): string => `${path}.next`;
 
 /**
- * Cleans up after a process that died during {@link AppendOnlyFile.replace}. If the old file is still at
- * `path`, removes the new file. That loses nothing, because nothing has been appended to the new file yet. If
- * the old file was already renamed, moves the new file to `path`.
+ * Cleans up after a process that died during {@link AppendOnlyFile.replace}:
+ *
+ * - If the old file is still at `path`, removes the new file. That loses nothing, because nothing has been
+ *   appended to the new file yet.
+ * - If the old file was already renamed, moves the new file to `path`.
  */
 function recoverInterruptedReplace(path: string): void {
   const next = replacementPathOf(path);
@@ -147,7 +149,7 @@ export class AppendOnlyFile implements Disposable {
   /** The length of the file, including the data that is not yet written. */
   #length: number;
   #failed = false;
-  /** Called before each write. If it throws, the write has failed. */
+  /** Called before each write. If the callback throws, the write counts as failed. */
   beforeWrite: () => void = () => {};
   /** The sync that {@link syncInBackground} is waiting for. The file must stay open until that sync ends. */
   #syncing: Promise<void> | undefined;
@@ -216,9 +218,9 @@ export class AppendOnlyFile implements Disposable {
   }
 
   /**
-   * Like {@link sync}, but does not block the process, and rejects instead of throwing. Waits for the promise
-   * `first`, and then writes the data that was appended before this call. Do not call it again until the
-   * returned promise has settled.
+   * Like {@link sync}, but does not block the process during the sync, and rejects instead of throwing. Waits
+   * for the promise `first`, and then writes the data that was appended before this call. Do not call this
+   * method again until the returned promise has settled.
    */
   async syncInBackground(first?: Promise<void>): Promise<void> {
     const waiting = this.#waiting;
@@ -226,7 +228,7 @@ export class AppendOnlyFile implements Disposable {
     if (first !== undefined) await first;
     const handle = this.#checkUsable();
     // Stop if there is nothing to write, or if another call wrote and synced everything while this one
-    // waited. Every write replaces the array `#waiting`.
+    // waited. Such a call shows as a different `#waiting`, because every write replaces that array.
     if (count === 0 || waiting !== this.#waiting) return;
     this.#change(() => {}, count);
     this.#syncing = syncData(handle);

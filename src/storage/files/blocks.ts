@@ -50,8 +50,8 @@ export class BlockFile implements Disposable {
   *forwards(start: number): Generator<Buffer> {
     for (let [at, length] = [start, BLOCK_BYTES]; at < this.size; ) {
       const block = this.read(at, length);
-      // Cut after the last LF. If there is none, read again with twice the length (`end` is 0), unless the
-      // block already has the maximum size.
+      // End the block after its last LF. If it has no LF, `end` is 0, and the block is read again with twice
+      // the length. But a block that already has the maximum size is yielded whole.
       const end = block.lastIndexOf(LF) + 1 || (block.length >= MAX_BLOCK_BYTES ? block.length : 0);
       if (end === 0 && block.length < length) return;
       if (end > 0) yield block.subarray(0, end);

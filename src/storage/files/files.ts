@@ -1,11 +1,14 @@
 /**
- * This folder holds the file system helpers that the stores and commands share. This file reads and writes
- * whole files. private.ts checks owners and permissions, append.ts handles append-only files, and blocks.ts
- * reads large files. folder.ts gives the key store access to its files, and growing-folder.ts does the same
- * for the journal (the store for a daemon's other state).
+ * This folder holds the file system helpers that the stores and commands share:
+ *
+ * - This file reads and writes whole files.
+ * - private.ts checks owners and permissions.
+ * - append.ts handles append-only files, and blocks.ts reads large files.
+ * - folder.ts accesses the files of the key store.
+ * - growing-folder.ts accesses the files of the journal, which stores the daemon's other state.
  *
  * A file is written under a temporary name, synced, and then renamed, so that a crash or a full disk never
- * leaves half a file. Other users can never read a secret file.
+ * leaves half a file. A secret file is unreadable for other users from the moment it is created.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -229,9 +232,11 @@ export function writeTemporary(path: string, contents: string | Uint8Array, mode
 }
 
 /**
- * If this process runs as root, determines who must own a new file at `path`. Returns the stats of the file
- * that will be replaced, or of the folder if there is no such file. Otherwise a command that is run with sudo
- * would leave a file of root, which the daemon's user cannot read.
+ * Returns the stats whose owner a new file at `path` must get, or undefined unless this process runs as root.
+ * They are the stats of the file that will be replaced, or of its folder if there is no such file.
+ *
+ * Without this, a command that is run with sudo would leave a file that belongs to root. The daemon's user
+ * could not read that file.
  */
 function ownerFor(path: string): fs.Stats | undefined {
   if (process.getuid?.() !== 0) return undefined;
@@ -300,7 +305,7 @@ export const putInPlace = (
     return old;
   });
 
-/** Like {@link putInPlace}, but moves the existing file at `from` into place. */
+/** Like {@link putInPlace}, but moves the file `from` to `path` instead of writing new contents. */
 export const moveInPlace = (from: string, path: string, preservedPath?: string): string | undefined =>
   withFile(path, WRITE_HINT, () => {
     const owner = ownerFor(path);

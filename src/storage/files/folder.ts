@@ -22,7 +22,10 @@ export interface SecretFolder {
   /** Overwrites a file, if there is one, and removes it. */
   erase(name: string): void;
   remove(name: string): void;
-  /** Syncs the folder. This makes files durable that another process renamed into place but did not sync. */
+  /**
+   * Syncs the folder. If another process renamed files into the folder without syncing it, those files become
+   * durable too.
+   */
   sync(): void;
 }
 

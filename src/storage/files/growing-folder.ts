@@ -108,8 +108,8 @@ function readPiece(handle: number, offset: number, length: number): Uint8Array {
 }
 
 /**
- * Writes and syncs a temporary file. If a killed process leaves the file behind, the key store erases it when
- * it next opens the same folder.
+ * Writes and syncs a temporary file. A killed process may leave that file behind. The key store uses the same
+ * folder, and erases such files when it is next opened.
  */
 async function stage(
   folder: string,

@@ -1,10 +1,12 @@
 /**
  * The file `last-write` marks where the last write to the audit log began. It holds the hash of the last
- * record before that write. A power failure can leave zero bytes in the log, but only after that record. Zero
- * bytes before it therefore prove that something else has damaged the log.
+ * record before that write.
  *
- * The file is overwritten in place and is usually not synced. After a power failure it may therefore name an
- * earlier record than it should, but never a later one.
+ * This helps to tell a power failure from other damage. A power failure can leave zero bytes in the log, but
+ * only after that record. Zero bytes before that record must have another cause.
+ *
+ * `last-write` is overwritten in place and is usually not synced. After a power failure it may therefore name
+ * an earlier record than it should, but never a later one.
  */
 import * as fs from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 /**
- * Protects files and folders that hold a user's secrets. A secret file is read only if no other user can read
- * it. It is never read through a symbolic link, or beyond its expected size. Erasing overwrites the file, as
- * far as software can do that.
+ * Protects files and folders that hold a user's secrets. A secret file is refused if other users can read it,
+ * if it is a symbolic link, or if it is larger than expected. The functions below make some exceptions for
+ * Kubernetes volumes. Erasing a file overwrites it, as far as software can do that.
  */
 import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -44,8 +44,10 @@ const isProvidedByRoot = (uid: number): boolean => uid === 0 && process.getuid?.
 
 /**
  * Whether `folder` is a Kubernetes Secret or ConfigMap volume. Such a folder belongs to root, and its files
- * are reached through the symbolic link `..data`, which also belongs to root. These volumes need special
- * treatment, because their mode lets everyone write although they are mounted read-only.
+ * are reached through the symbolic link `..data`, which also belongs to root.
+ *
+ * These volumes need special treatment. Their mode lets everyone write, but nobody can, because they are
+ * mounted read-only.
  */
 function isKubernetesVolume(folder: string): boolean {
   if (fs.statSync(folder).uid !== 0 || !exists(join(folder, '..data'))) return false;
@@ -70,8 +72,8 @@ export const permissionsHint = (path: string): string =>
     : `run: chmod 600 ${displayPath(path)}`;
 
 /**
- * Returns the hint for a file that belongs to another user. If this process is root, the hint does not
- * suggest `chown`, because the owner's daemon could then not read the file.
+ * Returns the hint for a file that belongs to another user. If this process runs as root, the hint does not
+ * suggest `chown`. The present owner's daemon could not read a file that belongs to root.
  */
 function ownerHint(shown: string, owner: number, user: number): string {
   const asOwner = `run the command as that user: sudo -u '#${owner}' ecdsa-mpc …`;
@@ -106,7 +108,7 @@ export function checkPrivateFolder(path: string): void {
 
 /**
  * Throws `FILE` unless `path` is a regular file that belongs to this user or to root, and that other users
- * cannot access. A symbolic link is accepted only in a Kubernetes volume.
+ * cannot access (see {@link isOpenToOthers}). A symbolic link is accepted only in a Kubernetes volume.
  */
 export function checkPrivateFile(path: string, hint: string): void {
   const isMounted = withFile(

@@ -26,14 +26,14 @@ interface CsvRow {
  * Matches text that a spreadsheet would run as a formula, including the full-width forms of `=`, `+`, `-` and
  * `@`. Such text is escaped with a leading apostrophe.
  *
- * Text that already begins with an apostrophe matches too, and gets a second one. A tool that reads the file
- * can therefore always undo the escaping by removing one leading apostrophe.
+ * Text that already begins with an apostrophe matches too, and gets a second one. So a tool that reads the
+ * file knows that a leading apostrophe is never part of the original text.
  */
 const FORMULA = /^[\t\r\n']|^\s*[=+\-@＝＋－＠]/;
 /**
- * Matches the start of a formula after a semicolon, tab or line break inside a text. A spreadsheet that
- * expects semicolons or tabs as separators ignores the quotes around the cell. It would start a new cell at
- * that position, and run the formula.
+ * Matches the start of a formula after a semicolon, tab or line break inside a text. Some spreadsheets expect
+ * semicolons or tabs as separators, and then ignore the quotes around the cell. Such a spreadsheet would
+ * start a new cell at the matched position, and run the formula.
  */
 const INNER_FORMULA = /(?<=[;\t\r\n])(?='|[ "]*[=+\-@＝＋－＠])/g;
 /** Matches text that a spreadsheet would convert to a number, date, time or boolean. */
@@ -86,7 +86,7 @@ const approversWho =
  * of them.
  */
 function signaturesOf({ entry: { signatures = [], messages = [] }, at, call }: CsvRow): readonly string[] {
-  // `call` is an index, so the row of the first inner call (0) still shows the signatures.
+  // If a message has several inner calls, only the row of the first call (index 0) shows the signatures.
   if (call) return [];
   if (signatures.length === messages.length) return signatures.slice(at, at + 1);
   return at === 0 ? signatures : [];

@@ -1,8 +1,11 @@
 /**
  * This folder builds, stores and searches the history: a list of ended requests that is derived from the
- * audit log. This file defines the two kinds of line in the history, both in ASCII JSON. A request line holds
- * all that a party knows about one ended request. An update line holds a later state of the Ethereum
- * transaction that was sent for a request.
+ * audit log.
+ *
+ * This file defines the two kinds of line in the history. Both are ASCII JSON:
+ *
+ * - A request line holds all that a party knows about one ended request.
+ * - An update line holds a later state of the Ethereum transaction that was sent for a request.
  *
  * line-builder.ts and from-logs.ts derive lines from audit records, and months.ts handles the monthly files.
  * filter.ts and search.ts find entries, merged-history.ts merges the logs of several parties, and csv.ts
@@ -45,8 +48,8 @@ export const entrySchema = z.strictObject({
   key: text,
   keyName: text,
   /**
-   * Set if the request is part of a batch operation on many keys, which is approved as a whole. This is the
-   * id of the batch operation. `people` then lists the approvers who decided on the batch operation.
+   * The id of the batch operation that the request is part of, if any. A batch operation works on many keys,
+   * and is approved as a whole. So `people` then lists the approvers who decided on the batch operation.
    */
   lot: text,
   state: z.enum(END_STATES),
@@ -94,8 +97,8 @@ export const entrySchema = z.strictObject({
   /** The DER or Schnorr signatures, in hex. Only the parties in `receivers` have them. */
   signatures: texts,
   /**
-   * The state of the transaction that this party sent. It is stored in update lines, not in the request's
-   * line.
+   * The state of the Ethereum transaction that this party sent for the request. It is stored in update lines,
+   * not in the request's line.
    */
   transaction: recordedTransaction.optional(),
 });
@@ -110,8 +113,8 @@ export const lineSchema = z.strictObject({
    */
   payees: texts,
   /**
-   * Set if `payees` is complete despite `lacksFacts`, because the audit record omitted only the arguments of
-   * contract calls.
+   * Set if `payees` is complete even though `lacksFacts` is set. That is the case if the audit record omitted
+   * only the arguments of contract calls.
    */
   hasAllPayees: flag,
   /**

@@ -52,7 +52,7 @@ function millisOf(text: string, limit: 'since' | 'until', now: Date): number {
   // Check that the date survives a round trip, because `Date` accepts 30 February as a day in March.
   if (new Date(`${first}Z`).toJSON() !== `${first}Z`) return Number.NaN;
   const last = new Date(`${start}${LAST.slice(start.length)}Z`);
-  // The text is a month (`YYYY-MM`). Day 0 of the next month is the last day of this one.
+  // If the text is a month (`YYYY-MM`), move to its last day, which is day 0 of the next month.
   if (start.length === 7) last.setUTCMonth(last.getUTCMonth() + 1, 0);
   const local = limit === 'since' ? first : last.toISOString().slice(0, -1);
   return Date.parse(local + (/^[+-]/.test(zone) ? zone : 'Z'));

@@ -1,8 +1,11 @@
 /**
- * Brings the history of ended requests up to date from the audit log. Each history line names the audit
- * record that produced it. The record of the newest line is the "mark", and reading always resumes after the
- * mark. A crash therefore neither loses nor duplicates a line. The hash chain is not checked here; `audit
- * verify` does that.
+ * Brings the history of ended requests up to date from the audit log.
+ *
+ * Each history line names the audit record that produced it. The audit record that produced the newest line
+ * is called the "mark". Reading always resumes after the mark, so a crash neither loses nor duplicates a
+ * line.
+ *
+ * The hash chain of the log is not checked here. `audit verify` does that.
  */
 import { join } from 'node:path';
 import { jsonOf } from '../../core/json.js';
@@ -54,8 +57,8 @@ function logFile(file: BlockFile): LogFile | undefined {
 function* newestFirst(folder: string): Generator<LogFile> {
   const seen = new Set<string>();
   const current = join(folder, AUDIT_FILE);
-  // List the archived files only after the current file is open. Otherwise a file could be missed if the
-  // daemon starts a new one in between.
+  // List the archived files only after the current file is open. In the opposite order, the daemon could
+  // archive the current file between the two steps, and that file would be missed.
   function* paths(): Generator<string> {
     yield current;
     yield* auditFiles(folder)
@@ -97,9 +100,9 @@ function* filesAfter(
       continue;
     }
     const hasEnd = endsAfter(mark, log.file);
-    // If the file lacks the mark's record, a record with a later time also counts as new. The log may have
-    // been started afresh or restored from an old copy, and then its new records can have lower numbers than
-    // the mark.
+    // Normally a record is new if its number is higher than the mark's. But if the file lacks the mark's
+    // record, the log may have been started afresh or restored from an old copy. New records can then have
+    // lower numbers, so a later time also makes a record new.
     const isNew: IsNew = ({ n, time }) => n > mark.record[0] || (hasEnd === undefined && time > mark.time);
     const isLast = hasEnd !== undefined || !isNew(log.first);
     yield { ...log, isNew, hasEnd: hasEnd ?? true };
@@ -118,7 +121,8 @@ function lineOf(lineBuilder: HistoryLineBuilder, record: AuditRecord): NewHistor
 
 /**
  * Yields the lines that the history lacks, as one list for each file of the audit log, newest file first.
- * Also yields empty lists in between, so that the caller can pause. Throws `FILE` if a file cannot be read.
+ * Also yields empty lists in between, to give the caller a chance to pause. Throws `FILE` if a file cannot be
+ * read.
  */
 export function* unwrittenLines(
   folder: string,

@@ -1,6 +1,7 @@
 /**
  * Converts the records of an audit log into lines of the history, which has one line for each ended request.
- * Accepts the records of all versions.
+ * Accepts the records of all versions. A request is "open" from its first record until the record that ends
+ * it.
  */
 
 import { unpackCalls } from '../audit/facts.js';
@@ -46,8 +47,8 @@ export const LINE_PRODUCING_RECORD =
   /"event":"(?:done|signed|refreshed|generated|failed|undecided|rejection|transaction)"|"decision":"rejected"/;
 
 /**
- * The number of ended requests whose ids are remembered. {@link REMEMBERED_WHOLE} is the number whose data is
- * remembered too.
+ * The builder remembers the ids of about this many ended requests. It remembers the full data of only about
+ * {@link REMEMBERED_WHOLE} requests.
  */
 const REMEMBERED = 50_000;
 const REMEMBERED_WHOLE = 1_000;
@@ -81,8 +82,9 @@ export class HistoryLineBuilder {
   readonly #nameOf: KeyNames;
   readonly #open = new Map<string, EntryDraft>();
   /**
-   * For each ended request, whether an approver's rejection that arrives later must still produce a new line.
-   * False if the request may have been signed, or if an approver has already rejected it.
+   * An approver's rejection can arrive after its request has ended. This map says for each ended request
+   * whether such a rejection must produce a new line. The value is false if the request may have been signed,
+   * or if an approver has already rejected it.
    */
   readonly #mayBeRejected = new RecentMap<boolean>(REMEMBERED / 2);
   /**
@@ -92,7 +94,8 @@ export class HistoryLineBuilder {
   readonly #failed = new RecentMap<EntryDraft>(REMEMBERED_WHOLE / 2);
 
   /**
-   * The names of new keys, by key id. The records of the request that creates a key may not contain its name.
+   * The names of new keys, by key id. They are needed because the records of the request that creates a key
+   * sometimes lack the key's name.
    */
   readonly #newKeys = new RecentMap<string | undefined>(REMEMBERED_WHOLE);
   /** Whether the daemon was set to record decoded fields at the current position in the log. */
@@ -157,9 +160,9 @@ export class HistoryLineBuilder {
   }
 
   /**
-   * Completes a request that lifts a freeze: adds the id of the freeze, and the approver who froze the key.
-   * The `requested` record identifies the freeze only by a hash, so both values come from the `unfreeze`
-   * record.
+   * Adds two details to the draft of a request that lifts a freeze: the id of the freeze, and the approver
+   * who froze the key. They come from the `unfreeze` record, because the `requested` record identifies the
+   * freeze only by a hash.
    */
   #addLiftedFreeze({ request, person, freeze }: RecordOf<'unfreeze'>): void {
     const draft = request === undefined ? undefined : this.#open.get(request);

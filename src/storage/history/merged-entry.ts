@@ -4,8 +4,8 @@ import type { EndState, StoredHistoryEntry } from './entry.js';
 import type { NewRequestLine } from './line-builder.js';
 
 /**
- * One party's information about a request: its result (`line`), or a new state of its transaction. If neither
- * is set, the request is still open at that party.
+ * One party's information about a request: the request's result (`line`), or a new state of its Ethereum
+ * transaction. If neither is set, the request has not ended at that party.
  */
 export interface PartyReport {
   readonly party: PartyName;
@@ -17,7 +17,10 @@ export interface PartyComparison {
   /** The state of the request in each log that has it. */
   readonly states: Readonly<Record<PartyName, EndState | 'open'>>;
   readonly disagreements?: readonly ('state' | 'amount')[] | undefined;
-  /** The requester and the members of the quorum whose records were not supplied. */
+  /**
+   * The parties that took part (the initiator and the quorum), but for which no record of the request was
+   * supplied.
+   */
   readonly missingLogs?: readonly PartyName[] | undefined;
 }
 
@@ -38,9 +41,9 @@ const weightOf = (line: NewRequestLine | undefined): number =>
 const hasFacts = ({ messages }: NewRequestLine): boolean => messages?.some(({ facts }) => facts) === true;
 
 /**
- * Returns the amounts and assets of a request as one string, so that those of different parties can be
- * compared. `audit verify` does not compare them, because each party decodes them with its own list of
- * tokens.
+ * Returns the amounts and assets of a request as one string, so that the values of different parties can be
+ * compared. The values can differ even in logs that pass `audit verify`, because each party decodes messages
+ * with its own list of tokens.
  */
 const amountsOf = ({ messages = [] }: NewRequestLine): string =>
   JSON.stringify(
@@ -74,8 +77,9 @@ export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & P
     complete[0] ?? lines.find(hasFacts) ?? lines.find((line) => !line.lacksFacts) ?? main;
   const topLines = lines.filter((line) => weightOf(line) === weightOf(main));
   const { by, rule, rules } = topLines.find((line) => line.rule !== undefined) ?? main;
-  // If a rule of the approval policy allowed the request, take approvals only from the lines with the highest
-  // weight. Only the parties that signed know which approvals counted. Take rejections from all lines.
+  // If a rule of the approval policy allowed the request, only the parties that signed know which approvals
+  // counted. So in that case, take approvals only from the lines with the highest weight. Always take
+  // rejections from all lines.
   const people = lines
     .flatMap(
       (line) =>

@@ -21,14 +21,16 @@ export class MergedHistory implements Disposable {
   /** All parties that the logs name. */
   readonly parties = new Set<PartyName>();
   /**
-   * Whether a command has signed without daemons. Such signatures have no request, so the history does not
-   * list them.
+   * Whether the logs contain signatures that were made directly from the command line, without daemons. Such
+   * signatures have no request, so the history does not list them.
    */
   hasCommandSignatures = false;
   /**
-   * The state of each party's log. `open` has an entry for each open request. The value is the record in
-   * which the party committed to the request, for example just before it released its partial signature. The
-   * value is undefined if the party has not committed.
+   * The state of each party's log. `open` has an entry for each request that has not ended.
+   *
+   * A party *commits* to a request just before a step that it cannot take back, such as releasing its partial
+   * signature. The value in `open` is the audit record of that commitment, or undefined if the party has not
+   * committed.
    */
   readonly #logs = new Map<
     PartyName,

@@ -83,15 +83,16 @@ export async function* search(
           (text) => text !== undefined,
         ),
     ].filter((group) => typeof group === 'object');
-  // If a request is sent again, a new line replaces its earlier line. A search for the state `done` can skip
-  // the check for this, because a request that is done is never sent again.
+  // If a request is sent again, a new line replaces its earlier line, and the search must skip the earlier
+  // one. A search for the state `done` need not look for replaced lines, because a request that is done is
+  // never sent again.
   for await (const line of linesWith(needles, filter, filter.state !== 'done', source))
     if (isMatch(line)) yield entryOf(line);
 }
 
 /**
  * Returns a predicate for the filter. If the filter gives a key by name, `named` must be the key that last
- * had this name. If there is no such key, nothing can match, so this warns and returns undefined.
+ * had this name. If no key had the name, nothing can match: the function then warns and returns undefined.
  */
 export function matcherOf(
   filter: ValidatedHistoryFilter,
@@ -152,7 +153,7 @@ async function* linesWith(
   source: HistorySearchOptions,
 ): AsyncGenerator<HistoryLine> {
   const newest = newestLine(source.folder, () => {});
-  /** For each request with several lines, identifies its newest line by the hash in that line's `record`. */
+  /** For each request that has several lines: the hash in the field `record` of its newest line. */
   const latest = new Map<string, string>();
   /**
    * The update lines seen so far, by request id. The search runs backwards, so it sees them before the line
@@ -173,8 +174,8 @@ async function* linesWith(
       if (isLater) return;
       for (const text of textsWith(block, isAsWritten ? wanted : [], within).reverse()) {
         const line = lineIn(text);
-        // Skip lines that a daemon wrote after this search started. They would be duplicates, because
-        // `blocksOf` derives the lines after `newest` from the audit log.
+        // Skip lines that a daemon wrote after this search started, that is, after `newest`. `blocksOf`
+        // derives such lines from the audit log, so they could otherwise appear twice.
         if (line !== undefined && 'id' in line && line.n <= (newest?.n ?? 0)) yield line;
         // Do not warn about a line without a newline, because the daemon may still be writing it.
         if (line === undefined && /\w/.test(text) && text.endsWith('\n'))
@@ -250,8 +251,8 @@ function textsWith(block: Buffer, needles: Needles, times: ValidatedHistoryFilte
   const hasTimes = times.since !== undefined || times.until !== undefined;
   const texts: string[] = [];
   for (let start = 0; start < block.length; ) {
-    // Find the next match of each group. A line must match all groups, so all lines before the furthest of
-    // these matches can be skipped.
+    // Find the next match of each group. A line must match all groups, so skip ahead to the line that
+    // contains the furthest of these matches.
     let furthest = start;
     for (const group of groups) {
       let nearest = block.length;

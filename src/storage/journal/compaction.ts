@@ -1,12 +1,12 @@
 /**
  * Compaction rewrites the files of the journal, the daemon's key-value store (journal.ts). It removes
  * expired, deleted and overwritten values from the disk, and merges small files. It works in short steps, so
- * that the daemon keeps running in between. Each new file replaces its group of old files with a single
- * rename.
+ * that the daemon keeps running in between. Each new file replaces a group of consecutive old files, and
+ * takes effect with a single rename.
  *
- * A deletion is stored as a change of its own, later than the value that it deletes. The oldest files are
- * rewritten first, so the value leaves the disk before its deletion does. In the opposite order, a crash in
- * between would bring the deleted value back.
+ * Deleting a value appends a deletion marker, while the value stays where it is. Compaction rewrites the
+ * oldest files first, so it removes the value before the marker. In the opposite order, a crash in between
+ * would bring the deleted value back.
  */
 import type { JournalEntry } from './entries.js';
 import { FILE_HEAD, type JournalChange } from './format.js';
@@ -46,8 +46,8 @@ export async function compact(files: JournalFiles, now: number, pause: () => Pro
   // The last file is open for appending, and is never rewritten. If it holds unneeded bytes, start a new last
   // file.
   if ((files.segments.at(-1)?.unneeded ?? 0) > 0) files.beginNext();
-  // The new files need not keep any deletions. Each deleted value is already counted in the `unneeded` bytes
-  // of its file, so this pass removes that value too.
+  // The new files need no deletion markers, because this loop also removes the deleted values. It cannot skip
+  // a file with a deleted value, because that value counts towards the file's `unneeded` bytes.
   for (const group of groupsOf(files.segments.slice(0, -1), files.fullBytes)) {
     if (group.length === 1 && group[0]!.isCompact && group[0]!.unneeded === 0) continue;
     const kept: LiveValue[] = [];

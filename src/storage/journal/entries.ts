@@ -62,9 +62,10 @@ export class JournalIndex {
   }
 
   /**
-   * Sorts each table into the order in which its keys were added. Call it after all files have been read. The
-   * files may have another order: if a key was overwritten, compaction drops its first value, and only the
-   * later value remains.
+   * Sorts each table into the order in which its keys were added. Call it after all files have been read.
+   *
+   * The files may have the keys in another order. If a key was overwritten, compaction drops its first value.
+   * The key then first appears at the position of its later value.
    */
   sort(): void {
     for (const [table, entries] of this.#tables)

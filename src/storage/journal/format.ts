@@ -12,8 +12,9 @@
  *              table, key
  *
  * Each file has its own encryption key for its lists, and the associated data of a list includes the frame's
- * offset. A frame therefore cannot be dropped, repeated or moved unnoticed. The associated data of a value is
- * only its serial number, table and key, so a sealed value can be copied to another file unchanged.
+ * offset. So nobody can move a frame, repeat it, or remove it from the middle of a file without being
+ * noticed. The associated data of a value is only its serial number, table and key, so a sealed value can be
+ * copied to another file unchanged.
  *
  * One encryption key seals at most 2^24 values, far fewer than the 2^32 that random nonces allow. All
  * encryption keys are derived from the file encryption key of the key store (storage/keystore).
@@ -45,7 +46,8 @@ export interface JournalChange {
   /** The sequence number of this change among all changes of the journal. */
   readonly serial: number;
   /**
-   * The serial number of the put that added the key. Overwriting keeps it, so it gives the order of the keys.
+   * The serial number of the put that added the key. It stays the same when the value is overwritten, so it
+   * gives the order in which the keys were added.
    */
   readonly order: number;
   /** When the value expires, in milliseconds since 1970. Infinity if it never expires. */
@@ -56,7 +58,9 @@ export interface JournalChange {
 
 /** What the first frame of a file says about the earlier files. */
 export interface FileContinuation {
-  /** The length of the previous file. It reveals if that file has lost its end. */
+  /**
+   * The length of the previous file. A reader compares it with the actual length, to detect a truncated file.
+   */
   readonly follows: number;
   /** A serial number that is higher than those of all earlier changes. */
   readonly nextSerial: number;

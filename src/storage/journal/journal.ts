@@ -1,9 +1,11 @@
 /**
  * This folder implements the journal: an encrypted key-value store for the state that a daemon needs after a
- * restart, such as durable requests. Key shares and the audit log are stored elsewhere. This file is the
- * journal's interface. The values are in files of the state folder (format.ts, segment.ts), and only an index
- * of their positions is in memory (entries.ts). journal-files.ts writes the files. compaction.ts rewrites
- * them without the obsolete values, which is called a "compaction".
+ * restart, such as durable requests. Key shares and the audit log are stored elsewhere.
+ *
+ * - This file is the journal's interface.
+ * - The values are in files in the state folder (format.ts, segment.ts), which journal-files.ts writes.
+ * - Memory holds only an index of the values' positions (entries.ts).
+ * - A "compaction" rewrites the files without the obsolete values (compaction.ts).
  *
  * A change is visible at once, and is durable after the next sync. Changes reach the disk in the order in
  * which they were made. A journal that was never changed has no files.
@@ -61,17 +63,16 @@ const MAX_VALUE_BYTES = 64 * 2 ** 20;
 const READ_TRIES = 3;
 const FULL_BYTES = 4 * 2 ** 20;
 
-/** The interval between compactions. Obsolete values are removed from the disk within this time. */
+/** The interval between compactions. An obsolete value normally leaves the disk within this time. */
 export const COMPACTION_MILLIS = 3_600_000;
 /**
- * The delay before the first compaction after a start. It is short, because a daemon that restarts more often
- * than once an hour would otherwise never compact.
+ * The delay before the first compaction after a start. With a delay of {@link COMPACTION_MILLIS}, a daemon
+ * that restarts more often than once an hour might never compact.
  */
 const FIRST_COMPACTION_MILLIS = 60_000;
 /**
- * Shortly after a start, a daemon does not rely on its clock to delete data, because the time may be wrong
- * (see `settled` in core/clock.ts). A compaction in that period cannot remove expired values, so the next one
- * follows after this shorter delay.
+ * The delay after a compaction that could not remove expired values. That happens shortly after a start, when
+ * the daemon does not yet trust its clock enough to delete data (see `settled` in core/clock.ts).
  */
 const UNSETTLED_MILLIS = 600_000;
 /**

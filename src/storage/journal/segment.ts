@@ -35,8 +35,9 @@ const DAMAGE_HINT =
 const WINDOW_BYTES = 64 * 1024;
 
 /**
- * A run of zeros that indicates a torn write. After a power failure, a write either lacks its end or has
- * zeros instead of some blocks. An intact frame never has this many zeros in a row.
+ * A run of zeros that indicates a torn write. After a power failure, an interrupted write either lacks its
+ * end or has zeros instead of some blocks. An intact frame is almost entirely encrypted data, so in practice
+ * it never has this many zeros in a row.
  */
 const HOLE = new Uint8Array(12);
 
@@ -177,8 +178,8 @@ export class SegmentReader {
       if (frameHead(rest.subarray(at)) !== undefined) return false;
     const length = frameHead(rest)?.length;
     if (length !== undefined && length !== rest.length) return length > rest.length;
-    // {@link HOLE} is not enough. A write may have only a few bytes in its first or last disk block, and
-    // losing that block leaves a shorter run of zeros.
+    // Searching for {@link HOLE} is not enough. A write may have only a few bytes in its first or last disk
+    // block. Losing that block leaves fewer zeros than `HOLE` has.
     return rest.length < FRAME_HEAD_BYTES || rest.includes(bufferOf(HOLE)) || hasShortHole(rest, offset);
   }
 }

@@ -34,7 +34,7 @@ export const attributesSchema = z.strictObject({
 
 export type KeyAttributes = Readonly<z.output<typeof attributesSchema>>;
 
-/** The attributes of keys that version 0.1.0 created, and of recovered keys. */
+/** The attributes of a key for which none are known, such as a key that version 0.1.0 created. */
 export const DEFAULT_ATTRIBUTES: KeyAttributes = {
   name: null,
   kinds: ['bytes'],
@@ -52,27 +52,27 @@ export const nameOf = ({
   readonly terms: Pick<KeyAttributes, 'name'>;
 }): string => attributes.name ?? toHex(keyId);
 
-/** Whether the waiting period of a deleted key is over, so that its share can be erased. */
+/** Whether the key is scheduled for deletion and that time has come, so that its share can be erased. */
 export const isDeletionDue = ({ deletedAt }: KeyAttributes, now: Date): boolean =>
   deletedAt !== null && Date.parse(deletedAt) <= now.getTime();
 
 /**
- * Returns the highest revision number that a change of the attributes may have at this time. The limit is the
- * number of seconds since the start of 2020. Without a limit, a peer could propose the largest possible
- * number, and no further change could follow.
+ * Returns the highest revision number that a change of the attributes may have at the time `now`. This limit
+ * is the number of seconds since the start of 2020. Without a limit, a peer could propose the largest
+ * possible number, and no further change could follow.
  *
- * The limit must be about the same at all parties, so it cannot depend on a party's own revision number.
- * Otherwise a peer could raise the number at party A up to the limit of party B. Every later change would
- * then be too low for A or too high for B.
+ * The limit depends only on the time, so that it is about the same at all parties. Suppose that it depended
+ * on each party's stored number instead. A peer could then raise alice's number until it reached bob's limit.
+ * Every later change would be too low for alice or too high for bob.
  */
 export const maxRevisionAt = (now: Date): number => Math.floor((now.getTime() - Date.UTC(2020, 0)) / 1000);
 
 /**
  * Returns the revision number that the next change must exceed. Normally this is the stored number.
  *
- * But a stored number counts as 0 if it exceeds what {@link maxRevisionAt} will allow a day from now.
- * Otherwise no change could follow it. Such a number results from a wrong clock, or an earlier version
- * accepted it from a peer.
+ * But the result is 0 if the stored number is more than a day's worth above {@link maxRevisionAt}. Such a
+ * number would block all changes, because no allowed number exceeds it. It can come from a wrong clock, or
+ * from a peer if an earlier version of ecdsa-mpc accepted it.
  */
 export const effectiveRevisionOf = (
   { number }: KeyAttributes,

@@ -1,18 +1,19 @@
 /**
  * Reads and changes the files of the stored keys. Each key has secret files, which hold its shares and
- * pairwise setups, and a "manifest" file, which lists the secret files and holds the key's other data
+ * pairwise setups. It also has a "manifest" file, which lists the secret files and holds the key's other data
  * (manifest.ts).
  *
- * A crash at any point leaves either the state before a change or the state after it. A change takes effect
- * when the key's manifest is replaced, which is atomic. A secret file is written before the manifest lists it
- * as in use, and is erased only after the manifest has stopped doing so. While a file is being written or
- * erased, the manifest names it in the list `condemned`. After a crash, the files in that list are erased
- * when the key store is next opened. A change is durable when the method returns. A file that cannot be read
- * is never overwritten or deleted.
+ * A change is durable when the method returns. A crash leaves either the state before the change or the state
+ * after it:
+ *
+ * - A change takes effect when the key's manifest is replaced, which is atomic.
+ * - `add` writes a secret file before the manifest lists it as in use. `drop` takes a file off that list
+ *   before erasing it.
+ * - While a secret file is being written or erased, the manifest names it in the list `condemned`. After a
+ *   crash, opening the key store erases the files in that list.
  *
  * Opening the store decodes only a summary of each manifest. The whole manifest is decoded when its key is
- * first used. The time to use or change a key does not grow with the number of keys. A damaged manifest
- * blocks only its own key.
+ * first used. A damaged manifest blocks only its own key, and that key's files are left as they are.
  */
 
 import { hkdfSync } from 'node:crypto';
@@ -41,12 +42,16 @@ import { type DecryptedFile, FILE_VERSION, open, SEALED_MAX_BYTES, seal, version
 const NO_KEY = new Uint8Array(0);
 
 /**
- * Whether the manifest can be removed: it has no share, and no proof that the key has moved to other holders.
+ * Whether the manifest can be removed: it lists no share, and has no proof that the key has moved to other
+ * holders (`departure`).
  */
 const isEmpty = ({ sharings, departure }: ListedManifest): boolean =>
   sharings.length === 0 && departure === null;
 
-/** Returns the hint for a file that cannot be used. Only pairwise setups can simply be created again. */
+/**
+ * Returns the hint for a file that cannot be used. A pairwise setup can simply be created again, but any
+ * other file must be restored or recovered.
+ */
 export function hintFor(file: string): string {
   if (isSetupFile(file))
     return 'nothing was changed: delete this file, and a new pairwise setup will be created';
@@ -84,8 +89,8 @@ export class KeyFiles implements Disposable {
 
   /**
    * Reads the summaries of all keys. If all manifests can be read, also erases the files that killed
-   * processes have left behind. Throws `FILE` if there are manifests but none can be read, because the
-   * problem then is not specific to one key.
+   * processes have left behind. Throws `FILE` if there are manifests but none can be read: the problem then
+   * affects the whole folder, not one key.
    */
   load(): void {
     // Sync first. The process that wrote the files may have been killed before it synced them. This party
@@ -191,8 +196,8 @@ export class KeyFiles implements Disposable {
   write(manifest: KeyManifest): void {
     this.#lock.check();
     const { keyId } = manifest;
-    // Index the new name before writing, so that the key can be found by it even if the write takes effect
-    // and then throws.
+    // Index the key's new name before writing. The write may replace the file and still throw, and the key
+    // must then be found under its new name.
     this.#cacheSummary(keyId, manifest);
     this.#invalidate(keyId);
     this.#writeFile(keyId, manifestFile(keyId), encodeManifest(manifest));

@@ -64,8 +64,9 @@ export interface StoredKey {
   /** The sharings, highest epoch first. Within an epoch, the most recently stored one comes first. */
   readonly sharings: readonly SharingInfo[];
   /**
-   * Sharings that this party helped to create in a resharing, and that are not confirmed yet, for example
-   * because the resharing was interrupted. Each entry is the encoded public data of one sharing (`recordOf`).
+   * The new sharings that this party helped to create in a resharing, and that are not confirmed yet. A
+   * sharing stays unconfirmed if, for example, the resharing was interrupted. Each entry is the encoded
+   * public data of one sharing (`recordOf`).
    */
   readonly successors: readonly Uint8Array[];
   /** The backups that were made, oldest first. */
@@ -87,8 +88,8 @@ export interface ConfirmedSharing {
 }
 
 /**
- * Called before shares are erased. `replaced` describes these shares, and `isAll` says whether they are all
- * the shares that this party has of the key. If the callback throws, nothing is changed.
+ * Called before this party erases shares of a key. `replaced` describes these shares. `isAll` is true if no
+ * other share of the key will remain at this party. If the callback throws, nothing is changed.
  */
 export type BeforeErasing = (replaced: readonly SharingInfo[], isAll: boolean) => void;
 
@@ -107,9 +108,9 @@ export type StoredSetup = NewSetup & Disposable;
 const SEED_BYTES = 32;
 
 /**
- * The maximum number of pairwise setups for a sharing. A party needs at most one setup for each peer.
- * Interrupted attempts leave extra setups behind, so without a limit a peer could make their number grow
- * forever.
+ * The maximum number of pairwise setups for a sharing. A party needs at most one setup for each peer. But an
+ * interrupted attempt to create a setup leaves an extra one behind. Without a limit, a peer could use that to
+ * make the number of setups grow forever.
  */
 const MAX_SETUPS = MAX_PARTIES;
 
@@ -200,8 +201,9 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Returns the keys that a resharing has moved to other holders, so that this party has no share of them. If
-   * `keyIds` is given, considers only these keys. {@link lastConfirmed} returns the proof of the resharing.
+   * Returns the keys of which this party has no share left, because a resharing has moved them to other
+   * holders. If `keyIds` is given, considers only these keys. {@link lastConfirmed} returns the proof of the
+   * resharing.
    */
   departed(keyIds?: readonly Uint8Array[]): readonly Pick<ListedKey, 'keyId' | 'terms' | 'backups'>[] {
     return this.#files
@@ -220,8 +222,8 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * One error for each key that cannot be used, naming the damaged file. Damage to a share file is detected
-   * only when the share is first used.
+   * One error for each key whose manifest cannot be read. A damaged share file is not reported here, but when
+   * the share is loaded.
    */
   get faults(): readonly MpcError[] {
     return this.#files.faults();
@@ -285,8 +287,9 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Selects the sharing to use for a key that was recovered from backups, if none of its sharings is
-   * confirmed. The other sharings of the same or a later epoch are marked as pending (see {@link asPending}).
+   * Makes `shid` the sharing to use. This is for a key that was recovered from backups and has no confirmed
+   * sharing. The other sharings of the same or a later epoch are marked as pending, so that they are not used
+   * (see {@link asPending}).
    */
   preferSharing(keyId: Uint8Array, shid: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
@@ -309,9 +312,9 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Records a new sharing that this party helps to create in a resharing, but of which it gets no share.
-   * Until that sharing is confirmed, the party keeps its own share. It also tells the other parties about the
-   * new sharing in every further resharing of the key.
+   * Records a new sharing that this party helps to create in a resharing, without storing a share of it.
+   * Until the new sharing is confirmed, the party keeps its old share, and reports the new sharing to the
+   * other parties in every further resharing of the key.
    */
   addSuccessor(sharing: Sharing): void {
     const manifest = this.#manifest(sharing.keyId);
@@ -320,12 +323,12 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Records that a sharing is confirmed: all its parties have proved that they stored their shares. Erases
-   * the shares and pairwise setups that the sharing replaces. This party must hold a share of the sharing, or
-   * have recorded the sharing with {@link addSuccessor}. The call is idempotent. Only party/erasure.ts may
-   * call it.
+   * Records that the sharing `shid` is confirmed: all its parties have proved that they stored their shares.
+   * Erases the shares and pairwise setups of the older sharings that it replaces. The call is idempotent.
+   * Only party/erasure.ts may call it.
    *
-   * Throws `FILE` if the sharing is unknown. Also throws if this party has lost its share of the sharing,
+   * This party must hold a share of the sharing, or have recorded the sharing with {@link addSuccessor}.
+   * Throws `FILE` otherwise. Also throws if this party should have a share of the sharing but has lost it,
    * because the older shares are then still needed.
    */
   confirmSharing(
@@ -344,9 +347,9 @@ export class Keystore implements Disposable {
     const successors = manifest.successors.filter((_, at) => isCreatedAfter(known[at]!, sharing, known));
     const isNew =
       info !== undefined && (!info.confirmed || (confirmation !== null && info.confirmation === null));
-    // A share from a resharing must not be used until it is confirmed, but a backup does not say how its
-    // sharing was created. Only a resharing changes the signing policy. So a recovered sharing whose policy
-    // differs from that of the confirmed sharing is marked as pending.
+    // A share from a resharing must not be used until it is confirmed. A backup does not say whether its
+    // sharing came from a resharing, but only a resharing changes the signing policy. So find the unconfirmed
+    // sharings from backups whose policy differs from that of `sharing`. They are marked as pending below.
     const reshared = manifest.sharings.filter(
       (each) =>
         each.origin === 'backup' &&
@@ -370,9 +373,9 @@ export class Keystore implements Disposable {
         each === info ? { ...info, confirmed: true, confirmation: confirmation ?? info.confirmation } : each,
       );
     const departure = info === undefined && confirmation ? { record: recordOf(sharing), confirmation } : null;
-    // If this party has no share left, keep only the records of its last backup and of the backups of the
-    // shares that are erased now. The party needs them to find its backup folders, where it must note that
-    // the key has moved to other holders.
+    // If this party has no share left, keep only some backup records: the last one, and those of the shares
+    // that are erased now. These records name the backup folders in which the party must note that the key
+    // has moved to other holders.
     const backups = manifest.backups.filter(
       (backup) =>
         sharings.length > 0 ||
@@ -448,8 +451,8 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Erases the pairwise setups that the setup `id` replaces: those that are older and have a peer in common
-   * with it.
+   * Erases the pairwise setups that the setup `id` replaces. These are the older setups that have a peer in
+   * common with the setup `id`.
    */
   eraseSupersededSetups(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
@@ -575,8 +578,9 @@ export class Keystore implements Disposable {
 }
 
 /**
- * Marks a sharing as pending, so that it is not used until it is confirmed. It does so by setting `origin`,
- * because an unconfirmed sharing from a resharing counts as pending (see `isPending` in party/sharings.ts).
+ * Marks a sharing as pending, so that it is not used until it is confirmed. There is no flag for that.
+ * Instead, an unconfirmed sharing counts as pending if its `origin` is `reshare` (see `isPending` in
+ * party/sharings.ts).
  */
 const asPending = (info: SharingInfo): SharingInfo => ({ ...info, origin: 'reshare' });
 

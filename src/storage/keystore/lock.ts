@@ -4,8 +4,8 @@
  * by emptying the file.
  *
  * If the lock is released or its holder is gone, a process takes it by creating `lock.N+1`, which only one
- * process can do. A killed holder therefore leaves nothing for the user to clean up, and no process ever
- * removes a lock that may be in force. Only files with lower numbers are removed, never the highest.
+ * process can do. So a killed holder leaves nothing for the user to clean up. The new holder then removes the
+ * files with lower numbers. No process removes another process's lock while that lock may be in force.
  *
  * If the holder ran on this machine and in this container, its process id shows whether it has exited. For a
  * holder elsewhere, the process id says nothing. Each holder therefore keeps renewing its lock, by updating
@@ -56,8 +56,8 @@ const MAX_BYTES = 1024;
  */
 const MAX_TRIES = 1000;
 /**
- * The interval at which a holder renews its lock. A holder counts as gone once its lock has not changed for
- * {@link SILENT_MILLIS}.
+ * The interval at which a holder renews its lock. A holder on another machine or in another container counts
+ * as gone once its lock has not changed for {@link SILENT_MILLIS}.
  */
 const RENEWAL_MILLIS = 2_000;
 const SILENT_MILLIS = 10_000;
@@ -113,8 +113,9 @@ function stateOf(holder: LockHolder): 'running' | 'ended' | 'unknown' {
   const here = thisProcess();
   const isSameHost = holder.host === here.host;
   // The same host name with another boot id does not prove a reboot, because a Kubernetes pod keeps its name
-  // when it moves to another machine. So the state is `unknown`, and the caller watches for renewals. Version
-  // 0.1.0 never renews its locks, so for its locks a reboot is assumed.
+  // when it moves to another machine. So the state is `unknown`, and the caller waits to see whether the lock
+  // is renewed. That does not work for a lock of version 0.1.0, which is never renewed. For such a lock,
+  // assume a reboot.
   if (holder.boot !== undefined && holder.boot !== here.boot)
     return isSameHost && holder.version === undefined ? 'ended' : 'unknown';
   if (holder.namespace === undefined ? !isSameHost : holder.namespace !== here.namespace) return 'unknown';
@@ -223,10 +224,10 @@ function tryTakeLock(folder: string, last: number): FolderLock | undefined {
   const lower = numbers.filter((number) => number < own).map((number) => join(folder, lockName(number)));
   // Creating the file does not prove that this process has the lock, for two reasons:
   //
-  // - Since the caller read the folder, other processes may have used this number, moved on to higher
-  //   numbers, and removed the file with this number.
-  // - On a file system without hard links, a new lock file is empty for a moment. A lower lock that looked
-  //   released may therefore be held.
+  // - The number may be outdated. Since the caller read the folder, another process may have created this
+  //   file, and a later holder with a higher number may have removed it again.
+  // - On a file system without hard links, a new lock file is empty for a moment. So a lock with a lower
+  //   number may have looked released, although it is held.
   if (numbers.at(-1) !== own || lower.some((each) => isHeld(each))) {
     fs.rmSync(path, { force: true });
     return undefined;
@@ -277,8 +278,10 @@ function release(path: string): void {
 }
 
 /**
- * Takes the lock of `folder`. Throws `FILE` if a running process holds it. If it is unknown whether the
- * holder is still running, waits up to `silentMillis` for the holder to renew its lock.
+ * Takes the lock of `folder`. Throws `FILE` if a running process holds it.
+ *
+ * If it is unknown whether the holder is still running, watches the lock for up to `silentMillis`. A holder
+ * that does not renew the lock in that time counts as gone.
  */
 export async function takeLock(folder: string, silentMillis = SILENT_MILLIS): Promise<FolderLock> {
   /** The number of a lock whose holder did not renew it. */

@@ -3,8 +3,8 @@
  * determines which files hold the secrets.
  *
  * `condemned` lists the secret files that are not in use, because they are being written or erased. After a
- * crash, these files are erased when the folder is next opened. Files that no manifest names are never
- * touched.
+ * crash, these files are erased when the folder is next opened. A share file or setup file that no manifest
+ * names is not erased.
  *
  * Two terms are used below. The "record" of a sharing is its encoded public data
  * (protocol/stored-sharing.ts). The "confirmation" of a sharing is a proof from each of its parties that the
@@ -61,15 +61,19 @@ export interface SharingInfo {
    */
   readonly confirmation: Confirmation | null;
   readonly origin: (typeof ORIGINS)[number];
-  /** The time at which the sharing was created (ISO 8601). Missing if version 0.2 stored the sharing. */
+  /**
+   * The time at which the sharing was created (ISO 8601). Missing if version 0.2 or earlier stored the
+   * sharing.
+   */
   readonly madeAt?: string | undefined;
   /** The pairwise setups, newest first. */
   readonly setups: readonly SetupInfo[];
 }
 
 /**
- * What a party keeps after a resharing has moved a key to other holders. With this data, the party can prove
- * to those holders that all of them have stored their new shares, so that they can use these shares.
+ * What a party keeps after a resharing has moved a key to other holders. The new holders may use their shares
+ * only once they have the confirmation. This party keeps the confirmation, so that it can pass it on to a
+ * holder that missed it.
  */
 export interface Departure {
   /** The record of the new sharing. */

@@ -4,17 +4,16 @@
  * determines which sharings those are.
  *
  * Normally the epochs give the order of creation. But a peer can drive the epoch up to its maximum, and all
- * further sharings then have the same epoch. In that case the order comes from two lists that this party
- * keeps, both with the newest entry first:
+ * further sharings then have the same epoch. Their order then comes from two lists that this party keeps,
+ * both with the newest entry first:
  *
- * - The stored sharings, of which this party has a share. They are in the order of creation, except for those
- *   that were recovered from a backup.
- * - The "noted" sharings (`successors` in manifest.ts), which this party helped to create without getting a
- *   share. The party keeps only their encoded public data, their "records". They are in the order of creation
- *   too.
+ * - The "stored" sharings are those of which this party has a share. A sharing that was recovered from a
+ *   backup can be out of order in this list.
+ * - The "noted" sharings (`successors` in manifest.ts) are those that this party helped to create without
+ *   getting a share. The party keeps only their "records", that is, their encoded public data.
  *
- * Sharings in different lists cannot be ordered. So if the party stores a share while a sharing of the same
- * epoch is noted, it also adds the new sharing to the noted list.
+ * Two sharings of the same epoch can be compared only if they are in the same list. So if the party stores a
+ * share while a sharing of the same epoch is noted, it adds the new sharing to both lists.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Sharing } from '../../protocol/key-share.js';
@@ -58,8 +57,9 @@ export function replacedBy(
   noted: readonly Sharing[],
 ): readonly SharingInfo[] {
   const own = stored.findIndex(({ sharing }) => sharing === confirmed);
-  // Orders sharings of the same epoch. If `confirmed` was recovered from a backup, its position in `stored`
-  // says nothing about its age, so no other sharing counts as earlier.
+  // Whether a sharing of the same epoch was created before `confirmed`. If `confirmed` was recovered from a
+  // backup, its position in `stored` says nothing about its age. No sharing of the same epoch then counts as
+  // earlier.
   const isEarlier = (sharing: Sharing, at: number): boolean =>
     own < 0 ? !isNotedLater(sharing, confirmed, noted) : at > own && stored[own]!.origin !== 'backup';
   return stored.filter(({ sharing }, at) =>

@@ -21,11 +21,11 @@ import {
 import { invariant, type PartyName } from '../../core/errors.js';
 
 /**
- * The file version that this release writes. It reads all versions from 1 on.
+ * The file version that this release writes. This release reads all versions from 1 on.
  *
- * Every change to a key first rewrites the key's main file, its manifest (manifest.ts). So if any file of a
- * key is too new for an older release, the manifest is too new as well. That release then leaves the whole
- * key unchanged.
+ * An older release cannot damage a key that has newer files. Every change to a key first rewrites the key's
+ * main file, its manifest (manifest.ts). So if any file of the key is too new for the older release, the
+ * manifest is too new as well, and that release leaves the whole key unchanged.
  *
  * Version 1 was written by release 0.1.0. Version 2 added key attributes to manifests. In version 3, a
  * sharing may name a Bitcoin network.

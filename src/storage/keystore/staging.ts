@@ -33,8 +33,9 @@ export async function settleStaging(folder: string): Promise<void> {
   if (names === undefined) return;
   const staging = join(folder, STAGING);
   const isCommitted = names.includes(HEADER_FILE);
-  // Sync first. The process that wrote the new header may have been killed before it synced the subfolder. A
-  // power failure could then undo the commit after some files have already been moved.
+  // Sync first, because the process that wrote the new header may have been killed before it synced the
+  // subfolder. Without the sync, a power failure could undo the commit after some files have already been
+  // moved.
   withFile(staging, WRITE_HINT, () => syncFolder(staging));
   for (const name of names.filter((each) => each !== HEADER_FILE)) {
     if (isCommitted && isKeyFile(name)) eraseFile(join(folder, name));
