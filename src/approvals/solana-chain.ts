@@ -1,8 +1,8 @@
 /**
  * Implements two special cases in approval rules for Solana:
  *
- * - A rule may omit `chain` if it can only mean Solana.
- * - A transaction that only cancels a pending payment need not match the rule's asset and recipients.
+ * - A rule may omit `chain` if its other fields show that it is for Solana.
+ * - A transaction that only cancels an earlier payment need not match the rule's asset and recipients.
  */
 
 import type { Catalog, ChainId } from '../content/catalog.js';
@@ -22,8 +22,8 @@ interface ChainFields {
  * - The only message type in `kind` is `solana`.
  * - There is no `kind`, and `asset` exists only on Solana.
  *
- * This never changes the meaning of a policy from a version without Solana support. Such a policy cannot
- * contain the message type `solana`, and its only assets without a chain are those of Bitcoin.
+ * A policy that was written before ecdsa-mpc supported Solana keeps its meaning, because neither case occurs
+ * in it. It cannot contain the message type `solana`, and it can omit the chain of an asset only for Bitcoin.
  */
 export function withSolanaChain<T extends ChainFields>(
   fields: T,
@@ -46,9 +46,9 @@ const SOLANA_COIN = { chain: SOLANA, symbol: 'SOL' };
 const BITCOINS = ['BTC', 'tBTC'].map((symbol) => ({ chain: undefined, symbol }));
 
 /**
- * Whether a Solana transaction only advances a durable nonce, and pays nobody. A payment that uses a durable
- * nonce stays valid until that nonce advances. So this transaction cancels such a payment, whatever the
- * payment's asset and recipient.
+ * Whether a Solana transaction only advances a durable nonce, and pays nobody. A signed payment that uses a
+ * durable nonce stays valid until that nonce advances. Advancing the nonce therefore cancels the payment,
+ * whatever its asset and recipient.
  */
 export const isCancellation = ({ facts, riskFlags }: RequestPart): boolean =>
   riskFlags.includes('durable-nonces') && facts.to?.length === 0;

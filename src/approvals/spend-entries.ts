@@ -1,7 +1,7 @@
 /**
  * The entries that make up the *spend totals*, which enforce the daily limits of approval rules. An entry is
- * the amount or fee that was signed under one rule in one short time slot. This file also decides for which
- * rules an entry counts after the rules have changed.
+ * the amount or fee that was signed under one rule in one short time slot. The rules can change while an
+ * entry still counts. This file also decides for which rules the entry counts then.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -41,7 +41,7 @@ interface SpendAccount {
    * - For an amount of bitcoin: the symbol, such as `BTC`.
    * - For other amounts: the chain, followed by its native coin or by a token's address. The address is used
    *   so that a token keeps its totals if its symbol changes.
-   * - For fees: the Bitcoin symbol or the chain, followed by {@link FEES}.
+   * - For fees: the chain (or the symbol, for Bitcoin), followed by {@link FEES}.
    */
   readonly asset: string;
   /** A hash of all fields of the rule except its name. It is used to detect that a rule has been renamed. */
@@ -86,7 +86,8 @@ export function accountOf(policy: ApprovalPolicy, rule: string, sum: TotalName):
 }
 
 /**
- * Whether the rule that created `entry` is still in the policy, with the same name and with a daily limit.
+ * Whether the rule that created `entry` is still in the policy, with the same name, with the same asset and
+ * with a daily limit.
  */
 function hasRule(entry: SpendEntry, policy: ApprovalPolicy): boolean {
   const accounts = accountsOf(policy, totalNameOf(entry));
@@ -95,9 +96,9 @@ function hasRule(entry: SpendEntry, policy: ApprovalPolicy): boolean {
   if (entry.asset === undefined) return true;
   if (sameNameAccount.asset !== entry.asset) return false;
   const isSame = ({ conditions }: SpendAccount): boolean => conditions === entry.conditions;
-  // If the conditions have changed, the rule was normally just edited, and it keeps its entries. But if
-  // another rule has the old conditions, the original rule was renamed, and a different rule has taken its
-  // name.
+  // If the rule with this name has other conditions than the entry, it was normally just edited, and keeps
+  // its entries. But if another rule has the entry's conditions, that other rule is the original one,
+  // renamed. The rule with this name is then a different rule.
   return isSame(sameNameAccount) || ![...accounts.values()].some(isSame);
 }
 
@@ -105,8 +106,8 @@ const unitsIn = memoized(({ amount }: SpendEntry): bigint => unitsOf(amount));
 
 /**
  * Returns the spend total of a rule. An entry counts for the rule that created it. If that rule was removed
- * or renamed, the entry counts for every rule with the same asset. An entry without `asset` is treated as
- * matching every asset.
+ * or renamed, or has lost its daily limit, the entry counts for every rule with the same asset. An entry
+ * without `asset` matches every asset.
  */
 export function spentIn(
   entries: readonly SpendEntry[],

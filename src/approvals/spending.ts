@@ -1,6 +1,7 @@
 /**
  * The *spend totals* enforce the daily limits of approval rules. They are the amounts and fees that this
- * party has signed under each rule in the last 24 hours. They are stored in `spending.json`.
+ * party has signed under each rule in the last 24 hours. They are stored in `spending.json`, as one *entry*
+ * for each rule and time slot.
  *
  * When a signing session starts, its amount is only reserved in memory. The amount is written to the file at
  * the *gate*, the last check before this party signs. After that, the audit log gets a `signing` record, and
@@ -48,14 +49,14 @@ export const MAX_BYTES = 16 * 1024 * 1024;
 const VERSION = 4;
 
 /**
- * The length of a time slot. All amounts in one slot form one entry, which counts until the whole slot is 24
- * hours old.
+ * The length of a time slot. The amounts of one rule in one slot form one entry. The entry counts until 24
+ * hours after the slot's end (`until`).
  */
 const SLOT_MILLIS = 10 * 60 * 1000;
 
 /**
- * An entry counts as lying in the future if its slot ends more than this long after the present time. Either
- * the clock was wrong when the entry was created, or the clock is wrong at present.
+ * An entry *lies in the future* if its slot ends more than this long after the present time. This means that
+ * the clock was wrong when the entry was created, or that it is wrong at present.
  */
 const AHEAD_MILLIS = 60 * 60 * 1000;
 /** Totals are computed as of the beginning of each minute, and cached for that minute. */
@@ -69,8 +70,9 @@ const ownEntrySchema = entrySchema.extend({ noticed: z.int().optional() });
 type OwnSpendEntry = Readonly<z.output<typeof ownEntrySchema>>;
 
 /**
- * These two schemas record what one request (`id`) has added to the totals, so that it can be removed again.
- * The request has added either an amount to an entry, or a member to a group of replacements.
+ * These two schemas describe an *addition*: what one request (`id`) has added to the totals. It is recorded
+ * so that it can be removed again. An addition is either an amount in an entry, or a member in a group of
+ * replacements.
  */
 const additionSchema = entrySchema.extend({ id: z.string() });
 const membershipSchema = z.strictObject({ id: z.string(), group: z.string(), member: z.string() });
@@ -81,8 +83,8 @@ export const spendingSchema = z.strictObject({
   version: z.literal(VERSION),
   entries: z.array(ownEntrySchema),
   /**
-   * The additions whose requests had no `signing` record in the audit log yet when this file was written.
-   * After a crash, the constructor of {@link Spending} removes the additions whose requests were never
+   * The additions of requests that had no `signing` record in the audit log yet when this file was written.
+   * After a crash, the constructor of {@link Spending} removes each such addition if its request was never
    * signed.
    */
   unrecorded: z.array(z.union([membershipSchema, additionSchema])),
@@ -129,8 +131,8 @@ interface SpendPlan extends SpendChanges {
 /**
  * Whether an entry counts at `time`. Normally it counts until a day after `until`.
  *
- * If the entry was found to lie in the future, the clock was wrong either at its creation (`until`) or at
- * that discovery (`noticed`). It is unknown which. To be safe, the entry counts for a day from `noticed`, and
+ * An entry with `noticed` was found to lie in the future. Either the time `until` or the time `noticed` came
+ * from a wrong clock, and it is unknown which. To be safe, the entry counts for a day from `noticed`, and
  * again for a day from `until`.
  */
 const countsAt = ({ until, noticed }: OwnSpendEntry, time: number): boolean =>
@@ -146,17 +148,17 @@ export class Spending {
   #entries: readonly OwnSpendEntry[];
   readonly #replacements: Replacements;
   /**
-   * A cache of the totals for the current minute. It is needed because a payment is evaluated many times, and
-   * each total consists of up to 144 entries per day.
+   * A cache of the totals for the current minute. A payment is evaluated many times, and each evaluation
+   * would otherwise add up as many as 144 entries per rule.
    */
   #totals: { time: number; of: (policy: ApprovalPolicy, rule: string, sum: TotalName) => string } | undefined;
   readonly #unrecorded = new Set<SpendAddition>();
   /** The amounts that are reserved by running sessions which have not reached the gate yet. */
   readonly #reserved = new Set<readonly SpendEntry[]>();
   /**
-   * These two fields are used while this party recovers from the loss of its state folder, which held its own
-   * totals. `#inherited` holds the entries that peers have reported instead. Until the time `#unknownUntil`,
-   * all limits count as used up, because some reports are still missing.
+   * These two fields are used after this party has lost its state folder, and with it the spend totals.
+   * `#inherited` holds the entries that peers have reported as a substitute. While some reports are still
+   * missing, all limits count as used up. That lasts until the time `#unknownUntil`.
    */
   #inherited: readonly SpendEntry[] = [];
   #unknownUntil = 0;
@@ -164,9 +166,10 @@ export class Spending {
   /**
    * Loads the spend totals. Throws `FILE` if the file in the state folder cannot be read.
    *
-   * `isUnsigned` returns true if the audit log shows that a request has not ended and has no `signing`
-   * record. No partial signature was sent for such a request, so its amount is removed from the totals. The
-   * amount is counted again if the request is signed later.
+   * A crash can happen after an amount was counted, but before its request was signed. `isUnsigned` returns
+   * true for such a request: the audit log shows that it has not ended and has no `signing` record. No
+   * partial signature was sent for it, so its amount is removed from the totals. The amount is counted again
+   * if the request is signed later.
    */
   constructor(
     folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>,
@@ -233,8 +236,8 @@ export class Spending {
   }
 
   /**
-   * After the loss of the state folder, adds the `entries` that peers have reported to this party's own
-   * entries. Until the time `unknownUntil`, every limit counts as used up.
+   * Makes the `entries` that peers have reported count in addition to this party's own entries. This is for
+   * use after the loss of the state folder. Until the time `unknownUntil`, every limit counts as used up.
    */
   inherit(entries: readonly SpendEntry[], unknownUntil: number): void {
     this.#inherited = entries;
@@ -243,10 +246,11 @@ export class Spending {
   }
 
   /**
-   * Returns this party's own entries, for a peer that has lost its state folder. Only entries that still
-   * count at the time `agreed` are included. `agreed` can be earlier than `now` while the peers have not
-   * confirmed this party's clock. If there are more than `maxEntries` entries, the entries of each rule are
-   * merged into one.
+   * Returns this party's own entries, for a peer that has lost its state folder. If there are more than
+   * `maxEntries` entries, the entries of each rule are merged into one.
+   *
+   * Only entries that still count at the time `agreed` are included. `agreed` is the current time, except
+   * that it ignores a jump of this party's clock that the peers have not confirmed yet.
    */
   recent(now: Date, maxEntries: number, agreed = now.getTime()): readonly SpendEntry[] {
     const time = now.getTime();
@@ -276,9 +280,9 @@ export class Spending {
    * Adds amounts to the totals, and writes them durably. Throws `FILE` if the file cannot be written; in that
    * case the caller must not sign.
    *
-   * It also drops old entries, but only those that have expired both at `now` and at `settled`. `settled` is
-   * a cautious time that does not follow a recent jump of the clock. A clock that wrongly jumps ahead
-   * therefore deletes no entries.
+   * It also deletes old entries, but only those that have expired both at `now` and at `settled`. `settled`
+   * is a cautious estimate of the current time, which ignores a recent jump of the clock. Otherwise a clock
+   * that wrongly jumps ahead would delete entries that still count.
    */
   count(
     policy: ApprovalPolicy,
@@ -308,9 +312,12 @@ export class Spending {
   }
 
   /**
-   * Sets `noticed` to `time` in the entries that lie in the future, so that they count for a day from `time`.
-   * Otherwise an entry that was created with a wrong clock could use up a limit for weeks. Also drops the
-   * entries with `noticed` that count neither at `time` nor at `settled` (see {@link count}).
+   * Finds the entries that lie in the future, and sets their `noticed` to `time`. They then count for a day
+   * from `time` (see {@link countsAt}). Otherwise an entry that was created with a wrong clock could use up a
+   * limit for weeks.
+   *
+   * It also deletes an entry with `noticed` if the entry counts neither at `time` nor at `settled` (see
+   * {@link count}).
    */
   followClock(time: number, settled = 0): void {
     const isNewlyInFuture = ({ until, noticed }: OwnSpendEntry): boolean =>
@@ -414,8 +421,8 @@ export class Spending {
   }
 
   /**
-   * Writes the file, and then puts the groups into the journal. Returns the callback of
-   * {@link Replacements.store}.
+   * Writes the file, and then puts the groups into the journal. Returns a function to call after the
+   * journal's next sync (see {@link Replacements.store}).
    */
   #write(
     entries: readonly OwnSpendEntry[],

@@ -33,8 +33,8 @@ const anyType = oneText(
 );
 
 /**
- * The `type` condition. A rule must list the type `host` explicitly, because the holder of an SSH host
- * certificate can impersonate a server.
+ * The `type` condition. A rule allows SSH host certificates only if it lists the type `host`, because whoever
+ * has such a certificate can impersonate a server.
  */
 export const typeCondition = {
   ...anyType,

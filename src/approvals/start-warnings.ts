@@ -1,7 +1,7 @@
 /**
- * Warnings about approval rules that a daemon logs when it loads its approval policy. warnings.ts includes
- * them in the full set of warnings. They cover rules that allow less than they did in version 0.3, and limits
- * that may not be effective.
+ * The warnings that a daemon logs when it loads its approval policy. They are about rules that allow less
+ * than they did in version 0.3, and about limits that may not be effective. warnings.ts includes them in the
+ * full set of warnings.
  */
 import { coinOf, tokenAt } from '../content/ethereum/assets.js';
 import { FACTORY } from '../content/ethereum/deployment.js';
@@ -43,8 +43,8 @@ function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
 }
 
 /**
- * Whether the decoder knows which asset a call of this function moves. Either the function's entry in the
- * policy's `contracts` names the asset, or the decoder has built-in support for the function. Also true for a
+ * Whether the asset that this contract function moves is known. It is known if the function's entry in the
+ * policy's `contracts` names it, or if ecdsa-mpc has built-in support for the function. Also true for a
  * function that only wraps other calls, because such a function needs no asset.
  */
 function hasAsset({ name, listed, contract }: ListedContractFunction, context: ApprovalPolicy): boolean {

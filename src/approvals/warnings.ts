@@ -28,8 +28,8 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {
     const warnings = [
-      // The first draft of a policy has no approvers and no recipients yet. Do not warn that its rules cannot
-      // be met, unless a rule needs no approvers.
+      // The first draft of a policy has no approvers and no recipients yet, so its rules cannot be met. While
+      // there are no approvers, warn about this only for rules that need no approvals.
       ...(hasApprovers || rule.approvals === 0 ? warningsOfUnmet(rule, policy) : []),
       ...warningsOfPayments(rule, policy),
       ...warningsOfCalls(rule, policy),
@@ -121,8 +121,8 @@ const IMAGE_SIGNATURE = 'https://sigstore.dev/cosign/sign/v1';
 
 /**
  * Warns if a rule for attestations (`dsse`) can be misused to sign container images. `cosign verify` accepts
- * any attestation as the signature of an image: it checks only the key and the digest, and ignores the
- * attestation's type and names.
+ * any attestation as the signature of an image. It checks only the key and the image's digest, and ignores
+ * the attestation's type and names.
  */
 function* warningsOfAttestations(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const signsImages = ({ kind, type, names }: Rule): boolean =>
@@ -162,8 +162,8 @@ function* warningsOfSsh({
 
 function* warningsOfPatterns(rule: Rule, { lists }: ApprovalPolicy): Generator<string> {
   for (const field of ['names', 'host', 'claimedHost', 'domain'] as const) {
-    // If `wildcards` is set, a name such as `web*.example.com` may be intended: the author may want a
-    // certificate for exactly that wildcard.
+    // If the rule sets `wildcards`, the `*` in a name such as `web*.example.com` may be intended. The rule's
+    // author may want to allow a certificate for exactly that name.
     if (field === 'names' && rule.wildcards) continue;
     const text = itemsOf(rule[field] ?? [], lists).find(hasLiteralAsterisk);
     if (text !== undefined)
@@ -214,8 +214,9 @@ function* warningsOfOneConsole(rule: Rule): Generator<string> {
 }
 
 /**
- * Whether the `key` fields of two rules may refer to the same key. A rule can give a key by its name or by
- * its id. The policy does not say which name belongs to which id, so any name may match any id.
+ * Whether the `key` fields of two rules may refer to the same key. A rule can identify a key by its name or
+ * by its id. The policy does not say which name belongs to which id. So a name in one rule may mean the same
+ * key as an id in the other rule.
  */
 function mayShareKey(some: ReadonlySet<string>, others: readonly string[]): boolean {
   const forms = (keys: Iterable<string>): ReadonlySet<boolean> => new Set(Array.from(keys, isKeyName));
@@ -232,8 +233,8 @@ const hasContent = (rule: Rule): boolean =>
   listedOf(rule).some(([field]) => field !== 'to' && field !== 'account');
 
 /**
- * Warns about missing or weak rules for policy changes. Approvers who can change the policy can also do
- * everything else.
+ * Warns about missing or weak rules for policy changes. These rules matter most, because approvers who can
+ * change the policy can give themselves any other permission.
  */
 function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {
   const changes = rules.filter(({ operation }) => operation === 'approvals');

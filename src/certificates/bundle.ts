@@ -1,6 +1,7 @@
 /**
  * Creates and installs bundles. A *bundle* is a file with the certificates and the cluster file that one
- * party needs to run. The machine that holds the CA's key creates a bundle for each party. It contains:
+ * party needs to run. The machine that holds the CA's key creates a bundle for each party. Each bundle
+ * contains:
  *
  * - the CA's certificate
  * - the party's certificate, unless that certificate was issued on another machine
@@ -125,8 +126,8 @@ export interface InstalledBundle extends InstalledCertificate {
  * with these files on this machine. If `self` is omitted, the party is taken from the bundle. It is safe to
  * run this again after an interruption.
  *
- * Replaced files are kept with a timestamp in their names. The exception is a cluster file in which only the
- * fingerprints or the formatting change.
+ * Replaced files are kept with a timestamp in their names. The old cluster file is not kept if the new one
+ * differs only in fingerprints or formatting.
  *
  * If the bundle is invalid, or belongs to another party or CA, changes nothing and throws `CONFIG`,
  * `CERTIFICATE` or `USAGE`.
@@ -140,15 +141,15 @@ export function installBundle(
   const shown = displayPath(resolve(file));
   const bundle = parseFields(bundleSchema, parseJson(readText(file), shown), shown, errorTexts);
   const installedCluster = loadCluster(clusterPath);
-  // Check the JSON syntax first, because an error from `parseCluster` would name the installed cluster file
-  // and not the bundle.
+  // Check the JSON syntax first, so that the error names the bundle. An error from `parseCluster` would name
+  // the installed cluster file.
   parseJson(bundle.cluster, `the cluster file in ${shown}`);
   const cluster = parseCluster(bundle.cluster, clusterPath);
   if (self !== undefined && self !== bundle.party)
     throw new MpcError('USAGE', `${shown} is not for ${self}`, { hint: `install ${self}.bundle` });
   // The bundle's cluster file must name the same TLS file paths as the installed cluster file. Otherwise a
-  // bundle could overwrite any file. It could also install its own CA, by naming a path that has no CA
-  // certificate yet.
+  // bundle could overwrite any file. It could also switch to its own CA: `install` accepts any CA if no file
+  // exists yet at the path for the CA's certificate.
   if (!isDeepStrictEqual(pathsIn(cluster, bundle.party), pathsIn(installedCluster, bundle.party)))
     throw new MpcError(
       'CONFIG',

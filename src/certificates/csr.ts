@@ -148,8 +148,8 @@ export interface SignedCertificate extends CertificateDetails {
 }
 
 /**
- * An existing certificate is replaced if it has at most this many days left. Users renew a certificate in its
- * last 30 days. Without this margin they would just get the old certificate back.
+ * An existing certificate is replaced if it has at most this many days left. The margin must include the last
+ * 30 days, in which users are expected to renew. Otherwise a renewal would just return the old certificate.
  */
 const RENEWAL_MARGIN_DAYS = 60;
 
@@ -157,9 +157,9 @@ const RENEWAL_MARGIN_DAYS = 60;
  * Signs the CSRs in `files` with the cluster's CA. Only the party's name and the public key are taken from a
  * CSR.
  *
- * If the party already has a certificate for the same key and host, no new one is issued, unless the
- * certificate is about to expire or `options` has `out` or `days`. A replaced certificate is kept with a
- * timestamp in its name.
+ * If the party already has a certificate for the same key and host, that certificate is normally returned. A
+ * new one is issued if it is about to expire, or if `options` has `out` or `days`. A replaced certificate is
+ * kept with a timestamp in its name.
  *
  * Throws `CERTIFICATE` and writes nothing if a CSR or the CA is invalid. Throws `FILE` if a file cannot be
  * read or written.
@@ -280,8 +280,8 @@ function loadSigner(cluster: ClusterConfig, now: Date): CaSigner {
 }
 
 /**
- * Throws `CERTIFICATE` if `key`, the key in a CSR, does not match `expectedFingerprint` or is the CA's own
- * key.
+ * Checks `key`, the public key in a CSR. Throws `CERTIFICATE` if it is the CA's own key, or if
+ * `expectedFingerprint` is given and does not match.
  */
 function checkKey(
   cluster: ClusterConfig,
@@ -391,8 +391,8 @@ function requestedNamesOf(
     ),
     ...commonNames.map((name) => `common name ${quoted(name, 80)}`),
   ];
-  // Compare the raw DER of the extension, because @peculiar/x509 might skip some names when it parses the
-  // extension.
+  // Compare the raw DER of the extension with the DER that a CSR of this party must have. The parsed names
+  // are not reliable enough: @peculiar/x509 might skip some names, and an extra name would then go unnoticed.
   const isRequested = ({ name }: ClusterParty): boolean =>
     alternatives.length === 1 &&
     equalBytes(new Uint8Array(alternatives[0]!.value), new Uint8Array(nameExtension(name, x509).value)) &&

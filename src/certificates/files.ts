@@ -58,9 +58,7 @@ const belongsTo = (cluster: ClusterConfig, path: string): boolean =>
     ...cluster.parties.flatMap(({ certPath, keyPath }) => [certPath, keyPath]),
   ].includes(path);
 
-/**
- * Returns a hint on how to replace the file at `path`. ecdsa-mpc never replaces an invalid file by itself.
- */
+/** Returns a hint that tells the user how to replace the invalid file at `path`. */
 const replaceHint = (cluster: ClusterConfig, path: string): string =>
   belongsTo(cluster, path)
     ? `delete ${displayPath(path)} and run ${invocation(cluster, 'certs')} on the machine that holds the CA's key`
@@ -97,8 +95,8 @@ export function certificateIn(pem: string, shown: string, hint: string): X509Cer
 }
 
 /**
- * Reads the fields of `certificate` that OpenSSL decodes lazily, and returns `certificate`. A malformed field
- * thus causes an error here, and not at some later use.
+ * Reads the fields of `certificate` that OpenSSL decodes lazily, and returns `certificate`. This makes a
+ * malformed field throw here, and not at some later use.
  */
 function decoded(certificate: X509Certificate): X509Certificate {
   const { publicKey, validFrom, validTo } = certificate;

@@ -6,10 +6,13 @@
  * name of a party in the cluster. The common name and the party's host are ignored, so a party that moves to
  * another host keeps its certificate.
  *
- * This folder creates, checks and installs the TLS certificates of the parties. files.ts reads and checks the
- * files, and issue.ts builds certificates and certificate signing requests (CSRs). trial-ca.ts creates all
- * certificates on one machine. csr.ts, bundle.ts and install.ts implement the alternative, in which each
- * party's key never leaves that party's machine.
+ * This folder creates, checks and installs the TLS certificates of the parties:
+ *
+ * - files.ts reads and checks the files.
+ * - issue.ts builds certificates and certificate signing requests (CSRs).
+ * - trial-ca.ts creates all keys and certificates on one machine.
+ * - csr.ts, bundle.ts and install.ts are the alternative to trial-ca.ts: each party creates its key on its
+ *   own machine, and the key stays there.
  */
 
 import type { X509Certificate } from 'node:crypto';

@@ -1,7 +1,7 @@
 /**
  * Creates CA certificates, party certificates and certificate signing requests (CSRs, PKCS#10), all with
- * P-256, ECDSA and SHA-256. Apart from the public key, no field of a certificate is copied from a CSR: the
- * values come from this file and from the cluster file.
+ * P-256, ECDSA and SHA-256. A certificate takes only its public key from a CSR. All other values come from
+ * the code below and from the cluster file.
  */
 import { createHash, createPublicKey, type KeyObject, webcrypto, type X509Certificate } from 'node:crypto';
 import type { Extension } from '@peculiar/x509';
@@ -159,8 +159,8 @@ interface CertificateTemplate {
 async function issue({ signingKey, ...fields }: CertificateTemplate): Promise<string> {
   const x509 = await loadX509();
   const serial = randomBytes(16);
-  // The serial number must be positive (RFC 5280 §4.1.2.2). Set its top two bits to 01: the number is then
-  // positive without a leading zero byte, and its first byte is never zero.
+  // The serial number must be positive (RFC 5280 §4.1.2.2). Set its top two bits to 01. The 0 makes the
+  // number positive in DER. The 1 makes the first byte non-zero, so that the number always takes 16 bytes.
   serial[0] = (serial[0]! & 0x3f) | 0x40;
   const certificate = await x509.X509CertificateGenerator.create({
     ...fields,

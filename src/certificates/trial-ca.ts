@@ -40,19 +40,19 @@ interface CertificateAndKey {
 }
 
 /**
- * Calls `action` and returns its result. If `action` throws `CERTIFICATE`, the collector may save the error
- * for later and return undefined.
+ * Calls `action` and returns its result. If `action` throws `CERTIFICATE`, a function of this type either
+ * lets the error pass, or saves it for later and returns undefined.
  */
 type ErrorCollector = <T>(action: () => T) => T | undefined;
 
 /**
  * Creates the missing certificates and keys of `cluster`. A second run changes nothing. If a certificate
- * exists but its key does not, no key is created, because parties keep their keys on their own machines.
+ * exists but its key does not, no key is created. The key is then assumed to be on its owner's machine.
  *
  * Writes nothing and throws `CERTIFICATE` in these cases:
  *
  * - An existing file is expired, unreadable, or does not match the other files.
- * - A certificate is missing, and the CA's key is not on this machine.
+ * - A party's certificate is missing, and the existing CA's key is not on this machine.
  *
  * Throws `FILE` if a file cannot be written.
  */

@@ -35,8 +35,8 @@ export function readPolicyFile(file: string): ApprovalPolicy {
 
 /**
  * Prints a note if the file has unusual white space, which was probably added or lost when the file was
- * copied. The white space is not corrected, because that would change the policy's hash, and other parties
- * may already use the uncorrected file.
+ * copied. White space counts for the policy's hash. It is not corrected here, because other parties may
+ * already use the file as it is, and all parties need the same hash.
  */
 export function noteStrayWhiteSpace(file: string, { text }: ApprovalPolicy): void {
   const lines = text.replace(/\n$/, '').split('\n');

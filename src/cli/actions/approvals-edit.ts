@@ -47,7 +47,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
   const file = options.file ?? (hasApprovers ? undefined : defaultDraftPath(options));
   const draftExists = file !== undefined && exists(file);
   // If a policy is installed, the command needs the daemon, because only the daemon knows which policy is
-  // active. The exception is when --file names an existing draft.
+  // active. The daemon is not needed if --file names an existing draft.
   if (report === undefined && !(draftExists && options.file) && hasPolicy(options))
     throw noDaemon(requireSelf(options));
   const flag = file === undefined ? undefined : givenSubmitFlag(options);

@@ -47,8 +47,8 @@ export async function requireConsole(
   if (policy?.consoles.has(self) === false) return;
   const { settings } = readFiles(options, self);
   const served = (await askDaemon('offered-approvals', { peer: self }, options, context)).console;
-  // The daemon may use a different settings file than this command. So if the daemon serves a console, accept
-  // that console even though `settings` has none.
+  // This command's `settings` may have no console because the daemon uses a different settings file. In that
+  // case, accept the console that the daemon serves, unless the policy names another address.
   if (!settings.console && served !== undefined && served === (policy?.consoles.get(self) ?? served)) return;
   const mismatch = consoleMismatch(settings, self, policy);
   if (mismatch !== undefined) throw mismatch;
@@ -71,8 +71,8 @@ export async function requireConsole(
 }
 
 /**
- * Makes the approval policy decide on requests, both now and after a restart. To do so, sets `"approval":
- * "policy"` in the settings file and reloads the daemon. Throws `CONFIG` if that fails.
+ * Sets `"approval": "policy"` in the settings file, and reloads the daemon. The approval policy then decides
+ * on requests, both now and after a restart. Throws `CONFIG` if this fails.
  */
 export async function letPolicyDecide(options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);

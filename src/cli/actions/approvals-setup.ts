@@ -71,7 +71,7 @@ class ApprovalsSetup {
   readonly #printed = new Set<string>();
   /**
    * True once the console addresses have been checked: the active policy contains them, and passkeys can work
-   * there.
+   * at them.
    */
   #areConsolesChecked = false;
 
@@ -125,8 +125,8 @@ class ApprovalsSetup {
     const file = options.file ?? (exists(defaultDraft) ? defaultDraft : undefined);
     const draft = file === undefined ? undefined : readPolicyFile(file);
     const isAuthor = names.length > 0 || options.file !== undefined || (draft?.people.size ?? 0) > 0;
-    // Pass no console addresses to `newDraft`, so that a bad address does not fail here. The addresses are
-    // checked later, with clearer error messages.
+    // This draft is needed only to check the names, so create it without the reported console addresses. A
+    // bad address would make parsing fail here. The addresses are checked later, with clearer error messages.
     if (isAuthor)
       this.#checkNames(
         draft ?? parseAcceptedPolicy(newDraft(options, { ...report, consoles: {} }), APPROVALS_FILE),
@@ -149,9 +149,9 @@ class ApprovalsSetup {
       await this.#requireNoApprovers();
       await this.#ask('install-approvals', { text: policy.text });
     } finally {
-      // Withdraw the offer to the other parties, even after Ctrl-C. Ctrl-C has aborted the command's signal,
-      // so this call needs a new one. Ignore errors: if the daemon cannot be reached, the offer is gone
-      // anyway.
+      // Withdraw the policy that was offered to the other parties, even after Ctrl-C. Ctrl-C has aborted the
+      // command's `AbortSignal`, so this call needs a new one. Ignore errors: if the daemon cannot be
+      // reached, the offer is gone anyway.
       const context = { ...this.context, signal: AbortSignal.timeout(2_000) };
       if (isAuthor) await askDaemon('offer-approvals', {}, options, context).catch(() => {});
     }
@@ -160,8 +160,8 @@ class ApprovalsSetup {
   }
 
   /**
-   * Checks the names, the groups and the number of the approvers at the start. Otherwise a mistake would show
-   * only after everybody has enrolled.
+   * Checks that the approvers' names are valid, that their groups exist, and that there are enough approvers.
+   * Without this early check, a mistake would show only after everybody has enrolled.
    */
   #checkNames({ people, groups, rules }: ApprovalPolicy): void {
     const wrong = this.names.find((name) => !approverName.safeParse(name).success);
@@ -288,8 +288,11 @@ class ApprovalsSetup {
 
   /**
    * Checks the console addresses that the parties report, and installs an enrolment policy for these
-   * addresses. Installs nothing if the active policy already has these addresses, or if a peer has a
-   * different policy.
+   * addresses. Installs nothing in these cases:
+   *
+   * - The address of some party is not known yet.
+   * - The active policy already has these addresses.
+   * - A peer has a different policy.
    *
    * Returns whether a policy was installed. Throws `CONFIG` if passkeys cannot work at these addresses.
    */
@@ -343,8 +346,8 @@ class ApprovalsSetup {
   /** Shows the policy to the operator, and throws unless the operator confirms it. */
   async #confirmWithOperator(policy: ApprovalPolicy): Promise<void> {
     const { options } = this;
-    // Prefix each rule with "rule: ". A rule's title is text from a peer, and could otherwise imitate any
-    // other line of the output.
+    // Prefix each rule with "rule: ". A rule's title may come from a peer. Without the prefix, a title could
+    // imitate any other line of the output.
     for (const line of [...summaryOf(policy, 'rule: '), ...listsOf(policy)]) this.#printFolded(line);
     for (const warning of warningsOf(policy)) this.#printFolded(`warning: ${warning}`);
     this.#print('Ask each approver whether the console has shown this fingerprint:');
@@ -398,7 +401,7 @@ class ApprovalsSetup {
 }
 
 /**
- * Yields lines that show the definitions in a policy, because the summary of the rules leaves them out:
+ * Yields lines for the parts of a policy that the summary of the rules leaves out:
  *
  * - the parties that each approver operates (`asks`)
  * - the console addresses

@@ -20,7 +20,8 @@ export async function showFile(options: SharedOptions, context: CommandContext):
   if (options.json) return printJson(found);
   const { party, hash, text = '', peers, people } = found;
   // Print the text without escaping it, so that a saved copy of the output has the same hash. This is safe
-  // for the terminal, because a policy is ASCII without control characters.
+  // for the terminal: a valid policy is printable ASCII, apart from names and titles, and those may contain
+  // only visible characters.
   process.stdout.write(text);
   if (text !== '' && !text.endsWith('\n')) process.stderr.write('\n');
   const tell = (line: string) => process.stderr.write(`${terminalSafe(line)}\n`);

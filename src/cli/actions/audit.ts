@@ -232,8 +232,9 @@ const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(['reason', 'note', 'rules'
 
 /**
  * Returns `value` as JSON. A line break before a non-ASCII character is written as `\u{a}` instead of `\n`.
- * Otherwise the Latin `n` would join the next word, and `escapeKeepingLetters` would escape that word for
- * mixing scripts.
+ *
+ * The caller passes the result to `escapeKeepingLetters`, which escapes words that mix scripts. A Greek word
+ * after `\n`, for example, would seem to start with the Latin letter `n`, and would be escaped.
  */
 const textOf = (value: unknown): string =>
   JSON.stringify(value).replace(/\\\\|\\n(?=[^ -~])/g, (found) => (found === '\\n' ? '\\u{a}' : found));

@@ -51,7 +51,10 @@ interface BackupFolderTarget {
   readonly folder: string;
 }
 
-/** Error codes that concern only one key. After such an error, the command continues with the other keys. */
+/**
+ * The codes of errors that affect only the key being backed up. After such an error, the command continues
+ * with the other keys.
+ */
 const PER_KEY_ERROR_CODES: ReadonlySet<ErrorCode> = new Set(['FILE', 'BACKUP', 'USAGE']);
 
 export async function create(options: BackupCreateOptions, context: CommandContext): Promise<void> {
@@ -175,8 +178,8 @@ async function listKeys(party: PartyKeys): Promise<{ keys: KeyDescription[]; dam
  * recovery key.
  *
  * If the folder has a valid manifest, the backup must also belong to the sharing that the manifest names.
- * This check is skipped for a recovered key whose attributes the other holders have not verified yet
- * (`awaitsTerms`).
+ * This comparison is skipped if `key.awaitsTerms` is set: the key was restored from a backup, and the other
+ * holders have not verified its attributes yet.
  */
 function hasBackup(self: PartyName, key: KeyDescription, target: BackupFolderTarget): boolean {
   const { epoch, backups } = key;
@@ -203,8 +206,8 @@ const manifestFile = (self: PartyName, { keyId }: KeyDescription, { folder }: Ba
   join(folder, manifestName(self, fromHex(keyId)!));
 
 /**
- * Whether the folder holds a manifest with the key's current epoch and attributes. Always true for a
- * recovered key whose attributes are not verified yet.
+ * Whether the folder holds a manifest with the key's current epoch and attributes. Also true if
+ * `key.awaitsTerms` is set (see {@link hasBackup}).
  */
 function hasManifest(self: PartyName, key: KeyDescription, target: BackupFolderTarget): boolean {
   const { sharing, attributes } = validManifest(manifestFile(self, key, target)) ?? {};

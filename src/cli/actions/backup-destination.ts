@@ -7,9 +7,9 @@ import type { CommandParams, OperationResult } from '../../service/schemas.js';
 type BackupDestination = CommandParams<'backup'>['backup'];
 
 /**
- * Returns the destination in the form that the daemon needs. The recovery key is passed as text, not as a
- * path, because the daemon may be unable to read the user's files. The backup's path is absolute, because the
- * daemon has a different working folder.
+ * Returns the destination in the form that the daemon needs. The public recovery key is passed as text, not
+ * as a path, because the daemon may be unable to read the user's files. The backup's path is absolute,
+ * because the daemon has a different working folder.
  */
 export const backupDestination = (to: string, out: string): BackupDestination => ({
   to: readRecipientText(to),

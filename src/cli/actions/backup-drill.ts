@@ -48,7 +48,8 @@ interface DrillResult {
   readonly manifest: object | undefined;
   /**
    * Whether the folders must be able to rebuild the key. False if the key is deleted, if its creation was
-   * never finished, or if it has been reshared to other parties.
+   * never finished, or if it has been reshared to other parties. Always true for a key that the user has
+   * asked for (`isWanted`).
    */
   readonly needed: boolean;
   readonly rebuilds: boolean;
@@ -132,8 +133,8 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
         { file: displayPath(folder), reason: 'it holds no valid backup' },
       ])
         problems.set(each.file, each);
-    // `parties` lacks any party whose files are all damaged. To find those parties too, take party names from
-    // the names of the skipped files.
+    // `parties` lacks a party if all files of that party are damaged. To find such a party too, read the
+    // party names in the file names of `skipped`.
     for (const party of new Set([...parties, ...skipped.flatMap(({ file }) => ownerInName(file) ?? [])])) {
       const found = readBackupFolder(folder, party);
       for (const each of found.damaged) problems.set(each.file, each);
@@ -194,9 +195,9 @@ async function evaluateKey(
 }
 
 function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): string | undefined {
-  // Skip a key as deleted only if the manifests of a quorum say that it is deleted. One party's manifest is
-  // not enough. Only manifests of the current sharing count, because a thief may have an old share and sign a
-  // manifest with it.
+  // Skip a key as deleted only if the manifests of a quorum say that it is deleted. Count only the manifests
+  // of the current sharing. Otherwise a thief could use old, stolen shares to sign manifests that claim a
+  // deletion.
   const current = manifests.filter(({ sharing }) => isSameSharing(sharing, newest.sharing));
   const isDeleted = ({ attributes }: BackupManifest): boolean =>
     attributes !== null && isDeletionDue(attributes, new Date());
@@ -209,8 +210,9 @@ function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): stri
 }
 
 /**
- * Returns the backups in groups, with one group for each sharing. Leaves out superseded backups. The group of
- * the manifest's sharing comes first. The other groups follow from the highest epoch to the lowest.
+ * Returns the backups in groups, with one group for each sharing. Leaves out the backups that are outdated
+ * according to the manifest `newest`. The group of that manifest's sharing comes first. The other groups
+ * follow from the highest epoch to the lowest.
  */
 function candidates(files: readonly BackupFile[], newest: BackupManifest | undefined): BackupFile[][] {
   const groups = new Map<string, BackupFile[]>(newest ? [[toHex(recordOf(newest.sharing)), []]] : []);
@@ -273,8 +275,8 @@ function replacedKeysOf({ uses }: FoundKey): string[] {
       .map(({ recipient }) => recipient);
     const other = earlier.find((each) => each !== last);
     if (other === undefined) return [];
-    // `earlier` is sorted newest first, so this is true if the keys were used in the order `last`, `other`,
-    // `last`.
+    // `earlier` is sorted newest first. The condition is true if the party has used the recovery key `last`,
+    // then `other`, and then `last` again.
     return earlier.lastIndexOf(last!) > earlier.indexOf(other)
       ? `${party} has gone back to the recovery key SHA-256 ${last}, which SHA-256 ${other} had replaced`
       : `${party} has replaced the recovery key SHA-256 ${other} with SHA-256 ${last}: check that your copy of its settings names the new one`;

@@ -65,8 +65,9 @@ export async function exportKey(
 }
 
 /**
- * Decrypts the share in a backup. Normally this uses the matching recovery key in `keys`. If the backup is
- * encrypted to trustees (several people who open it together), the trustees are asked instead.
+ * Decrypts the share in a backup. Normally this uses the matching recovery key in `keys`. A backup can
+ * instead be encrypted to *trustees*: several people who open it together. In that case the trustees are
+ * asked.
  */
 async function openBackup(
   file: string,

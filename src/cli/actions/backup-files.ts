@@ -39,8 +39,9 @@ export function isFolder(path: string): boolean {
 }
 
 /**
- * Removes the manifests from a list of files. A manifest is not a backup, but is stored beside the backups,
- * so a shell pattern such as `folder/*` matches it too. A list that has only manifests is returned unchanged.
+ * Removes the manifests from a list of files. A manifest describes a key, and is not a backup. But it is
+ * stored beside the backups, so a shell pattern such as `folder/*` matches it too. A list that has only
+ * manifests is returned unchanged.
  */
 export const withoutManifests = (files: readonly string[]): readonly string[] =>
   files.every(isManifestName) ? files : files.filter((file) => !isManifestName(file));

@@ -36,8 +36,8 @@ const MAX_FILES = 100_000;
 
 /**
  * The maximum number of backups that are used for one key, not counting the backups of the manifest's
- * sharing. The newest backups are chosen. Each failed refresh can leave a backup, and a party allows 200
- * failed refreshes in a row, so this limit is above 200.
+ * sharing. The newest backups are chosen. A party allows 200 failed refreshes in a row, and each can leave a
+ * backup. The limit is above 200, so that those backups cannot push out the backup of the current share.
  */
 const MAX_EXTRA_BACKUPS = 256;
 
@@ -53,8 +53,8 @@ export interface KeyBackups {
   readonly keyId: string;
   readonly manifest: ManifestFile | undefined;
   /**
-   * The backups of the manifest's sharing, followed by all later backups. If there is no manifest, the
-   * backups of the highest epoch.
+   * The backups of the manifest's sharing, followed by the other backups that are not superseded. If there is
+   * no manifest, the backups of the highest epoch.
    */
   readonly newest: readonly BackupFile[];
   /**
@@ -93,7 +93,8 @@ export interface BackupFolder {
    *
    * - damaged backups that are superseded
    * - manifests that are not authoritative
-   * - for each other party with files in the folder, one of those files
+   * - manifests of keys that the party no longer holds
+   * - one file of each other party that has files in the folder
    */
   readonly skipped: readonly FileProblem[];
   /** The other parties that have backups here. */
@@ -106,8 +107,8 @@ export interface BackupFolder {
 }
 
 /**
- * Lists the entries of `folder`, and the entries of the subfolder whose name is the value of `party`. If
- * `party` is the empty string, lists the entries of every subfolder whose name is a valid party name.
+ * Lists the entries of `folder`, and of its subfolder that is named after the party, such as `alice/`. If
+ * `party` is the empty string, includes every subfolder whose name is a valid party name.
  */
 function filesIn(folder: string, party: PartyName): string[] {
   const files = listFolder(folder).flatMap((name) => {
@@ -159,8 +160,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     if (manifest !== undefined) manifests.set(keyId, manifest);
   }
   /**
-   * Compares `sharing`, which comes from a file of any party, with the manifest of the same key. Drops the
-   * manifest if all of these are true:
+   * Compares `sharing` with the manifest of the same key. `sharing` may come from the file of any party.
+   * Removes the manifest from `manifests` if all of these are true:
    *
    * - The manifest is unconfirmed.
    * - The manifest names a different sharing.
@@ -189,8 +190,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     .toSorted()
     .map((id) => keyBackups(id, allBackups.get(id)!, manifests.get(id)));
   const confirmed = new Map(Array.from(manifests, ([id, each]) => [id.slice(0, 8), confirmedEpoch(each)]));
-  // Judge an unusable file by its name. It is not needed if the name shows another party, or an epoch below
-  // that of the key's confirmed manifest.
+  // A file that cannot be read is judged by its file name. The file is not needed if the name shows another
+  // party. Nor is it needed if the name shows a lower epoch than the key's confirmed manifest.
   const mayBeNeeded = ({ file }: FileProblem): boolean => {
     const [, owner = party, key = '', epoch = Infinity] = DAEMON_NAME.exec(basename(file)) ?? [];
     return owner === party && Number(epoch) >= (confirmed.get(key) ?? 0);
@@ -209,8 +210,9 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     for (const manifest of all) {
       const { file, sharing } = manifest;
       const hasBackup = allBackups.get(keyId)?.some(({ backup }) => isSameSharing(backup.subject, sharing));
-      // If the authoritative manifest (`authoritative`) has no matching backup, report that. If no manifest
-      // is authoritative, check every manifest in this way, because any of them may name the current share.
+      // Report the authoritative manifest as damaged if its backup is missing. If no manifest is
+      // authoritative, do this for every manifest, because any of them may name the current sharing. No
+      // backup is expected if a resharing has removed the party (`hasLeft`).
       if (!hasLeft(manifest) && !hasBackup && (authoritative ?? manifest) === manifest)
         damaged.push({ file, keyId, reason: `its backup of epoch ${sharing.epoch} is missing or damaged` });
       else if (
@@ -258,8 +260,8 @@ export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefi
 
 /**
  * A sort key that prefers backups whose sharing has a `history`, the record of how the sharing was created.
- * Without a `history`, the sharing id (`shid`) cannot be verified, so a forger may have copied the id from a
- * real sharing. Also, a sharing without a `history` never replaces a sharing that has one.
+ * Only sharings from version 0.1.0 lack it, and they cannot be later than a sharing that has it. Their id
+ * (`shid`) also cannot be verified, so a forger may have copied it from a real sharing.
  */
 const hasHistory = ({ backup }: BackupFile): number => Number(backup.subject.history !== undefined);
 

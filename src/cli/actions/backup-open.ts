@@ -1,6 +1,7 @@
 /**
- * Opens a backup that is encrypted to *trustees*: several people, each with their own recovery key, of whom
- * enough must help. The recovering machine prints a request, and each trustee sends back an answer.
+ * Opens a backup that is encrypted to *trustees*. Trustees are several people, each with their own recovery
+ * key, and enough of them must help to open the backup. The machine that recovers the share prints a request,
+ * and each trustee sends back an answer.
  *
  * This file has both sides: `ecdsa-mpc backup open`, which each trustee runs, and the code that collects the
  * answers on the recovering machine.
@@ -88,7 +89,8 @@ export async function openWithTrustees(
       say('That line is not an answer to this request. Copy the whole line that the trustee was shown.');
       continue;
     }
-    // A backup encrypts the share several times, in "rows". A request is about one row, so try the next row.
+    // A backup contains several encryptions of the share, called "rows". A request to the trustees is for one
+    // row. This row has not opened, so try the next one.
     if (!opening.nextRow())
       throw new MpcError('BACKUP', 'no row of the backup opens with the answers of the trustees', {
         hint: 'use another copy or an older backup; `ecdsa-mpc backup verify` finds a valid backup',

@@ -60,9 +60,9 @@ interface ShareDestination {
   /** Whether the store already has the backup's share, or a share that has replaced it. */
   readonly has: (backup: Backup) => boolean;
   /**
-   * Checks whether `files`, the backups of one key, show that the recovery key has changed. That is the case
-   * if a share that is already stored has a later backup for a recovery key that the store does not know.
-   * Records that recovery key in the store.
+   * Looks for signs that the recovery key was replaced. `files` are the backups of one signing key. One of
+   * them may be a later backup of a share that is already stored, encrypted to a recovery key that the store
+   * does not know. If so, this function records that recovery key in the store.
    */
   readonly note?: (files: readonly BackupFile[], compute?: Compute) => Promise<void>;
   readonly store: (opened: DecryptedBackup) => void;
@@ -159,9 +159,9 @@ export async function recoverFolder(
 /**
  * Recovers the shares of a backup folder into an open key store.
  *
- * `trust` lists the peers that the operator has named with --trust. A backup may be outdated, so the daemon
- * uses a recovered key only after it has heard from enough other holders. Hearing from the trusted peers is
- * enough.
+ * A backup may be outdated. So before the daemon uses a recovered key, it normally waits to hear from all
+ * other holders, or from a quorum of them. `trust` lists the peers that the operator has named with --trust.
+ * The daemon then needs to hear only from these peers.
  */
 export async function recoverInto(
   store: Keystore,
@@ -212,8 +212,8 @@ const destinationOf = (store: Keystore, cluster: ClusterConfig, log: KeyLog): Sh
 });
 
 /**
- * Returns the reason why `key` cannot open the backup, or undefined if it can. If `key` is undefined, only a
- * backup with trustees can be opened.
+ * Returns the reason why the recovery key `key` cannot open the backup, or undefined if it can. If `key` is
+ * undefined, only a backup with trustees can be opened.
  */
 function reasonCannotOpen(backup: Backup, key: RecipientPrivateKey | undefined): string | undefined {
   if (isTrusteeBackup(backup)) return key && 'it has trustees; leave --recovery-key out';
@@ -259,8 +259,8 @@ async function recoverAll(
   );
   for (const backups of found.keys) {
     throwIfAborted(signal);
-    // Skip a key if `destination.has` has failed for it, which means that the key's files in the store are
-    // damaged. That error is reported below, for each of the key's backups.
+    // At this point, `errors` contains a backup only if `destination.has` has thrown for it. That means that
+    // the store's files for this key are damaged, so skip the key. The error is reported below.
     if (!allOf(backups).some(({ backup }) => errors.has(backup)))
       await destination.note?.(allOf(backups), compute);
   }
@@ -312,9 +312,9 @@ async function recoverAll(
     for (const each of allOf(backups).filter((file) => !hasShare(file))) {
       const [cannotOpenReason, error] = [reasonCannotOpen(each.backup, key), errors.get(each.backup)];
       const reason = error ? withHint(error) : cannotOpenReason;
-      // An old folder may contain backups that are encrypted to a former recovery key (`cannotOpenReason`),
-      // or that name parties which have left the cluster (`CONFIG`). If such a backup is not among the newest
-      // of its key, report it as skipped, not as a failure.
+      // An old folder may contain backups that are encrypted to a former recovery key (`cannotOpenReason`).
+      // It may also contain backups that name parties which have left the cluster (error `CONFIG`). If such a
+      // backup is not among the newest of its key, report it as skipped, not as a failure.
       const isOld = earlier.includes(each) && (cannotOpenReason !== undefined || error?.code === 'CONFIG');
       (isOld ? skipped : left).push({
         file: each.file,
@@ -327,9 +327,10 @@ async function recoverAll(
 }
 
 /**
- * A comparator for the order in which keys get their names back. If two keys have the same name, only the
- * first key gets it. Keys in use come before deleted or unfinished keys. Within each group, the key with the
- * newer manifest comes first.
+ * A comparator for the order in which keys get their names back from their manifests. The order matters if
+ * two manifests have the same key name, because only the first key gets that name. Keys in use come before
+ * keys that are deleted or whose creation was not finished. Among equals, the key with the newer manifest
+ * comes first.
  */
 function byClaimToName({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups): number {
   const isUnused = (manifest: BackupManifest | undefined): number =>

@@ -122,8 +122,8 @@ async function recoverIntoStore(
           newer,
         });
     } finally {
-      // Warn even if `restoreShare` throws. It refuses a share that is already stored, but the backup may
-      // still show that the recovery key in the settings has been replaced.
+      // Warn even if `restoreShare` throws, for example because the share is already stored. The backup may
+      // still show that the recovery key in the settings is out of date.
       warning = warnOfReplacedKey(keystore, options, self);
     }
     const overruled = foundManifest && restoreManifest(new KeyRing(keystore, log), foundManifest);

@@ -1,8 +1,8 @@
 /**
  * Validates and writes the `backup` setting, for `backup setup` and `init --backup-to`.
  *
- * The public recovery key is copied into the folder of the settings file. The original may be on a removable
- * disk, and the daemon does not start if the key is missing.
+ * The public recovery key is copied into the folder of the settings file, and the setting refers to the copy.
+ * The original may be on a removable disk, and the daemon would not start without that disk.
  */
 import { realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -51,8 +51,8 @@ export interface BackupPlan extends RecoveryKey {
   readonly folder: string;
   readonly setsFolder: boolean;
   /**
-   * True if the settings file cannot be written. The file then already names this recovery key and this
-   * folder, because `planBackups` throws otherwise.
+   * True if the settings file cannot be written. In that case the file already names the planned recovery key
+   * and backup folder. If it did not, `planBackups` would have thrown.
    */
   readonly isReadOnly: boolean;
 }
@@ -143,8 +143,8 @@ async function readPublicKey(file: string): Promise<RecoveryKey> {
 
 /**
  * Returns the copies of the public recovery key that must be written (`files`), and the file name for the
- * `backup.to` setting (`to`). The file names contain the key's fingerprint, so that a new key never
- * overwrites the key in use.
+ * `backup.to` setting (`to`). The file names contain the fingerprint, so that a new recovery key does not
+ * overwrite the one in use.
  */
 function copiesOf({ text, recipient }: RecoveryKey): {
   to: string;

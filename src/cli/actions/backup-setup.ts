@@ -119,8 +119,8 @@ async function atDaemon(
     const { code, message, hint } = asMpcError(cause);
     if (isReloaded && code !== 'CONFIG') throw cause;
     undo();
-    // Make the daemon load the old settings again. That can fail, because they may name a recovery key that
-    // no longer exists. Ignore the error: the daemon logs it.
+    // Make the daemon load the old settings again. That can fail, because the old settings may name a
+    // recovery key whose file is gone. Ignore the error: the daemon logs it.
     if (isReloaded) await runCommand({ socket }, 'reload', {}).catch(() => {});
     throw new MpcError(code, `the settings were not changed: ${message}`, { hint, cause });
   }

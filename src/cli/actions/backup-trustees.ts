@@ -1,9 +1,9 @@
 /**
  * Lets trustees open a whole folder of backups at once. *Trustees* are several people, each with their own
- * recovery key, of whom enough must help to open a backup.
+ * recovery key. Enough of them must help to open a backup.
  *
- * The recovering machine prints one request. Each trustee confirms once, and sends back one line for each
- * backup. A line has the form `TAG:ANSWER`, where the tag identifies the backup.
+ * The machine that recovers the shares prints one request. Each trustee confirms once, and sends back one
+ * line for each backup. A line has the form `TAG:ANSWER`, where the tag identifies the backup.
  */
 import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -83,7 +83,8 @@ export async function answerFolder(
 
 /**
  * Returns the party whose backups are in the folder. Throws `USAGE` unless there is exactly one such party.
- * Whoever gets the shares of several parties may be able to rebuild whole keys.
+ * The backups of several parties must not be opened together, because their shares could be enough to rebuild
+ * whole keys.
  */
 export function onlyParty(folder: string, flag = '--share-of'): PartyName {
   const { others } = readBackupFolder(folder, '');
@@ -133,8 +134,8 @@ export async function openAllWithTrustees(
       const line = await answers.ask(heard.size === 0 ? 'answers: ' : '');
       if (line === undefined || line === 'done') return;
       if (line === 'next') {
-        // A backup encrypts the share several times, in "rows". Try the next row, or give up a backup that
-        // has none left.
+        // A backup contains several encryptions of the share, called "rows". A request to the trustees is for
+        // one row. Move each backup to its next row, and give up a backup that has no row left.
         for (const [each, { opening }] of unopened) if (!opening.nextRow()) unopened.delete(each);
         heard.clear();
         if (unopened.size > 0) showRequest();

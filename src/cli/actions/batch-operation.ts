@@ -68,8 +68,8 @@ class BatchProgress {
   readonly #self: PartyName;
   readonly #verb: string;
   /**
-   * The latest event of each key, indexed by the key id. If a key's id is unknown, the index is the key's
-   * position in this map.
+   * The latest event of each key, indexed by the key id. A damaged key may have no known id. It is then
+   * indexed by a running number.
    */
   readonly #keys = new Map<string | number, BatchKeyEvent>();
   #total = 0;

@@ -152,8 +152,8 @@ export async function install(file: string, options: InstallOptions): Promise<vo
 
 /** Installs a certificate or a bundle. Returns the party that the certificate belongs to. */
 function installFile(file: string, options: SharedOptions): PartyName {
-  // A bundle says which party it is for. Compare that party with --self only if the user has typed --self,
-  // not if the value was inferred.
+  // A bundle says which party it is for. That party must match --self, but only if the user has typed --self.
+  // A value that the command has inferred is ignored.
   const named = options.isSelfImplied ? undefined : options.self;
   const bundle = isBundle(file) ? installBundle(options.config, file, named) : undefined;
   const installed =
