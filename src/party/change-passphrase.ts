@@ -1,7 +1,8 @@
 /**
- * Re-encrypts a state folder under a new passphrase. The key that encrypts the files is replaced too.
- * Otherwise someone with the old passphrase and an old copy of the folder could get that key, and decrypt
- * files that are stored later. keystore/staging.ts makes the change atomic.
+ * Re-encrypts a state folder under a new passphrase. The passphrase protects a file key, which encrypts the
+ * files. The file key is replaced too. Otherwise someone with the old passphrase and an old copy of the
+ * folder could get the file key, and decrypt files that are stored later. keystore/staging.ts makes the
+ * change atomic.
  */
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';

@@ -64,8 +64,8 @@ export const storedName = (
 const MAX_SHOWN = 20;
 
 /**
- * Throws `USAGE` if the key is pending, which means that not all of its parties are known to have stored
- * their shares.
+ * Throws `USAGE` if the key is pending: its generation, import or resharing was interrupted before all
+ * parties had proved that they have stored their shares.
  */
 export function checkComplete(key: StoredKey): void {
   const newest = newestOf(key);

@@ -32,7 +32,7 @@ export class ShareEraser {
   /**
    * Erases the shares that `sharing` replaces. Call it after all holders of `sharing` have proved that they
    * have their shares. `confirmation` contains these proofs. This party must hold a share of `sharing`, or
-   * must have stored its public data with `addSuccessor`.
+   * must have stored the sharing's public data with `Keystore.addSuccessor`.
    */
   replaced(sharing: Sharing, confirmation: Confirmation | undefined): void {
     const why = sharing.parties.includes(this.#store.party) ? 'replaced' : 'left';
@@ -41,8 +41,8 @@ export class ShareEraser {
 
   /**
    * Erases the shares that `sharing` replaces, although not all holders have proved that they have their
-   * shares. This is for a quorum that was recovered from backups, and whose operators trust each other. It is
-   * used if the later `sharing` is the only sharing that this quorum can use.
+   * shares. This is used after a recovery from backups. The recovered parties must form a quorum, their
+   * operators must trust each other, and `sharing` must be one that all of them hold.
    */
   overruled(sharing: Sharing): void {
     this.#confirm(sharing, undefined, { why: 'replaced', by: 'operator' });
@@ -58,9 +58,9 @@ export class ShareEraser {
   }
 
   /**
-   * Erases a deleted key after its waiting period. `by` is either the list of the peers that agree that the
-   * period is over, or `operator`. The operator may also erase a key that was not deleted, if the key's
-   * recovery from a backup is unfinished.
+   * Erases a deleted key after its waiting period. `by` says on whose authority: the peers that agree that
+   * the period is over, or this party's `operator`. The operator may also erase a key that nobody has
+   * deleted, as long as the key's recovery from a backup is unfinished.
    */
   deleted(keyId: Uint8Array, by: readonly PartyName[] | 'operator'): void {
     const key = this.#store.key(keyId);

@@ -27,15 +27,15 @@ export type StepName = (typeof STEPS)[number];
 
 /**
  * The wall-clock time, in milliseconds, of each step in which this party took part. `total` is the time of
- * the whole run, from the moment when the last peer connected.
+ * the whole run, counted from the moment when all peers were connected.
  */
 export type StepMillis = Partial<Record<StepName | 'connect' | 'total', number>>;
 
 export type PartyEvent =
   | BatchKeyEvent
   /**
-   * The operator has chosen the recovery key `recipient` with `backup setup`, although this party was
-   * recovered from backups that use the recovery key `noted`. Both values are fingerprints.
+   * This party was recovered from backups that use the recovery key `noted`. Its operator has nevertheless
+   * chosen the recovery key `recipient`, with `backup setup`. Both values are fingerprints.
    */
   | {
       readonly event: 'recovery-key-overruled';
@@ -111,8 +111,8 @@ export type PartyEvent =
       readonly peer: PartyName;
       readonly up: boolean;
       /**
-       * If the connection is lost and made again many times in a row, a daemon merges the events. This is the
-       * number of merged events.
+       * If the connection is lost and restored many times in a row, a daemon reports all these changes in one
+       * event. `count` is the number of events that were merged into it.
        */
       readonly count?: number | undefined;
     }
@@ -313,11 +313,14 @@ export type DaemonEvent =
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
       /**
-       * Set if the request lets any quorum sign. The value is the party that receives the signatures, or
-       * `all`. `quorum` is then only the first quorum that the initiator proposes.
+       * Set if the requester left the choice of the quorum open. The value is the party that receives the
+       * signatures, or `all`. `quorum` is then only the initiator's first proposal.
        */
       readonly receiver?: string | undefined;
-      /** For each message: its type, SHA-256 in hex, length in bytes, and the path of a derived key. */
+      /**
+       * One line for each message: its type, its SHA-256 in hex and its length in bytes. If a derived key
+       * signs, the line also has the derivation path.
+       */
       readonly items?: readonly string[] | undefined;
       /**
        * The SHA-256 (hex) and the length of the message. Set only for a single message of the type `bytes` or
@@ -345,8 +348,8 @@ export type DaemonEvent =
       /** All rules, if several rules together allow the request. */
       readonly rules?: readonly string[] | undefined;
       /**
-       * The key names that the request gives to the key or takes from it. Set if the approval policy allows
-       * the request.
+       * The names that the key gets or loses through the request. Set if the approval policy allows the
+       * request.
        */
       readonly names?: readonly string[] | undefined;
       readonly reason?: string | undefined;

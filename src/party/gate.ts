@@ -4,8 +4,8 @@
  * without a daemon supplies another.
  *
  * The commit point is the last moment before this party sends or stores anything that lets others complete
- * the operation. If the party sends and stores nothing of that kind, the commit point is just before the
- * party uses the result.
+ * the operation, such as a partial signature. A party may have nothing of that kind to send or store. Its
+ * commit point is then just before it uses the operation's result.
  */
 
 import type { PartyName } from '../core/errors.js';

@@ -16,8 +16,9 @@ import { shareFile } from '../storage/keystore/manifest.js';
 interface FirstKeyRecord {
   readonly time: number;
   /**
-   * Whether the record marks the generation of the key. The request for a new key has no key id yet. So the
-   * id first appears in the record of the key's holders, or in the record of the request's result.
+   * Whether the record was written when the key was generated. The record of the `keygen` request has no key
+   * id, because the key does not exist yet. So the id first appears in a record of the new key's holders, or
+   * of the request's result.
    */
   readonly isMaking: boolean;
 }

@@ -1,13 +1,16 @@
 /**
  * Gives operations access to one party's stored keys (docs/security/protocol.md §5, §9). The participants of
  * an operation first agree on which sharing and which pairwise setup to use. If they have no common pairwise
- * setup, they create one. All operations of the process share the loaded pairwise setups.
+ * setup, they create one.
  *
  * A sharing is confirmed once all its holders have proved that they have stored their shares. These proofs
- * together are its confirmation. A confirmed sharing comes into force, and replaces the earlier sharings.
+ * together are its confirmation. A confirmed sharing comes "into force": it replaces the earlier sharings.
  *
- * A party stores new data before it tells its peers about that data. It erases old shares only after the new
- * sharing is confirmed. Any party can therefore exit at any moment and continue later.
+ * Any party can exit at any moment and continue later, because it follows two rules:
+ *
+ * - It stores new data before it tells its peers about that data.
+ * - It erases old shares only after the new sharing is confirmed. The exception is `useUnconfirmed`, which is
+ *   for recoveries.
  */
 
 import { equalBytes } from '../core/bytes.js';
@@ -46,8 +49,8 @@ import { openSession, type SessionContext } from './session.js';
 import { isPending, usableOf } from './sharings.js';
 
 /**
- * The state of one operation. An object that holds loaded secrets must not keep a reference to this state,
- * because other operations may still use that object after this operation has ended.
+ * The state of one operation. A loaded pairwise setup, or any other object with loaded secrets, must not keep
+ * a reference to this state. Other operations may still use that object after this operation has ended.
  */
 export interface OperationContext {
   readonly session: SessionContext;
@@ -70,8 +73,8 @@ export interface KeyUse {
    * Whether other operations may be using the key at the same time. The participants must agree on this
    * value.
    *
-   * If it is true, the participants create no pairwise setup and confirm no sharing. Both actions erase older
-   * secrets, which the other operations may still need. If one of these actions is necessary, all
+   * If it is true, the participants neither create a pairwise setup nor confirm a sharing. Both actions erase
+   * older secrets, which the other operations may still need. If one of these actions is necessary, all
    * participants fail with `NOT_ALONE` and change nothing.
    */
   readonly shared?: boolean | undefined;
@@ -128,7 +131,8 @@ export class KeyRing {
 
   /**
    * Records that all parties have confirmed `sharing`, and erases the shares that it replaces. This party
-   * must hold a share of `sharing`, or must have stored its public data with `addSuccessor`.
+   * must hold a share of `sharing`, or must have stored the sharing's public data with
+   * `Keystore.addSuccessor`.
    */
   confirm(sharing: Sharing, confirmation?: Confirmation): void {
     this.#recordHolders(sharing);
@@ -139,7 +143,8 @@ export class KeyRing {
   /**
    * After a recovery, a key's attributes may come from a backup manifest, which is a file that was signed
    * with a share. This method marks such attributes as outdated if a different sharing comes into force. The
-   * manifest's share is then an old share, and a thief who has it could have signed the manifest.
+   * share that signed the manifest is then an old one. A thief who has that old share could have forged the
+   * manifest.
    */
   #outdateAttributes({ keyId, shid }: Sharing): void {
     const confirmedSharing = this.store.key(keyId)?.sharings.find(({ confirmed }) => confirmed);
@@ -181,7 +186,8 @@ export class KeyRing {
 
   /**
    * Puts a sharing in force that was recovered from a backup, although its confirmation is lost. If the key
-   * has an earlier sharing that is confirmed, the replaced shares are erased. Otherwise nothing is erased.
+   * has an earlier sharing that is confirmed, the shares that `sharing` replaces are erased. Otherwise
+   * nothing is erased.
    */
   useUnconfirmed(sharing: Sharing): void {
     const hasConfirmed = this.stored(sharing.keyId).sharings.some(({ confirmed }) => confirmed);
@@ -220,14 +226,15 @@ export class KeyRing {
   }
 
   /**
-   * Changes attributes other than the name and the message types. If a recovered key is still waiting for its
-   * name and message types, it keeps waiting.
+   * Changes attributes other than the name and the message types, such as the state. Unlike
+   * `changeAttributes`, this does not advance a recovery: a recovered key still waits for its name and
+   * message types.
    */
   changeState(keyId: Uint8Array, changed: Partial<Omit<KeyAttributes, 'name' | 'kinds'>>): void {
     const { terms } = this.stored(keyId);
-    // Keep the old revision number if the attributes come from a backup manifest and the other holders have
-    // not yet verified them. The manifest may be old. With a new number, its name and message types would
-    // look up to date.
+    // `number` is the revision number of the attributes. Keep the old number if the attributes come from a
+    // backup manifest, and the other holders have not yet verified them. The manifest may be old. With a new
+    // number, its name and message types would look up to date.
     const isUnverified = recoveryStateOf(this.store).stageOf(printId(keyId)) === 'unverified';
     const { number = terms.number } = isUnverified ? terms : changed;
     this.#storeAttributes(keyId, { ...terms, ...changed, number });
@@ -348,8 +355,8 @@ export class KeyRing {
       sharings: [sharing],
       rounds: confirmedSetupRounds(multiplication),
     };
-    // The session creates a setup object and stores the setup. Return the instance from `#setups` and not
-    // that object. All operations must share one instance, and another operation may already have loaded the
+    // The session creates a setup object (`made`) and stores it. Do not return `made`, but the instance from
+    // `#setups`. All operations must use the same instance, and another operation may already have loaded the
     // stored setup.
     using share = this.store.loadShare(keyId, shid);
     using made = await openSession(session, plan, (run) => confirmedSetup(run, multiplication, share, store));
@@ -360,9 +367,10 @@ export class KeyRing {
 
   /**
    * Runs `act`, which may confirm one of several sharings of a key. Throws `USAGE` if another call for the
-   * same key is still running. Two concurrent operations could confirm two different sharings, and finish in
-   * a different order at each party. Each party would then erase its share of the sharing that other parties
-   * keep.
+   * same key is still running.
+   *
+   * Otherwise two operations could confirm the sharings A and B at the same time. If they finished in a
+   * different order at alice and bob, alice could keep only A, and bob only B.
    */
   async confirming<T>(keyId: Uint8Array, act: () => Promise<T>): Promise<T> {
     const key = printId(keyId);

@@ -7,7 +7,8 @@ import type { KeyLog } from './key-log.js';
 import type { SessionContext } from './session.js';
 
 /**
- * Loads pairwise setups from the key store, and lets all operations of the process share them.
+ * Loads pairwise setups from the key store. All operations of the process use the same loaded instance of a
+ * setup.
  *
  * While a setup is in use, each party checks that its peers follow the protocol. If such a check fails, the
  * setup is invalid and must never be used again.
@@ -69,8 +70,9 @@ export class LoadedSetups {
   }
 
   /**
-   * Erases a pairwise setup after `peer` has failed a check. The failure reveals information about this
-   * party's secrets in the setup to that peer. Throws if the setup cannot be erased.
+   * Erases a pairwise setup after `peer` has failed a check. From a failed check, the peer can learn
+   * something about this party's secrets in the setup, so further use would be unsafe. Throws if the setup
+   * cannot be erased.
    */
   #retire(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array, peer: PartyName): void {
     const [key, setup] = [printId(keyId), printId(id)];

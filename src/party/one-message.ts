@@ -3,10 +3,10 @@
  * `message`, `text`, `messageHash` and `messageBytes`, and the event `signature`. Programs that were written
  * for version 0.1.0 know no other fields.
  *
- * Such a program assumes that the request is plain. A plain request has a single message, and the key itself
- * (not a derived key) signs the SHA-256 of that message. Any other request gets no `message` and no hash.
- * Otherwise a hook with an allowlist of messages could see one allowed message, and approve a request that
- * signs something else.
+ * Such a program assumes that the request is plain: it has a single message of the type `bytes` or `text`,
+ * and uses no derived key. For any other request, `message` and `messageHash` are omitted. Otherwise a hook
+ * with an allowlist of messages could see one allowed message, and approve a request that signs something
+ * else.
  */
 import { isUtf8 } from 'node:buffer';
 import { toHex } from '../core/bytes.js';
@@ -29,9 +29,9 @@ export interface MessageFields {
 /**
  * Returns the {@link MessageFields} for the messages of a signing request.
  *
- * If the request is not plain, `text` contains all messages, even binary ones. A hook that searches `text`
- * for forbidden words therefore still finds them. The text begins with the line `[messages]` and ends with
- * the line `[end]`. It therefore cannot match an allowlist that checks the whole text, its beginning or its
+ * If the request is not plain, `text` contains all messages, even binary ones. So a hook that searches `text`
+ * for forbidden words still finds them. `text` then begins with the line `[messages]` and ends with the line
+ * `[end]`. These lines keep it from matching an allowlist that checks the whole text, its beginning or its
  * end.
  */
 export function messageFields(messages: readonly MessageWithPath[]): MessageFields {
@@ -79,8 +79,8 @@ export class SignatureEventBuilder {
   #quorum: readonly PartyName[] = [];
 
   /**
-   * The signers. Empty if the call only repeated an earlier request with the same idempotency key, because no
-   * event then names the quorum.
+   * The parties that sign. Empty if the caller only repeated an earlier request with the same idempotency
+   * key. In that case, no event names the quorum.
    */
   get quorum(): readonly PartyName[] {
     return this.#quorum;

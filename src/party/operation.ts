@@ -33,8 +33,9 @@ interface NamedRequest {
 }
 
 /**
- * The return type of `nameAfter`. In config/operations.ts, each operation has a field `keyName` that says
- * what the operation does to the key's name. This interface maps each value of that field to a type.
+ * The return types of the method {@link Operation.nameAfter}. In config/operations.ts, each operation has a
+ * field `keyName` that says what the operation does to the key's name. This interface maps each value of that
+ * field to a return type.
  */
 interface NameAfter {
   readonly kept: undefined;
@@ -58,8 +59,9 @@ export interface Operation<
   /** The words that follow "alice asked to" in the console. */
   readonly words: string;
   /**
-   * Whether the approval mode `"auto"` and an approval hook may approve requests for this operation by
-   * default. If not, they may do so only if the setting `approveAlso` lists the operation.
+   * Whether a party may approve this operation without a human by default, either with the setting
+   * `"approval": "auto"` or through an approval hook. If false, the party does so only if its setting
+   * `approveAlso` lists the operation.
    */
   readonly autoMayApprove: Not<OperationRowOf<Request['operation']>['needsPerson']>;
   /**
@@ -93,8 +95,7 @@ export interface Operation<
    */
   nameAfter(request: Request): NameAfter[OperationRowOf<Request['operation']>['keyName']];
   /**
-   * Decodes the messages of the request for the approver. Throws `CONTENT` unless every part of them can be
-   * decoded.
+   * Decodes the messages of the request for the approver. Throws `CONTENT` if a message cannot be decoded.
    */
   decode?(request: Request, party: KeyHolder): Promise<readonly DecodedItem[]>;
   /** Returns the key and quorum whose presignatures the request can use, or undefined if it uses none. */
@@ -109,9 +110,9 @@ export interface Operation<
 }
 
 /**
- * Chooses the parties that perform a request, if the request leaves that choice open. The chosen parties are
- * not part of the hash that forms the request id, so they can change between attempts. The operation must
- * therefore set `isToldByFacts`: a hash of the whole request would include the parties.
+ * Chooses the parties that perform a request, if the request leaves that choice open. The chosen parties can
+ * change between attempts, but the request id must stay the same. So an operation with such a choice must set
+ * `isToldByFacts`. Otherwise the id would include a hash of the whole request, and with it the parties.
  */
 export interface PartyChoice<Request> {
   /** Returns all parties from which the participants can be chosen. */
@@ -169,8 +170,8 @@ export interface KeyHolder {
   readonly store: Keystore;
   readonly clock?: Pick<Clock, 'now'> | undefined;
   /**
-   * Whether the request arrived earlier and is still open, so that this party is only checking it again. A
-   * freeze of the key is then ignored. The freeze stops the request later, when the parties try to run it.
+   * Whether this party is checking a request again that arrived earlier and has not ended yet. This check
+   * then ignores a freeze of the key. The freeze stops the request later, when the parties try to run it.
    */
   readonly isOpen?: boolean | undefined;
   /** Only a daemon has an approval policy. */
@@ -244,8 +245,8 @@ export interface RequestSummaryFields {
   readonly quorum?: PartyName[] | undefined;
   readonly receivers?: PartyName[] | undefined;
   /**
-   * Set if the request lets any quorum sign. The value is the party that receives the signatures, or `all`.
-   * `quorum` is then only a proposal.
+   * Set if the requester left the choice of the quorum open. The value is the party that receives the
+   * signatures, or `all`. `quorum` is then only a proposal.
    */
   readonly receiver?: string | undefined;
   /**
@@ -305,7 +306,7 @@ export interface ImportInputs extends BackupInputs {
 }
 
 export interface KeygenInputs extends BackupInputs {
-  /** Notified about the new key, if this party's own user requested it. */
+  /** Is told about the new key. Set only at the party at which the key was requested. */
   readonly maker?: NewKeyListener | undefined;
 }
 
@@ -334,8 +335,8 @@ export interface MajorityInputs {
 }
 
 /**
- * The context that has the inputs of all operations. Code that handles any operation passes it to `run`. The
- * type of each operation's `run` exposes only the inputs of that operation.
+ * A context with the inputs of all operations. Code that can run any operation passes such a context to
+ * `run`. Each operation declares only the inputs that it uses.
  */
 export interface RunContext
   extends KeyContext,
@@ -394,9 +395,9 @@ export interface NewKeyListener {
   /** Called just before the new key is stored. If it throws, no key is created. */
   begins(keyId: Uint8Array): void;
   /**
-   * Called once all parties have proved that they have stored their shares. The operation may only have
-   * completed a key that an earlier, interrupted request began. That request may even have come from another
-   * caller.
+   * Called once all parties have proved that they have stored their shares. The key is not necessarily new:
+   * the operation may have completed a key whose generation was interrupted earlier. Another caller may have
+   * requested that earlier generation.
    */
   completed(keyId: Uint8Array): void;
 }

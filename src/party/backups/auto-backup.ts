@@ -2,11 +2,13 @@
  * This folder backs up shares and restores them. This file implements automatic backups (the setting
  * `backup`). Each stored share gets a backup in the backup folder, encrypted to the configured recovery key.
  *
- * A backup manifest is a file next to the backups that records a key's current sharing and attributes.
+ * A backup manifest is a file next to the backups that records a key's current sharing and attributes (name,
+ * message types and state).
  *
  * - stored-backup.ts and backup-maker.ts create and verify a backup.
  * - manifests.ts keeps the manifests up to date, and manifest-file.ts defines their format.
- * - restore.ts stores recovered shares, and losses.ts tracks what a recovered party still lacks.
+ * - restore.ts stores the shares that were decrypted from backups.
+ * - losses.ts tracks the data that a party still lacks after it has restored its shares.
  */
 import { dirname, join, resolve } from 'node:path';
 import type { ClusterConfig } from '../../config/cluster.js';
@@ -65,8 +67,9 @@ export class AutoBackup {
   }
 
   /**
-   * Throws `FILE` unless backups can be written. Creates the default folder if it is missing, but never
-   * creates a configured folder. That folder may be missing only because its disk is not mounted.
+   * Throws `FILE` unless backups can be written. Creates the default folder if it is missing. A folder that
+   * the settings name is not created: it may be missing because its disk is not mounted, and the backups
+   * would then go to the wrong disk.
    */
   prepareFolder(): void {
     if (this.#isDefault) makeFolder(this.folder);
@@ -128,8 +131,9 @@ export class AutoBackup {
     try {
       checkNotReplaced(store, this.fingerprint);
       for (const { sharing, origin, confirmed } of store.key(keyId)?.sharings.toReversed() ?? []) {
-        // Skip a share that was recovered from a backup, until all holders have confirmed its sharing. The
-        // share already has a backup, and newer shares may turn out to have replaced it.
+        // Skip a share that was recovered from a backup, until all holders have confirmed that they hold its
+        // sharing. The share already has a backup. It may also turn out to be an old share that a refresh has
+        // replaced.
         if ((origin === 'backup' && !confirmed) || this.find(store, sharing)) continue;
         // Skip a share that was erased while the previous backup was being written.
         if (!store.key(keyId)?.sharings.some((each) => equalBytes(each.sharing.shid, sharing.shid))) continue;
@@ -170,9 +174,11 @@ export class AutoBackup {
 }
 
 /**
- * Whether the error means that a backup failed. The code `CONFIG` means that the recovery key may be out of
- * date. Either the settings were reloaded with another recovery key during the backup, or the party was
- * recovered from backups that use another recovery key.
+ * Whether the error means that a backup failed. The code `CONFIG` counts too. It means that the recovery key
+ * may be out of date, for one of these reasons:
+ *
+ * - The settings were reloaded with another recovery key while the backup was being made.
+ * - The party was recovered from backups that use another recovery key (see replaced-key.ts).
  */
 const isBackupFailure = (error: unknown): error is MpcError =>
   error instanceof MpcError && ['FILE', 'BACKUP', 'CONFIG'].includes(error.code);

@@ -1,6 +1,6 @@
 /**
- * The schema of the field of an API call that says where a backup goes. The schema has its own file, so that
- * clients can load it without loading the backup code.
+ * Some API calls have a field that says where to write a backup. This is its schema. The schema has its own
+ * file, so that clients can load it without loading the backup code.
  */
 import { z } from 'zod';
 

@@ -1,10 +1,14 @@
 /**
  * Tracks the progress of a party's recovery from backups, in the encrypted file `losses` in the state folder.
+ * A backup contains only a share. It lacks these data:
  *
- * A backup contains only a share. It lacks the key's attributes (name, message types and state), the freezes,
- * and the spend totals (the amounts that count towards daily limits). The attributes may come from a
- * manifest, which is a signed file next to the backups. The command `backup recover` records here what is
- * still missing. The daemon then asks its peers for the missing data (daemon/keys/recovery.ts).
+ * - The key's attributes: name, message types and state. They may come from a manifest, which is a signed
+ *   file next to the backups.
+ * - The freezes.
+ * - The spend totals, which are the amounts that count towards daily limits.
+ *
+ * The command `backup recover` records here what is still missing. The daemon then asks its peers for the
+ * missing data (daemon/keys/recovery.ts).
  */
 import { z } from 'zod';
 import { entrySchema } from '../../approvals/spend-entries.js';
@@ -23,13 +27,15 @@ const STAGES = {
   unknown: { lacksTerms: true, isHeld: true },
   /**
    * The key was recovered from a single backup file without a manifest, so it has the default attributes. It
-   * becomes `usable` if the other holders' attributes allow everything that these defaults allow.
+   * moves to the next stage, `usable`, if the attributes at the other holders allow everything that the
+   * defaults allow. In the stage `usable`, the key signs with the default attributes.
    */
   single: { lacksTerms: true, isHeld: true },
   usable: { lacksTerms: true, isHeld: false },
   /**
-   * The attributes come from a manifest that was signed with a share of another sharing than the current one.
-   * A thief with an old share could have signed that manifest, so its revision number is not trusted.
+   * The attributes come from a manifest that was not signed with a share of the current sharing. A thief with
+   * an old share could have signed that manifest. So the attributes are not trusted, even if their revision
+   * number is the highest.
    */
   outdated: { lacksTerms: true, isHeld: true },
   /** The attributes come from a manifest, and may have changed since it was written. */
@@ -59,8 +65,8 @@ const newFolderFields = {
   /** The time at which the state folder was found empty, in milliseconds since 1970. */
   at: z.int(),
   /**
-   * Whether daily limits count as used up until enough peers have reported their spend totals. False only if
-   * the value comes from a file of version 1.
+   * Whether daily limits count as used up until enough peers have reported their spend totals. Only version 1
+   * of the file `losses` could set this to false.
    */
   isHeld: z.boolean(),
   /** The peers that have answered, with their spend totals. */
@@ -72,15 +78,16 @@ export const lossesSchema = z.strictObject({
   /** The stage of each recovered key, by key id in hex. */
   keys: z.record(z.string(), z.enum(Object.keys(STAGES) as RecoveryStage[])),
   /**
-   * The peers that the operator named with `--trust` in the last recovery. A report is believed if all of
-   * these peers make it, even if they are not a quorum.
+   * The peers that the operator named with `--trust` in the last recovery. This party believes what all of
+   * these peers report, even if they are not a quorum.
    */
   trusted: z.array(z.string()),
   /** Set if the state folder was found empty. Such a folder may be the replacement for a lost one. */
   folder: z.strictObject(newFolderFields).nullable(),
   /**
-   * For each recovered share, the fingerprint of the recovery key of its newest backup. The list is cleared
-   * once the settings are known to name the right recovery key (see replaced-key.ts).
+   * The fingerprints of the recovery keys that the newest backups of the recovered shares use.
+   * replaced-key.ts compares them with the recovery key in the settings. The list is cleared once the
+   * settings are known to be right.
    */
   recoveryKeys: z.array(z.string().regex(/^[0-9a-f]{64}$/)),
 });
@@ -113,8 +120,8 @@ const version1 = z
 /** Reads and updates the file `losses`. All methods identify a key by its id in hex. */
 export class RecoveryState {
   /**
-   * Whether `peer` reports that it has no share that fits this party's share of the key. Only a daemon
-   * receives such reports, so only a daemon replaces this default function.
+   * Whether `peer` reports that it has no share of the key from the same sharing as this party. A daemon
+   * replaces this function. Without a daemon there are no reports, so the default returns false.
    */
   lacksShare: (peer: PartyName, key: string) => boolean = () => false;
   readonly #store: PublicStore;
@@ -190,8 +197,9 @@ export class RecoveryState {
   }
 
   /**
-   * Moves the key from the stage `unverified` to `outdated`. The key's attributes come from the manifest of
-   * one sharing. Call this method before a different sharing becomes the current one.
+   * Moves the key from the stage `unverified` to `outdated`. In the stage `unverified`, the attributes come
+   * from the manifest of one particular sharing. That manifest is trusted only while its sharing is the
+   * current one. So call this method before a different sharing becomes current.
    */
   outdate(key: string): void {
     if (this.stageOf(key) === 'unverified') this.setStage(key, 'outdated');

@@ -1,9 +1,10 @@
 /**
  * The format of a backup manifest (docs/security/protocol.md §10). A manifest is a file next to the backups.
- * It records the sharing of a key that is in force (the current one), and the key's attributes.
+ * It records a key's current sharing (the sharing "in force"), and the key's attributes (name, message types
+ * and state).
  *
- * The party signs the manifest with its share. Anyone can check that signature against the public counterpart
- * of the share, without decrypting a backup.
+ * The party signs the manifest, using its share as the private key. Anyone can check that signature against
+ * the party's entry in the sharing's `publicShares`, without decrypting a backup.
  */
 import { z } from 'zod';
 import { bytesToBigint, concatBytes, fromHex, randomBytes, toHex } from '../../core/bytes.js';
@@ -66,8 +67,9 @@ export interface BackupManifest {
    */
   readonly pending: BackupManifestFields['pending'];
   /**
-   * The ids (`shid`) of other sharings that later attempts created with the same epoch as `sharing`. Any
-   * sharing of that epoch that is neither `sharing` nor listed here is superseded.
+   * The ids (`shid`) of other sharings that have the same epoch as `sharing`, and that this party still
+   * stores. Such sharings come from repeated attempts at the same operation. Any further sharing of that
+   * epoch is superseded.
    */
   readonly siblings: readonly string[];
 }
@@ -81,11 +83,11 @@ export const hasLeft = ({ party, sharing }: BackupManifest): boolean => !sharing
 
 /**
  * Whether the manifest proves that its sharing is genuine. That needs both a confirmation and the sharing's
- * `history` field, which sharings from version 0.1.0 lack.
+ * `history` field. Sharings from version 0.1.0 have no `history`.
  *
  * The proofs in a confirmation cover only the sharing's id (`shid`), which is a hash of the sharing's data.
- * Without `history`, that hash cannot be recomputed. A forger could then invent shares, holders and an epoch,
- * and attach the id and the published proofs of a real sharing.
+ * Without `history`, a reader cannot recompute that hash to check the data. A forger could then copy the id
+ * and the proofs of a real sharing, and combine them with invented shares, holders and epoch.
  */
 export const isConfirmed = ({ sharing, confirmation }: BackupManifest): boolean =>
   confirmation !== null && sharing.history !== undefined;

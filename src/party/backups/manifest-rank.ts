@@ -22,11 +22,11 @@ export function isNewer(one: BackupManifest, other: BackupManifest): boolean {
 }
 
 /**
- * Whether `sharing` lacks the chain code of the second argument, which is a confirmed sharing. (The chain
- * code is the value from which child keys are derived.)
+ * Whether `sharing` fails to have the same chain code as a confirmed sharing (the second argument). The chain
+ * code is the value from which child keys are derived. Returns false if the confirmed sharing has none.
  *
- * Every refresh and resharing keeps the chain code. So a sharing that lacks it cannot be a successor of the
- * confirmed sharing. It was created by version 0.1.0, or it belongs to another import of the key.
+ * Every refresh and resharing keeps the chain code. So a sharing without that chain code cannot descend from
+ * the confirmed sharing. It was created by version 0.1.0, or it belongs to another import of the key.
  */
 export const lacksChainCodeOf = (sharing: Sharing, { history }: Sharing): boolean =>
   history !== undefined && !(sharing.history && equalBytes(history.chainCode, sharing.history.chainCode));
@@ -69,8 +69,9 @@ export function whyOverruled(manifest: BackupManifest, key: StoredKey | undefine
   if (own === undefined) return undefined;
   if (own.sharing.epoch >= manifest.sharing.epoch || lacksChainCodeOf(manifest.sharing, own.sharing))
     return `it does not follow the share of epoch ${own.sharing.epoch} in the state folder`;
-  // `onceWhole` means that the key was imported, and then a higher epoch does not prove that the manifest is
-  // newer. A key that was deleted and imported again restarts at epoch 0, and may have the same chain code.
+  // `onceWhole` means that the key was imported. For such a key, a higher epoch does not prove that the
+  // manifest is newer. The key may have been deleted and imported again with the same chain code, and its
+  // epochs then start again.
   return own.sharing.history?.onceWhole
     ? 'it may belong to an earlier import of its key, so the other holders must confirm its shares'
     : undefined;

@@ -2,7 +2,8 @@
  * Keeps the backup manifests up to date. A manifest is a signed file that records a key's current sharing and
  * attributes. Each folder that holds a backup of this party's current share gets a manifest.
  *
- * If a manifest cannot be written, no operation fails. The problem is reported until a write succeeds.
+ * A manifest that cannot be written does not make an operation fail. The error stays in `problems` until a
+ * later write succeeds.
  */
 
 import { dirname, join } from 'node:path';
@@ -94,8 +95,8 @@ export class BackupManifestWriter {
 
   /**
    * Like the function `revisionOf`, but the string also says whether the key lacks its attributes after a
-   * recovery. While the key lacks them, its manifest has no attributes. The real attributes may turn out to
-   * equal the stored ones. `revisionOf` alone would then not change, and the manifest would not be rewritten.
+   * recovery. The manifest must be rewritten when the key gets its attributes back. `revisionOf` alone would
+   * miss that moment if the real attributes equal the stored placeholder values.
    */
   #revisionOf(key: ListedKey): string {
     return `${revisionOf(key)} ${recoveryStateOf(this.#store).lacksAttributes(printId(key.keyId))}`;
@@ -142,14 +143,15 @@ export class BackupManifestWriter {
         hint: 'refresh or reshare the key',
       });
     }
-    // Overwrite a file that was written before this party's sharing was created, even if the file has a
-    // higher epoch or revision number. Both numbers restart when a key is deleted and imported again.
+    // Overwrite a file that is older than this party's sharing, even if the file has a higher epoch or
+    // revision number. The key may have been deleted and imported again, which restarts both numbers. This
+    // rule does not apply to a sharing that was recovered from a backup.
     const { origin, madeAt = '' } = own ?? {};
     if (origin !== 'backup' && Date.parse(existing.written) < Date.parse(madeAt)) return true;
     const revisionNumberOf = ({ attributes }: BackupManifest): number =>
       attributes === null ? -1 : effectiveRevisionOf(attributes, this.#store.clock);
-    // Compare the revision numbers of the attributes only if both manifests have the same sharing. The author
-    // of a manifest for another sharing could have chosen any number.
+    // Compare the revision numbers of the attributes only if both manifests have the same sharing. A manifest
+    // for another sharing may be forged, and its author could have chosen any number.
     const revisionDifference = isSameSharing(existing.sharing, manifest.sharing)
       ? revisionNumberOf(existing) - revisionNumberOf(manifest)
       : 0;

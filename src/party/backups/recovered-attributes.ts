@@ -28,10 +28,12 @@ interface MessageToSign {
  * Throws `DISAGREEMENT` if a recovered key still lacks its attributes, and a message of the type `bytes`
  * could be a Solana transaction.
  *
- * Before the loss, an Ed25519 key may have been limited to the message type `solana`. After the recovery it
- * has the default type `bytes`, so it could sign a payment that bypasses all decoders and rules. Every Solana
- * transaction contains the public keys of its signers. So a message is refused if it contains the public key
- * that would sign it.
+ * Before the party lost its data, an Ed25519 key may have been limited to the message type `solana`. After
+ * the recovery the key has the default type `bytes`. A requester could then submit a Solana payment as
+ * `bytes`, and bypass the Solana decoder and the rules for payments.
+ *
+ * Every Solana transaction contains the public keys of its signers. So a message is refused if it contains
+ * the public key that would sign it.
  */
 export function checkNoSolanaPayment(
   store: Keystore,

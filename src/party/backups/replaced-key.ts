@@ -1,9 +1,10 @@
 /**
- * Prevents a recovered party from encrypting new backups to an old recovery key that was replaced.
+ * Prevents a recovered party from encrypting new backups to an old recovery key that the operator has
+ * replaced.
  *
  * After a recovery, the party's settings may come from an old copy, and so may name the old recovery key. The
- * recovery therefore records which recovery key the newest backups use. If the settings name a different one,
- * the party makes no backups to it until the operator has run `backup setup`.
+ * recovery therefore records which recovery key the newest backups use. If the settings name a different
+ * recovery key, the party refuses to use it until the operator has run `backup setup`.
  */
 import { equalBytes, randomBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -52,14 +53,15 @@ const laterBackups = (sharing: Sharing, files: readonly BackupFile[], since?: Re
     .toSorted((a, b) => recoveryKeyUseOf(b.backup).madeAt.localeCompare(recoveryKeyUseOf(a.backup).madeAt));
 
 /**
- * Caches whether each backup is valid. Verifying is slow, and the same backup may be checked once for each
- * earlier backup of its share.
+ * Caches whether each backup is valid. Verifying is slow, and a recovery may ask about the same backup many
+ * times.
  */
 const verdicts = new WeakMap<Backup, boolean>();
 
 /**
- * Returns the first of `files` that has a valid proof. These backups are not decrypted, so only the proof
- * shows that they are genuine. Nobody can create the proof without knowing the share.
+ * Returns the first of `files` that is valid. Each backup includes a proof that it contains the share, and
+ * nobody can create that proof without knowing the share. These backups are not decrypted, so only the proof
+ * shows that they are genuine.
  */
 async function firstProved(
   files: readonly BackupFile[],
@@ -97,13 +99,15 @@ export async function newerBackupOf(
 }
 
 /**
- * Finds out whether the recovery key was replaced without the key store knowing of it. For each stored share,
- * looks at the newest valid backup in `files`. If the store has no record of that backup's recovery key for
- * the share, records that recovery key. All `files` must be backups of the same key.
+ * Detects that the operator has replaced the recovery key since the key store was last up to date. That can
+ * happen if the store was restored from an old copy. All `files` must be backups of the same signing key.
  *
- * Only backups that were made after the share's first recorded backup count. Backups that use the same
- * recovery key as that first backup are ignored, even if they are the newest. The store may come from an old
- * copy, and its daemon may have created these backups with old settings.
+ * For each stored share, this function finds the newest valid backup in `files`. If the store knows no backup
+ * of the share with the same recovery key, that recovery key is recorded. Two kinds of backup are ignored:
+ *
+ * - Backups that are not later than the first backup that the store has recorded for the share.
+ * - Backups that use the same recovery key as that first backup. A daemon that was restored with old settings
+ *   may have created them, so they prove nothing even if they are the newest.
  */
 export async function noteLaterKeys(
   store: Keystore,

@@ -60,8 +60,8 @@ export function recordFound(store: Keystore, { file, backup }: BackupFile): void
 
 /**
  * Applies a manifest to a stored key, unless the store has newer data. The manifest provides the key's
- * attributes and the confirmation of the sharing (the proofs that all holders have stored their shares). If
- * the stored key contradicts the manifest, changes nothing and returns the reason.
+ * attributes, and the proofs that all holders have stored their shares (the confirmation). If the stored key
+ * contradicts the manifest, changes nothing and returns the reason. Otherwise returns undefined.
  */
 export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string | undefined {
   const { store } = keys;
@@ -72,7 +72,8 @@ export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string
   if (key === undefined || overruled !== undefined) return overruled;
   const isStored = key.sharings.some((info) => isSameSharing(info.sharing, sharing));
   // Confirm the sharing before looking at the attributes. The stored attributes may come from the manifest of
-  // an earlier sharing. Confirming marks such attributes as outdated, so that the code below replaces them.
+  // an earlier sharing. `keys.confirm` marks such attributes as outdated, and `lacksAttributes` below then
+  // becomes true, so they are replaced.
   if (isStored && isConfirmed(manifest)) keys.confirm(sharing, confirmation!);
   const lacksAttributes = recoveryStateOf(store).lacksAttributes(printId(keyId));
   if (attributes === null) return undefined;

@@ -94,12 +94,13 @@ export function confirmedOf(key: StoredKey): Sharing {
 }
 
 /**
- * Stores the share `x`, which was decrypted from the backup that `subject` describes.
+ * Stores the share `x`, which was decrypted from the backup that `subject` describes. A backup does not
+ * contain the key's attributes (name, message types and state), so a key that is not yet stored gets default
+ * attributes.
  *
- * A backup does not contain the key's attributes, so a key that is not yet stored gets default attributes. If
- * `needsAttributes` is set, a daemon does not sign with the key until the real attributes are known.
- * `newestRecoveryKey` is the fingerprint of the recovery key that the share's newest backup uses (see
- * replaced-key.ts).
+ * - If `needsAttributes` is set, a daemon does not sign with the key until the real attributes are known.
+ * - `newestRecoveryKey` is the fingerprint of the recovery key that the share's newest backup uses (see
+ *   replaced-key.ts).
  *
  * Throws `BACKUP` if the backup belongs to another party, or if its share is already stored or superseded.
  * Throws `CONFIG` if the key's parties are not all in the cluster.
@@ -128,9 +129,10 @@ export function storeRecovered(
   losses.trust([]);
   if (newestRecoveryKey !== undefined) losses.noteRecoveryKey(newestRecoveryKey);
   losses.setStage(id, hasAttributes ? 'unverified' : stageWithoutAttributes);
-  // The stored attributes may come from the backup manifest of an unconfirmed sharing. Anyone could forge
-  // such a manifest, so it is trusted only while the key has no other sharing. A second sharing is about to
-  // be added, so mark the attributes as outdated.
+  // In the stage `unverified`, the stored attributes come from a manifest, which is a file next to the
+  // backups. If no sharing is confirmed, anyone could have forged that manifest. It is then trusted only
+  // while the key has a single sharing. `addSharing` below adds another one, so mark the attributes as
+  // outdated.
   if (stage === 'unverified' && !keystore.key(keyId)?.sharings.some(({ confirmed }) => confirmed))
     losses.outdate(id);
   keystore.addSharing(share, origin, undefined, recoveredAttributes(curve.name));
@@ -165,9 +167,9 @@ function sharingOf(subject: BackupSubject, cluster: ClusterConfig): Sharing {
 }
 
 /**
- * Whether the `confirmed` sharing supersedes the second argument. A sharing in the format of version 0.1.0
- * has no `history`, so its epoch cannot be checked and may be forged. Any confirmed sharing that has a
- * `history` therefore supersedes it.
+ * Whether the `confirmed` sharing supersedes the sharing in the second argument. Normally the epochs decide.
+ * But a sharing in the format of version 0.1.0 has no `history`, so its epoch cannot be checked and may be
+ * forged. Such a sharing is superseded by any confirmed sharing that has a `history`.
  */
 export const replaces = (confirmed: Sharing, { epoch, history }: Sharing): boolean =>
   confirmed.epoch >= epoch || (confirmed.history !== undefined && history === undefined);

@@ -2,11 +2,12 @@
 import type { ErrorCode, PartyName } from '../../core/errors.js';
 
 /**
- * The state of one key. `left` means that the key was not processed because of an error. A `waiting` event is
- * always followed by another event for that key.
+ * The state of one key in the batch operation. `left` means that the key was left unprocessed because of an
+ * error. A `waiting` event is followed by another event for that key.
  *
- * If the batch operation removes a party, a `skipped` key can later be reported as `left`. That happens if
- * the party may have got a share of the key while the batch operation was running.
+ * A `skipped` key can later be reported as `left`. For example, a batch operation removes charlie, and skips
+ * a key that charlie does not hold. If charlie may have got a share of that key before the batch ends, the
+ * key is then reported as `left`.
  */
 export interface BatchKeyEvent {
   readonly event: 'lot-key';

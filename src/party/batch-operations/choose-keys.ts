@@ -40,7 +40,8 @@ export interface ChosenKeys {
  * `USAGE` or `CONFIG` if the command as a whole is invalid.
  *
  * A key that is pending deletion is skipped, unless `needsRemoval` says that a party must be removed from
- * that key. The deletion can still be cancelled, and the party would otherwise remain a holder.
+ * that key. The deletion can still be cancelled. If the key were skipped, that party would then still hold
+ * it.
  */
 export function chooseKeys(
   params: BatchOperationParams,
@@ -101,8 +102,8 @@ export const changesHolders = (params: BatchOperationParams): boolean =>
 
 /**
  * Returns the parties that the command names as lost and that may have had a share of this key. The parties
- * in `removed` also count as having had a share, because a peer may know of a share that this party does not
- * know of.
+ * in `removed` are assumed to have had a share, even if this party has no record of it. A peer may have such
+ * a record.
  */
 export function lostOf(
   params: BatchOperationParams,
@@ -128,9 +129,9 @@ export function whyUnchanged(
   if (formatPolicy(policyAfter(policy, params, cluster)) !== formatPolicy(policy)) return undefined;
   const lost = lostOf(params, key);
   if (lost.length === 0) return 'held as wanted already';
-  // Rely on `hasShare` only if every known sharing is confirmed, which means that all its holders have proved
-  // that they have their shares. After an interrupted resharing, a party may report a share that is not from
-  // the current sharing.
+  // Rely on `hasShare` only if every known sharing is confirmed: all its holders have proved that they have
+  // their shares. An unconfirmed sharing may be left from an interrupted resharing. A party could then report
+  // a share of that sharing, and not of the current one.
   const isSettled = knownSharingsOf(key).every(({ confirmed }) => confirmed);
   return !params.again && isSettled && lost.every(hasShare)
     ? `${lost.join(', ')} already reports a share; --again includes such keys`

@@ -90,7 +90,8 @@ export async function refreshAllOnce(
       const lastIndexByPeer = new Map<PartyName, number>();
       for (const { key, request, participants } of agreed) {
         // Before a peer reaches this key, it may have to refresh other keys that this party does not hold. So
-        // allow one timeout for each key that the peer has to process, up to and including this one.
+        // count the peer's keys since the last key that both parties refreshed, including this key. Allow one
+        // timeout for each of them.
         const keysUntilThisOne = participants.parties.map((peer) => {
           const offer = offers.get(peer);
           const place = offer instanceof MpcError ? 0 : (offer?.get(key.keyId)?.place ?? 0);

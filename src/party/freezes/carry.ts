@@ -1,8 +1,8 @@
 /**
- * Passes the approvers' freezes of a key on to the new holders in a resharing (docs/security/protocol.md §9).
- * The holders send both the active and the lifted freezes to the parties that have no share yet. This happens
- * in a separate protocol session before the resharing, so a new holder always has the freezes before it has a
- * share.
+ * When a resharing gives a key to new holders, this file passes the approvers' freezes of the key on to them
+ * (docs/security/protocol.md §9). The current holders send both the active freezes and those that were
+ * lifted. They do so in a separate protocol session before the resharing, so that a new holder has the
+ * freezes before it has a share.
  */
 import { z } from 'zod';
 import { approverFreezeSchema, freezeNameSchema, textOfName } from '../../approvals/freeze.js';

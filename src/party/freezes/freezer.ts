@@ -30,11 +30,11 @@ export class Freezer {
   }
 
   /**
-   * Freezes the key on behalf of this party's operator. If the operator has already frozen the key, only
-   * saves the freezes to the disk again.
+   * Freezes the key on behalf of this party's operator. If the operator has already frozen the key, the
+   * freezes are just saved again, in case the earlier save failed.
    *
-   * A party that has lost its state folder gets its operator's freezes back from its peers. In that case
-   * `parties` lists the peers that reported the freeze.
+   * `parties` is set if this party has lost its state folder, and learns of its operator's earlier freeze
+   * from its peers. It lists the peers that reported the freeze.
    */
   freeze(key: string, now: Date, parties?: readonly PartyName[]): void {
     const freezes = freezesOf(this.#store);
@@ -65,8 +65,9 @@ export class Freezer {
   }
 
   /**
-   * Applies a freeze by an approver. The caller must already have checked the freeze. If this party could not
-   * verify the approver's signature, `parties` lists the holders on whose word it accepts the freeze.
+   * Applies a freeze by an approver. The caller must already have checked the freeze. `parties` is set if
+   * this party could not verify the approver's signature, and accepts the freeze because other holders have
+   * reported it. It lists those holders.
    */
   take(freeze: ApproverFreeze, now: Date, parties?: readonly PartyName[]): void {
     freezesOf(this.#store).add({ freeze, since: now.toISOString() });
@@ -75,8 +76,7 @@ export class Freezer {
 
   /**
    * Lifts a freeze by an approver. The caller must have checked that the request to lift the freeze was
-   * approved. If this party did not take part in that request, `parties` lists the parties that reported the
-   * request.
+   * approved. `parties` is set if this party learned of that request from its peers. It lists those peers.
    */
   lift(lifting: FreezeLifting, parties?: readonly PartyName[]): void {
     const freezes = freezesOf(this.#store);

@@ -3,12 +3,13 @@
  * and records each change, check.ts enforces them, and carry.ts passes them on in a resharing.
  *
  * This file holds the state: the encrypted file `freezes` in the state folder, and the freezes that peers
- * have reported. Daemons and commands without a daemon read the same file.
+ * have reported. There are two kinds of freeze:
  *
- * An operator's freeze stops only the operator's own party. An approver's freeze applies at all parties, and
- * only an approved request can lift it. The proof of such a lifting consists of the approvers' approvals and
- * the gate records. A gate record is a party's signature that says that the party has committed to the
- * request.
+ * - An operator's freeze stops only the operator's own party.
+ * - An approver's freeze applies at all parties. Only an approved request can lift it.
+ *
+ * The proof of such a lifting consists of the approvers' approvals and the gate records. A gate record is a
+ * party's signed statement that it has committed to the request.
  */
 import { z } from 'zod';
 import {
@@ -28,15 +29,18 @@ import type { PublicStore } from '../../storage/keystore/keystore.js';
 import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
 
 /**
- * The limits on active freezes: by one approver on one key, by one approver on all keys, and by all
- * approvers.
+ * The limits on active freezes by approvers:
+ *
+ * - `onKey`: by one approver, on one key.
+ * - `ofPerson`: by one approver, on all keys.
+ * - `inAll`: by all approvers, on all keys.
  */
 export const FREEZE_LIMITS = { onKey: 4, ofPerson: 256, inAll: 2_048 } as const;
 
 /**
- * A party that gets a key in a resharing also stores the key's lifted freezes. It refuses if it would then
- * have more than this many lifted freezes in total. The remaining space in the file is reserved for new
- * freezes.
+ * A party that gets a key in a resharing also stores the key's lifted freezes. It refuses the resharing if it
+ * would then have more than this many lifted freezes in total. The limit leaves space for new freezes in the
+ * file `freezes`.
  */
 export const MAX_INHERITED_LIFTED = 20_000;
 
@@ -79,7 +83,7 @@ type FreezesStore = Pick<PublicStore, 'folder' | 'readOwn' | 'writeOwn'>;
  */
 export class Freezes {
   /**
-   * The peers that have sent their complete list of freezes and other decisions by approvers and operators.
+   * The peers that have sent this party their complete list of freezes (see daemon/statements/statements.ts).
    * Always empty without a daemon.
    */
   readonly reconciled = new Set<PartyName>();
@@ -253,8 +257,8 @@ export class Freezes {
 export const freezesOf = memoized((store: FreezesStore) => new Freezes(store));
 
 /**
- * Returns as many of the latest `liftings` as fit within {@link MAX_KEPT_APPROVALS}. Each lifting counts with
- * its number of approvals or its number of gate records, whichever is larger.
+ * Returns as many of the latest `liftings` as fit within {@link MAX_KEPT_APPROVALS}. The size of a lifting is
+ * the number of its approvals or of its gate records, whichever is larger.
  */
 export function latestOf(liftings: readonly FreezeLifting[]): readonly FreezeLifting[] {
   let approvals = 0;

@@ -72,9 +72,10 @@ type AttributesRequest = z.output<typeof request>;
 
 /**
  * The protocol round in which each party proposes a revision number. Without daemons, each party computes its
- * own proposal, and the proposals can differ after an interrupted change or a recovery. The round is a
- * broadcast, which ensures that all parties receive the same proposal from each sender. Otherwise a peer
- * could make the others store different numbers.
+ * own proposal, and the proposals can differ after an interrupted change or a recovery.
+ *
+ * The round is a broadcast, so all parties receive the same proposal from each sender. Otherwise a dishonest
+ * peer could send different proposals to different parties, and they would store different numbers.
  */
 export const numberRound = broadcastRound({
   step: 'terms',
@@ -90,8 +91,8 @@ export const storedRound = confirmRound('terms', 'stored');
  * Returns the highest revision number that any participant proposes. Throws if a proposal is above `limit`.
  */
 export async function agreeOnNumber(run: Run, proposed: number, limit: number): Promise<number> {
-  // Check `proposed` too, and not only the peers' proposals. In a daemon, `proposed` comes from the
-  // initiator's request.
+  // Check this party's own value `proposed` against the limit too. In a daemon, that value comes from the
+  // initiator's request, so a peer may have chosen it.
   if (proposed > limit)
     throw new MpcError(
       'DISAGREEMENT',
@@ -123,9 +124,9 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
 
   requestOf({ key, name, kinds, state }, { cluster, store, clock, random, client, note, fingerprintOf }) {
     const stored = chooseKey(store, key);
-    // Omitted attributes keep their stored values. With daemons (`fingerprintOf` is set), the initiator fills
-    // in these values and all parties adopt them, so the initiator must know the real values. Without
-    // daemons, each party fills in its own values, and the parties compare them.
+    // Attributes that the caller omits keep their stored values. With daemons (`fingerprintOf` is set), all
+    // parties adopt the values that the initiator fills in. So the initiator must know the real values.
+    // Without daemons, each party fills in its own values, and the parties compare them.
     if (fingerprintOf !== undefined && (name === undefined || kinds === undefined))
       checkAttributesKnown(store, stored);
     const { sharing } = newestOf(stored);
@@ -190,11 +191,11 @@ function checkAttributesKnown(store: KeyHolder['store'], { keyId }: StoredKey): 
 /**
  * Returns the parties that take part in setting the attributes. Normally these are all holders.
  *
- * After a recovery from backups, this party and the peers that its operator trusts may act without the other
- * holders. They must form a quorum, and one of these conditions must hold:
+ * After a recovery from backups, a smaller group may act alone: this party, and the peers that its operator
+ * has named with `--trust`. The group must be a quorum, and one of these conditions must hold:
  *
  * - This party lacks the attributes of the key.
- * - All other holders report that they have no share.
+ * - All holders outside the group report that they have no share.
  */
 function attributeChangeParties(
   store: KeyHolder['store'],
@@ -223,8 +224,8 @@ export function keptState(key: StoredKey): AttributesRequest['state'] {
 }
 
 /**
- * Returns the participants of an attribute change: all holders of the key. Throws `DISAGREEMENT` if the
- * revision number of the change is not higher than that of this party's attributes.
+ * Returns the participants of an attribute change: all holders of the key. Throws `DISAGREEMENT` unless the
+ * change has a higher revision number than this party's stored attributes.
  *
  * There is one exception. After an interrupted attempt, this party may already have applied the change. The
  * numbers are then equal, and `isAlreadyApplied` returns true. The party takes part again, so that the others

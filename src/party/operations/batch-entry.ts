@@ -2,8 +2,9 @@
  * A batch operation refreshes or reshares many keys, and has one entry for each key. This file defines the
  * entries, and describes them for approvers.
  *
- * All parties of the batch operation see every entry, even for keys that they do not hold. An entry therefore
- * contains neither the public key nor the chain code (from which child keys are derived).
+ * All parties of the batch operation see every entry, even for keys that they do not hold. So that they learn
+ * little about those keys, an entry contains neither the public key nor the chain code (from which child keys
+ * are derived).
  */
 import { z } from 'zod';
 import { countOf, type DisplayField } from '../../content/message-type.js';
@@ -42,8 +43,9 @@ export type BatchEntry = z.output<typeof entrySchema>;
 export const entryBytes = (entry: BatchEntry): Uint8Array => encodeAs(entrySchema, entry);
 
 /**
- * The schema of an entry in a request. Each entry is encoded separately as a byte string. The decoder limits
- * the number of values in a message, and a byte string counts as only one value.
+ * The schema of an entry in a request. Each entry is encoded separately as a byte string. The decoder for
+ * messages between parties limits the number of values in a message. As a byte string, a whole entry counts
+ * as only one value.
  */
 export const entryField = decodedField((bytes) => decodeAs(entrySchema, bytes, 32_768), entryBytes);
 

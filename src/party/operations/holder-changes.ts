@@ -86,8 +86,8 @@ export function checkChanges(changes: HolderChanges, cluster: ClusterConfig): vo
 
 /**
  * Returns the signing policy of a key after the changes. Adding or removing a party does not change any
- * threshold. An `and` group stays an `and` group, so it needs all its members after the change. Throws
- * `USAGE` or `CONFIG` if the result is not a valid policy.
+ * threshold: 2 of 3 becomes 2 of 4. A group that needs all its members (`and`) still needs all of them,
+ * including any new ones. Throws `USAGE` or `CONFIG` if the result is not a valid policy.
  */
 export function policyAfter(before: Policy, changes: HolderChanges, cluster: ClusterConfig): Policy {
   const { policy, replace = [], add = [], remove = [] } = changes;
@@ -128,9 +128,11 @@ export const changesAmong = (changes: HolderChanges, holders: readonly PartyName
 });
 
 /**
- * Throws `USAGE` if the changes remove or replace a party that does not hold the key. `possible` lists the
- * holders, and also the parties that may have got a share in an interrupted resharing. Such a party can be
- * removed. It cannot be replaced, because it is not in the signing policy.
+ * Throws `USAGE` if the changes remove or replace a party that does not hold the key.
+ *
+ * `possible` lists the holders, and also the parties that may have got a share in an interrupted resharing.
+ * Those additional parties can be removed. They cannot be replaced, because they are not in the signing
+ * policy.
  */
 export function checkHeld(
   { replace = [], remove = [] }: HolderChanges,

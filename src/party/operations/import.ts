@@ -157,8 +157,8 @@ export const importKey: CallableOperation<
     const stored = store.key(keyId);
     const held = stored && inForce(stored);
     // Refuse a key that this party already holds, unless the stored key may come from an interrupted import.
-    // That is possible if the key is pending, or if it was imported with the same parameters. The operation
-    // then completes or repeats that import.
+    // That may be so if the key is pending, or if it was imported with the same parameters. The operation
+    // then finishes the interrupted import.
     if (
       held &&
       !isPending(held) &&
@@ -213,7 +213,7 @@ export const importKey: CallableOperation<
           })) ?? (await shareImportedKey(context, asked, attributes)),
       );
       // In `setUpKey`, all parties also report that they have seen the sharing confirmed. Report success only
-      // after that, because the user may then destroy the original private key.
+      // after `setUpKey`, because a user who sees success may destroy the original private key.
       await setUpKey(context, sharing);
       emit({ event: 'key', party: keys.self, ...describeSharing(sharing), imported: true });
       return { sharing };
@@ -227,9 +227,12 @@ const OTHER_SCHEME_CURVE: Readonly<Partial<Record<CurveName, CurveName>>> = {
 };
 
 /**
- * Throws `USAGE` if an Ed25519 key comes with a chain code. Also throws if the same private key would make
- * both ECDSA signatures (`secp256k1`) and Schnorr signatures (`BIP-340`). That is the case if this party
- * already holds the private key, or its negation, for the other of these two schemes.
+ * Throws `USAGE` in two cases:
+ *
+ * - An Ed25519 key comes with a chain code.
+ * - One private key would make both ECDSA signatures (`secp256k1`) and Schnorr signatures (`BIP-340`). That
+ *   is so if the request is for one of these schemes, and this party already holds the private key, or its
+ *   negation, for the other.
  */
 function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store: KeyHolder['store']): void {
   if (name === 'Ed25519' && chainCode !== null)

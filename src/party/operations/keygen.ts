@@ -170,8 +170,8 @@ export async function setUpKey(context: KeyContext, sharing: Sharing): Promise<v
 export interface CompletionCriteria {
   readonly operation: 'keygen' | 'import';
   /**
-   * The id of the key, if it is known in advance, as in an import. This party then takes part in confirming
-   * that key even if it has already seen the key confirmed.
+   * The id of the key, if it is known in advance, as in an import. With an id, this party helps to confirm
+   * the key even if the key is already confirmed here. The key may still be pending at a peer.
    */
   readonly keyId?: Uint8Array;
   /** The key's Bitcoin test network. Omitted for mainnet. */
@@ -188,9 +188,9 @@ export async function completePendingKey(
   attributes: KeyAttributes,
   { operation, keyId, network, ...wanted }: CompletionCriteria,
 ): Promise<Sharing | undefined> {
-  // Peers can propose any sharing for confirmation. Accept only a sharing that this kind of operation created
-  // with the same parameters. In particular, never confirm a sharing that comes from a refresh or has other
-  // parties.
+  // A peer can propose any sharing for confirmation. Accept only a sharing that was created by the same
+  // operation (`keygen` or `import`) with the same parameters. In particular, never confirm a sharing that
+  // comes from a refresh or has other parties.
   const isWanted = ({ sharing, origin }: SharingInfo) =>
     origin === operation &&
     sharing.history?.network === network &&

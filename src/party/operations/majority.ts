@@ -58,9 +58,9 @@ export const BEFORE_GATE_RECORD = 'before this party signs its gate record';
 /**
  * Collects the gate records of all participants, and applies the request.
  *
- * The initiator passes its gate last, so it can accept a rejection or a cancellation until then. In that case
- * the initiator's gate record never exists. No party then has the complete set of gate records that would
- * prove the request.
+ * The initiator passes its gate last. Until then, it can still honour a rejection or a cancellation of the
+ * request, by not signing its gate record. Without that record the set is incomplete, so no party can apply
+ * the request.
  */
 export async function commitByMajority(
   { session, name, gate, majority }: KeyContext & PolicyInputs,

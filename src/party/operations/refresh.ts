@@ -101,7 +101,8 @@ export const refresh: CallableOperation<
     checkParties(cluster, sharing);
     const { parties, curve, policy } = sharing;
     // Refuse if an interrupted resharing may have given shares to parties that are not holders. A refresh
-    // would erase the record of that resharing, and nobody would then make those parties erase their shares.
+    // would erase this party's data about that resharing. Nobody would then know that those parties must
+    // erase their shares.
     const outsiders = outsidersOf(stored, parties).join(', ');
     if (outsiders !== '')
       throw refused(`${outsiders} may have a share from an interrupted resharing: run reshare first`);
@@ -191,9 +192,9 @@ async function renewShares(
     rounds: refreshRounds(sharing, multiplication),
   };
   using state = await openSession(session, plan, (run) => {
-    // Check the backup folder at the start, before any party commits to the refresh with `context.gate()`. A
-    // missing folder then causes a definite failure. After that point, a failure would leave the outcome
-    // unknown.
+    // Check the backup folder before any party commits to the refresh with `context.gate()`. A missing folder
+    // then gives a clear failure. If the problem were found after a party has committed, the refresh would
+    // end with an unknown outcome.
     if (context.backupTarget === undefined) context.autoBackup?.checkFolder(keys.store, keyId);
     return refreshSession(run, old, multiplication, store);
   });

@@ -73,8 +73,8 @@ const request = z.strictObject({
   sharing: recordField,
   /**
    * The key attributes for the newcomers. The current holders keep their own attributes. The schema does not
-   * allow the state `pending-deletion`. Otherwise an initiator could use this field to make a party erase its
-   * share.
+   * allow the state `pending-deletion`. With that state, an initiator could make a newcomer erase its share,
+   * although nobody has approved a deletion.
    */
   terms: attributesSchema.extend({ state: stateField, deletedAt: z.null() }),
   policy: policyField,
@@ -140,8 +140,9 @@ export const reshare: CallableOperation<
       throw new MpcError('UNREACHABLE', `${missing.join(', ')} cannot be reached, and would get a share`, {
         hint: 'see why: ecdsa-mpc status',
       });
-    // Allow a party to be removed even from a key that is pending deletion. Cancelling the deletion needs all
-    // holders, so the user must be able to remove a holder that blocks the cancellation.
+    // A key that is pending deletion normally cannot be reshared (`keptState` throws). Make an exception for
+    // removing a party. Cancelling the deletion needs all holders, so the user must be able to remove a
+    // holder that blocks the cancellation.
     const isRemoval = added.length === 0 && possible.some((name) => !leaves(policy).includes(name));
     const state = isRemoval && stored.terms.state === 'pending-deletion' ? 'disabled' : keptState(stored);
     // Also include the parties of earlier interrupted resharings, because they may have shares.
@@ -332,8 +333,8 @@ export function outsidersOf(key: StoredKey | undefined, parties: readonly PartyN
 }
 
 /**
- * Returns the sharings of a key that this party reports to the other participants. If an earlier resharing
- * removed this party from the key, the list includes the sharing that this resharing created.
+ * Returns the sharings of a key that this party reports to the other participants. This party may have been
+ * removed from the key by an earlier resharing. The list then includes the sharing that replaced its share.
  */
 export function sharingsToReport(
   store: Pick<Keystore, 'key' | 'lastConfirmed'>,
@@ -347,13 +348,14 @@ export function sharingsToReport(
 
 /**
  * A peer has reported the sharing `reported`. Returns this party's own copy of that sharing's public data, or
- * undefined if the party may not act on the report.
+ * undefined if this party must not act on the report.
  *
- * Acting on the report means erasing the earlier shares without a further approval. The party may do so in
+ * To act on the report means to erase the earlier shares, without a further approval. This party may do so in
  * two cases:
  *
  * - It holds a share of the reported sharing.
- * - It is not a holder in the reported sharing, but has approved that resharing and noted the sharing.
+ * - It is not a holder in the reported sharing, but it has approved the resharing that created it, and has
+ *   noted the sharing.
  */
 export const ownRecordOf = (
   { sharings, successors }: StoredKey,
@@ -396,8 +398,9 @@ async function reshareKey(context: KeyContext & BackupInputs, asked: ReshareRequ
       },
       store: async (share) => {
         const number = Math.min(attributes.number, maxRevisionAt(clock.now()));
-        // This party still has the key stored but brings no share, so it is rejoining the key. It takes the
-        // attributes from the request, because it has missed all changes since it left.
+        // This party brings no share, but still has the key stored from earlier, so it is rejoining the key.
+        // Replace its stored attributes with those from the request, because it may have missed changes in
+        // the meantime.
         if (stored !== undefined && held === undefined)
           keys.changeAttributes(keyId, { ...attributes, number });
         store.addSharing(share, 'reshare', undefined, { ...attributes, number });
