@@ -1,7 +1,9 @@
 /**
- * Detects when this party's disk hangs, and tracks the peers that report a hanging disk. A party with a
- * hanging disk keeps its connections but answers nothing, because it syncs its disk before it sends a
- * message. The only exception is the message `disk`, which reports the problem to the peers.
+ * Detects when this party's disk hangs, and tracks the peers that report a hanging disk.
+ *
+ * A party syncs its disk before it sends a message to a peer. So with a hanging disk, the party stays
+ * connected but falls silent. Only the message `disk` is sent without a sync, and tells the peers about the
+ * problem.
  */
 import type { Clock } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
@@ -9,8 +11,9 @@ import type { PartyName } from '../core/errors.js';
 /** A disk counts as stalled when a sync takes longer than this. */
 export const STALL_MILLIS = 20_000;
 /**
- * How long a peer still counts as stalled after it reports that its disk works again. Each change of state
- * causes work here, so the delay protects against a peer that switches back and forth quickly.
+ * How long a peer still counts as stalled after it reports that its disk works again. Each change of a peer's
+ * state makes this party reconsider its requests. The delay limits that work if a peer switches back and
+ * forth quickly.
  */
 export const RECOVERY_MILLIS = 5_000;
 

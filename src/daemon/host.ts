@@ -48,7 +48,10 @@ export interface HostOptions
   readonly audit: AuditLog;
   readonly journal: Journal;
   readonly party: Party;
-  /** Aborted when all work must stop. The daemon itself aborts it if a record cannot be written. */
+  /**
+   * Aborted when all work must stop. The daemon itself aborts it if the audit log or the journal cannot be
+   * written.
+   */
   readonly end: AbortController;
   /** Called when the party has begun to use a new certificate. */
   readonly renewed: () => void;
@@ -99,8 +102,9 @@ export class Host implements Disposable {
       },
       emit: (event) => {
         options.emit(event);
-        // With Paillier encryption, an operation that creates shares uses up safe primes for its pairwise
-        // setup. Such primes take long to find, so start the search for the next ones immediately.
+        // With Paillier encryption, an operation that creates shares also makes a pairwise setup, which uses
+        // up precomputed safe primes. Such primes take long to find, so start the search for the next ones
+        // immediately.
         if (reportsNewShares(event)) party.prepareSetups(1);
       },
       console: (policy) => reportedOrigin(settings, options.self, policy),
@@ -153,9 +157,9 @@ export class Host implements Disposable {
     this.context.settings = settings;
     this.context.backups = backups;
     this.daemon.backups.start();
-    // Announce to this daemon and its peers that the rules have changed. If an API client repeats a refused
-    // call, it gets the stored refusal again until such an announcement. But the new settings may allow that
-    // call.
+    // Announce to this daemon and its peers that the rules may have changed. This lets a client retry a
+    // refused API call under the new settings. Without the announcement, the retry would only get the stored
+    // refusal.
     this.context.policyApprovals.changed();
     this.daemon.reviews.reviewAll();
     this.context.kept.sweep();

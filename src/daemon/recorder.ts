@@ -2,10 +2,9 @@
  * Writes the audit log and the journal of a daemon. The journal is a key-value store for state that must
  * survive a restart.
  *
- * Syncs to disk run in the background, and each one covers all pending audit records and journal changes.
- * Until the sync has finished, this party sends nothing that depends on those records or changes. The journal
- * is always written first, so that an audit record is never on disk without the journal changes that preceded
- * it.
+ * Syncs to disk run in the background, and each one covers all audit records and journal changes so far. Code
+ * that reports a record or a change to a peer or a user must first wait for the sync. The journal is always
+ * written first, so that an audit record is never on disk without the journal changes that preceded it.
  */
 import { asMpcError, type MpcError } from '../core/errors.js';
 import type { AuditLog } from '../storage/audit/log.js';
@@ -20,9 +19,10 @@ export interface Recording {
     'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy' | 'policyRequest'
   >;
   /**
-   * Appends a record to the audit log. The record reaches the disk before the daemon sends its next control
-   * message to a peer. If the record cannot be written, this function throws and shuts the daemon down,
-   * because the daemon must not do anything that it cannot record.
+   * Appends a record to the audit log. Later control messages from this daemon to its peers wait until the
+   * record is on disk, except for the message that reports a hanging disk. If the record cannot be written,
+   * this function throws and shuts the daemon down, because the daemon must not do anything that it cannot
+   * record.
    */
   readonly record: Recorder['record'];
   /** See {@link Recorder.synced}. Await it before sending a partial signature or an answer to a user. */
@@ -43,7 +43,7 @@ export interface RecorderOptions {
    */
   readonly fatal: (error: MpcError) => void;
   /**
-   * Awaited before each background sync. It lets the code that is running at the moment finish first. If that
+   * Awaited before each background sync, so that the code that is currently running can finish first. If that
    * code adds more records, the same sync covers them too.
    */
   readonly pause: () => Promise<void>;

@@ -51,7 +51,10 @@ export class EarlierRejections {
     this.#keys = new Set(this.#table.keys());
   }
 
-  /** Stores a rejection for each of the messages. It replaces any older rejection of the same message. */
+  /**
+   * Stores a rejection for each of the messages. If an earlier request with the same message was rejected
+   * too, the new rejection replaces the old one.
+   */
   add(rejected: LoggedMessages, rejection: EarlierRejection): void {
     for (const key of tableKeys(rejected)) {
       // The same request can be rejected twice: by a second approver, or again after a restart. Keep the
@@ -69,8 +72,8 @@ export class EarlierRejections {
   }
 
   /**
-   * Returns the latest rejections of any of `messages`, newest first, or undefined if there are none. `id` is
-   * the request that contains `messages`. A rejection of that request itself is left out.
+   * Returns the latest rejections of any of `messages`, newest first, or undefined if there are none. `id`
+   * identifies the request that contains `messages`. Only rejections of other requests are returned.
    */
   of(id: string, messages: LoggedMessages): EarlierRejection[] | undefined {
     if (this.#keys.size === 0) return undefined;

@@ -35,8 +35,8 @@ export interface HistoryOptions {
   readonly nameOf: KeyNames;
   readonly clock: Clock;
   /**
-   * Called when the history cannot be written. If several writes fail in a row, only the first failure is
-   * reported.
+   * Called when the history cannot be written, or when an invalid line is skipped. If several writes fail in
+   * a row, only the first failure is reported.
    */
   readonly failed: (error: MpcError) => void;
 }
@@ -92,8 +92,8 @@ export class HistoryWriter {
     const last = await durable().catch(() => undefined);
     if (last === undefined || clock.millis() > this.#deadline) return;
     const written = this.#position?.last;
-    // If the file does not have the size that the writer left it with, somebody has removed or rewritten it.
-    // Find the position again.
+    // If the file's size has changed since the last write, somebody has removed or rewritten the file. Find
+    // the position again.
     if (written !== undefined && sizeOf(written.path) !== written.size) this.#position = undefined;
     this.#position ??= this.#findPosition();
     for (const lines of this.#position.follower.read(last)) {

@@ -65,7 +65,10 @@ export class KeptRequests implements Disposable {
     this.sweep();
   }
 
-  /** Stores a request, unless it is already stored. Called whenever an approver decides on it. */
+  /**
+   * Stores a request, unless it is already stored or `keepMessages` is 0. Called whenever an approver decides
+   * on the request.
+   */
   keep({ id, facts: { summary, note }, messages }: ValidRequest): void {
     const now = this.#clock.now().getTime();
     if (this.#storedAt.has(id) || this.#hasExpired(now)) return;
@@ -96,6 +99,8 @@ export class KeptRequests implements Disposable {
 
   /** Deletes the requests that have expired under the current settings. */
   sweep(): void {
+    // `settled` is a cautious version of the current time, so that a wrong clock does not delete requests
+    // early.
     const { settled } = boundsOf(this.#clock);
     for (const [id, since] of this.#storedAt) {
       if (!this.#hasExpired(since, settled)) continue;

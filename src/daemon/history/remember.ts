@@ -6,7 +6,7 @@ import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
 
-/** Whether the record says that an approver, or this party's operator, has rejected an open request. */
+/** Whether the record says that an approver, or this party's operator, has rejected an unfinished request. */
 const isRejection = (event: AuditEventOf<'approval' | 'decided'>): boolean =>
   event.decision === 'rejected' && (event.event === 'approval' || event.by === 'user');
 
@@ -24,8 +24,8 @@ export function rememberDecision(event: AuditEvent, context: DaemonContext, daem
   const { id, person, decision, reason } = event;
   const read = daemon.initiator.find(id)?.request ?? daemon.participant.find(id)?.valid;
   if (read !== undefined) context.kept.keep(read);
-  // Read the hashes of the rejected messages from the event or from the audit log. After a restart, the
-  // request itself may not be in memory.
+  // Take the hashes of the rejected messages from `event` or from the audit log. Do not take them from
+  // `read`, which may be undefined after a restart.
   const messages = event.event === 'rejection' ? event : context.audit.unfinished().get(id)?.request;
   if (decision === 'rejected' && messages !== undefined)
     context.earlierRejections.add(messages, { id, person, time: context.clock.now().toISOString(), reason });

@@ -38,7 +38,10 @@ const differs = (key: ListedKey, peer: PartyName, claim: AttributeClaim): boolea
 
 export class AttributeDifferences {
   readonly #context: AttributeDifferencesContext;
-  /** The peers' claims that differed from this party's attributes on arrival, by key id and then by peer. */
+  /**
+   * The peers' claims, by key id and then by peer. A claim is stored only if it differed from this party's
+   * attributes when it arrived.
+   */
   readonly #claims = new Map<string, Map<PartyName, AttributeClaim>>();
   /** For each key id, the attributes and holders that were last announced to the peers. */
   readonly #announced = new Map<string, string>();
@@ -91,8 +94,9 @@ export class AttributeDifferences {
       if (key === undefined || others.length === 0) return [];
       const parties = others.map(([peer]) => peer).toSorted();
       const newer = others.find(([, { number }]) => number > key.terms.number)?.[0];
-      // Suggest the command that sets the key to the state that it already has. The command is still useful,
-      // because it also copies all attributes from the party that runs it to the other holders.
+      // Suggest the command that gives the key its present state, such as `keys enable` for an enabled key.
+      // That command changes nothing at this party, but it copies all of this party's attributes to the other
+      // holders.
       const command = {
         enabled: 'enable',
         disabled: 'disable',

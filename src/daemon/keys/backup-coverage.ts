@@ -24,8 +24,8 @@ export interface MissingBackups {
 export class BackupCoverage {
   readonly #context: CoverageContext;
   /**
-   * For each peer, and then each key id in hex: the id (`shid`) of the sharing that the peer last reported as
-   * backed up.
+   * The sharings that the peers last reported as backed up, by peer and then by key id in hex. Each value is
+   * the id of a sharing (`shid`).
    */
   readonly #reported = new Map<PartyName, Map<string, Uint8Array>>();
   readonly #folders = new Map<PartyName, BackupFolderState>();
@@ -54,11 +54,12 @@ export class BackupCoverage {
 
   /**
    * Returns the reason why the key should not be refreshed at the moment, or undefined if there is none. A
-   * refresh makes all earlier backups of the key useless. So it should wait in these cases:
+   * refresh makes all earlier backups of the key obsolete. So it should wait in these cases:
    *
    * - A holder has not reported the state of its backup folder.
    * - A holder cannot use its backup folder. The refresh would fail.
-   * - A holder has a valid backup, but no automatic backups. The holder would be left without a valid backup.
+   * - A holder has a valid backup, but has not set up automatic backups. After the refresh, that holder would
+   *   have no valid backup.
    */
   whyNotRenewed(key: ListedKey): string | undefined {
     const lacking = this.missing([key])[0]?.parties ?? [];
@@ -86,8 +87,8 @@ export class BackupCoverage {
   }
 
   /**
-   * Sends a peer that has just connected the full list of this party's backups, for the keys that both hold.
-   * The peer may have lost earlier reports. `anew` tells the peer to replace whatever it has with this list.
+   * Called when `peer` has connected. The peer may have lost earlier reports, so send it a full list: this
+   * party's backups of all keys that both parties hold. `anew` tells the peer to discard the earlier reports.
    */
   linkUp(peer: PartyName): void {
     const shares = this.#context.store
@@ -121,8 +122,9 @@ export class BackupCoverage {
   }
 
   /**
-   * Handles a peer's report of its backups. An entry is stored only if this party has the same sharing, and
-   * the peer is one of its holders. Any other entry could be invented.
+   * Handles a peer's report of its backups. An entry is stored only if this party has the reported sharing
+   * too, and the peer is a holder in that sharing. Otherwise a peer could fill this party's memory with
+   * invented entries.
    */
   received(peer: PartyName, { anew, folder, shares }: ControlBody<'backed-up'>): void {
     this.#folders.set(peer, folder);

@@ -20,9 +20,11 @@ import type { DaemonContext } from '../context.js';
 import type { BackupFolderState } from './backup-coverage.js';
 
 /**
- * The first and the longest pause between retries. Checking an unavailable folder is cheap, so that check is
- * always repeated after the first pause. Each retry of a failed backup computes a zero-knowledge proof and
- * writes an audit record, so the pause between those retries doubles each time.
+ * The first and the longest pause between retries.
+ *
+ * - An unavailable folder is cheap to check, so the pause between those checks stays at `first`.
+ * - Each retry of a failed backup computes a zero-knowledge proof and writes an audit record. So the pause
+ *   between those retries doubles, up to `most`.
  */
 const RETRY_MILLIS = { first: 5_000, most: 3_600_000 } as const;
 
@@ -32,8 +34,8 @@ const MAX_PROBLEMS = 10;
 export interface BackupKeeperOptions {
   readonly context: Pick<DaemonContext, 'store' | 'backups' | 'compute' | 'emit' | 'clock' | 'signal'>;
   /**
-   * Resolves when the folder's file system responds. The keeper waits for this before it accesses the folder.
-   * Its file calls are synchronous, so a hanging mount would otherwise block the whole process.
+   * Resolves when the folder's file system responds. The keeper awaits `reach` before it accesses the folder.
+   * The keeper's own file calls are synchronous, so a hanging mount would otherwise block the whole process.
    */
   readonly reach?: ((folder: string) => Promise<unknown>) | undefined;
   readonly backedUp: (keyId: Uint8Array) => void;
@@ -48,7 +50,8 @@ export class BackupKeeper implements Disposable {
   /** The ids (in hex) of the keys whose backups and manifests wait to be checked. */
   readonly #queue = new Set<string>();
   /**
-   * The last seen result of `revisionOf` for each key id in hex. A key is queued when that result changes.
+   * For each key id in hex, the key's attributes and sharings when they were last seen, as the string that
+   * `revisionOf` returns. A key is queued when that string changes.
    */
   readonly #revisions = new Map<string, string>();
   #folderError: string | undefined;
@@ -97,8 +100,8 @@ export class BackupKeeper implements Disposable {
     await new Promise<void>((resolve) => {
       timer = clock.after(1_000, () => {
         if (folder === this.#probedFolder) this.#folderError ??= 'it does not answer';
-        // The check can also time out because this process is busy. So treat the mount as hanging only if the
-        // folder was already failing, and an earlier check has still not finished.
+        // One timeout may only mean that this process is busy. So treat the mount as hanging only if `isLate`
+        // is true: the folder was already failing, and an earlier check had still not finished.
         if (isLate) manifestsOf(store).hanging = folder;
         this.#report();
         resolve();
@@ -124,9 +127,9 @@ export class BackupKeeper implements Disposable {
   }
 
   /**
-   * Detects settings that may name an outdated recovery key: this party has recovered its shares from backups
-   * that were encrypted to a different one. No backups are written while this conflict lasts. Returns a
-   * message that explains the conflict, or undefined if there is none.
+   * Detects that the settings may name an outdated recovery key. The sign is that this party has recovered
+   * its shares from backups that were encrypted to another recovery key. No backups are written while this
+   * conflict lasts. Returns a message that explains the conflict, or undefined if there is none.
    */
   whyReplaced(): string | undefined {
     const { store, backups } = this.#options.context;

@@ -32,8 +32,8 @@ export class Backups {
   }
 
   /**
-   * Throws `CONFIG` unless `recipient` is the recovery key in the settings. The owner of `recipient` can
-   * decrypt the backup, so accepting any other recovery key could give the share away.
+   * Throws `CONFIG` unless `recipient` is the public recovery key in the settings. Whoever has the matching
+   * private key can decrypt the backup. So accepting any other recovery key could give the share away.
    */
   check({ recipient }: Pick<BackupTarget, 'recipient'>): void {
     const recipientFingerprint = fingerprint(recipient);

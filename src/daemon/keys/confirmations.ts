@@ -1,7 +1,7 @@
 /**
  * Passes the confirmations of sharings between parties (docs/security/protocol.md §9). A confirmation proves
- * that all parties of a new sharing have stored their shares. A party keeps its old share until it has this
- * proof.
+ * that all parties of a new sharing have stored their shares. A sharing with this proof is *confirmed*. A
+ * party keeps its old share until the new sharing is confirmed.
  *
  * A party that was disconnected during a refresh or resharing may have missed the confirmation. It asks its
  * peers with an `unconfirmed` message. Any peer can answer with a `certificate` message, which contains the
@@ -31,19 +31,19 @@ type ConfirmationsContext = Pick<
 const ANSWER_MILLIS = 10_000;
 
 /**
- * Whether this party still lacks the confirmation of any sharing of the key. `successors` are the new
- * sharings of interrupted resharings. They count too, even if this party has no share of them.
+ * Whether at least one sharing of the key is not confirmed yet. That includes the `successors`: unconfirmed
+ * sharings that this party helped to create in a resharing, but of which it gets no share.
  */
 const lacksConfirmation = ({ sharings, successors }: ListedKey): boolean =>
   successors.length > 0 || sharings.some(({ confirmed }) => !confirmed);
 
 /**
- * Whether a sharing that a peer has sent (the second parameter) removes this party from the key. That sharing
- * must be newer than every confirmed sharing that is stored here.
+ * Whether the sharing that a peer has sent (the second parameter) removes this party from the key's holders.
+ * The sharing must not list this party, and must be newer than every confirmed sharing that is stored here.
  *
- * The sharing must also have a `history`, because only then can its id (`shid`) be recomputed from its
- * fields. A confirmation proves only that id, and this party has no copy of the sharing to compare with. So
- * without a `history`, the peer could attach false parties or a false epoch to a real confirmation.
+ * The sharing must also have a `history`, which sharings from version 0.1.0 lack. A confirmation proves only
+ * the id of a sharing (`shid`). With a `history`, that id can be recomputed from the other fields, so they
+ * are proved too. Without it, the peer could attach false parties or a false epoch to a real confirmation.
  */
 const removesThisParty = (
   { sharings }: StoredKey,
@@ -64,8 +64,8 @@ export class Confirmations {
    */
   readonly #openQuestions = new Set<string>();
   /**
-   * For each key id in hex, the peers that have asked this party for a confirmation. The value for a peer is
-   * the id of this party's last confirmed sharing at the time of the question.
+   * For each key id in hex, the peers that have asked this party for a confirmation. Each peer is mapped to
+   * the id of the last confirmed sharing that this party had when the peer asked.
    */
   readonly #askingPeers = new Map<string, Map<PartyName, string | undefined>>();
   /**
@@ -96,8 +96,9 @@ export class Confirmations {
   }
 
   /**
-   * Handles a peer's request for a confirmation. Answers if the last confirmed sharing here has an epoch of
-   * at least `above`. Also remembers the peer, so that {@link changed} can send it the next confirmation.
+   * Handles a peer's request for a confirmation. `above` is the lowest epoch that the peer wants. Answers
+   * only if this party's last confirmed sharing has at least that epoch. Also remembers the peer, so that
+   * {@link changed} can send it the next confirmation.
    */
   asked(from: PartyName, { key, above }: ControlBody<'unconfirmed'>): void {
     const { store } = this.#context;
@@ -149,8 +150,9 @@ export class Confirmations {
 
   /**
    * Verifies a confirmation from a peer, and returns a function that applies it. Returns undefined if the
-   * confirmation is invalid, is already stored, or is for a sharing that this party does not know. While
-   * `keys forget` runs, an unknown sharing is accepted if it removes this party.
+   * confirmation is invalid, is already stored, or is for a sharing that this party does not know. There is
+   * one exception while `keys forget` runs: an unknown sharing is then accepted if it removes this party from
+   * the key's holders.
    */
   #actionFor(
     from: PartyName,
@@ -220,9 +222,12 @@ export class Confirmations {
   #ask(peer: PartyName, key: ListedKey): void {
     const { keyId } = key;
     const { confirmed, sharing } = inForce(key);
-    // `above` is the lowest epoch to ask for. It is normally the epoch after the confirmed sharing. But two
-    // sharings can have the same epoch. So while a confirmation is missing, ask for the confirmed sharing's
-    // epoch too. If no sharing is confirmed, start at the oldest stored one.
+    // `above` is the lowest epoch for which the peer should send a confirmation:
+    //
+    // - Normally it is one more than the epoch of the confirmed sharing.
+    // - If another sharing still lacks its confirmation, it is the epoch of the confirmed sharing. The two
+    //   sharings may have the same epoch.
+    // - If no sharing is confirmed, it is the lowest epoch that is stored here.
     const above = confirmed
       ? sharing.epoch + (lacksConfirmation(key) ? 0 : 1)
       : key.sharings.at(-1)!.sharing.epoch;
@@ -236,7 +241,7 @@ export class Confirmations {
 
   /**
    * Runs `act` with an exclusive lock on the key. If another operation has reserved the key, `act` is
-   * skipped, and this party asks for the confirmation again when that operation ends.
+   * skipped. When that operation is over, {@link ended} asks for the confirmation again.
    */
   async #withExclusiveLock(keyId: Uint8Array, act: () => void): Promise<void> {
     const { locks, self, signal } = this.#context;

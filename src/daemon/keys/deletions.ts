@@ -47,14 +47,15 @@ interface DeletionQuestion {
 export class Deletions implements Disposable {
   readonly #context: DeletionsContext;
   readonly #failed: (error: MpcError) => void;
-  /** The open questions, keyed by key id in hex. */
+  /** The questions whose answers are still being collected, by key id in hex. */
   readonly #questions = new Map<string, DeletionQuestion>();
   readonly #condition = new Condition();
   #timer: Disposable | undefined;
 
   /**
-   * Checks for keys to erase immediately, and then every hour while any deletion is pending. Calls `failed`
-   * with the reason when a key's waiting period is over, but its shares cannot be erased.
+   * Checks immediately whether there are keys to erase, and then every hour while any deletion is in
+   * progress. Calls `failed` with the reason if a key's waiting period is over, but its shares cannot be
+   * erased.
    */
   constructor(context: DeletionsContext, failed: (error: MpcError) => void) {
     this.#context = context;
@@ -62,7 +63,7 @@ export class Deletions implements Disposable {
     this.#checkDeletions();
   }
 
-  /** Called when `peer` connects. Sends it the open questions, and checks the pending deletions again. */
+  /** Called when `peer` connects. Sends it the current questions, and checks again for keys to erase. */
   linkUp(peer: PartyName): void {
     for (const { message, peers } of this.#questions.values())
       if (peers.includes(peer)) this.#context.post(peer, 'deletion', message);
@@ -71,15 +72,19 @@ export class Deletions implements Disposable {
 
   /**
    * Answers a peer that asks whether the waiting period of a deleted key is over. `at` is the end of the
-   * period according to the peer. If this party has already erased its share, it only compares `at` with its
-   * own clock.
+   * period according to the peer. The answer is one of these:
+   *
+   * - `kept`: the key is not deleted at this party.
+   * - `agreed`: by this party's clock, `at` has passed. If this party still has the key, its own waiting
+   *   period is over too.
+   * - `early`: the period is not over yet.
    */
   asked(from: PartyName, { id, key, at }: ControlBody<'deletion'>): void {
     const { store, clock, post } = this.#context;
     const [stored] = store.list([key]);
     const now = clock.now();
-    // `store.list` leaves out damaged keys. So if the key is missing and some key is damaged, this party
-    // cannot tell whether it has erased the key. It then objects by answering `kept`.
+    // `store.list` leaves out damaged keys. So if any stored key is damaged, a missing key may be the damaged
+    // one rather than an erased one. To be safe, answer `kept` in that case.
     const isUnknown = stored === undefined && store.faults.length > 0;
     const isOver = now.getTime() >= at && (stored === undefined || isDeletionDue(stored.terms, now));
     const isKept = isUnknown || (stored !== undefined && !isDeleted(stored));
@@ -100,11 +105,11 @@ export class Deletions implements Disposable {
   }
 
   /**
-   * Erases this party's shares of a key. `by` says who agreed: the operator, or the listed peers.
+   * Erases this party's shares of a key. `by` says who agreed: the operator, or the listed peers. Throws
+   * `USAGE` if the waiting period is not over by this party's clock.
    *
-   * Throws `USAGE` if the waiting period is not over by this party's clock. `isAbandoned` skips that check.
-   * It is for a key that was recovered from a backup, and that no other holder shares with this party any
-   * more.
+   * `isAbandoned` skips the check of the waiting period. It is set for a key that was recovered from a
+   * backup, if all other holders deny that they hold the key together with this party.
    */
   async erase(
     { keyId, terms: attributes }: ListedKey,
@@ -150,11 +155,12 @@ export class Deletions implements Disposable {
   }
 
   /**
-   * Asks the other holders, and erases the shares if none of them objects and one of these conditions is met:
+   * Asks the other holders, and erases the shares if no holder objects and enough of them agree. Either of
+   * these is enough:
    *
    * - The peers that agree form a quorum without this party.
-   * - All other holders agree, and this party approved the deletion itself. A party that knows of the
-   *   deletion only through a recovery from backups needs the quorum.
+   * - All other holders agree, and this party approved the deletion itself. This case does not apply if this
+   *   party learned of the deletion only in a recovery from backups.
    */
   async #eraseIfAgreed(key: ListedKey): Promise<void> {
     const { self, store, keys, random, signal } = this.#context;

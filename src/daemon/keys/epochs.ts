@@ -18,8 +18,8 @@ type EpochClaim = ControlBody<'epochs'>['keys'][number];
 type EpochRange = EpochClaim['held'];
 
 /**
- * Limits the claims that are stored per peer. Once a peer has this many, its further claims are stored only
- * for keys that this party has.
+ * Limits the claims about keys that this party does not have. Such a claim is dropped if this many claims of
+ * the same peer are already stored.
  */
 const MAX_UNKNOWN = 1_000;
 
@@ -38,7 +38,8 @@ export interface StaleShare {
 export class Epochs {
   readonly #context: EpochsContext;
   /**
-   * The peers' claims that did not match this party's shares on arrival, by peer and then by key id in hex.
+   * The peers' claims, by peer and then by key id in hex. A claim is stored only if it did not match this
+   * party's shares when it arrived.
    */
   readonly #claims = new Map<PartyName, Map<string, EpochRange>>();
   /** The key names that came with the claims in `#claims`, by peer and then by key id in hex. */
@@ -83,8 +84,8 @@ export class Epochs {
 
   /**
    * Handles a peer's `epochs` message. For each key whose epochs do not match, replies with this party's own
-   * epochs. Otherwise the peer might never learn of the mismatch: this party announces a key only to the
-   * parties that it knows as holders, and it may not have the key at all.
+   * epochs. Without a reply, the peer might never learn of the mismatch. For example, a party that has lost a
+   * key sends no claim for that key by itself.
    */
   received(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
     const claims = this.#claims.get(peer) ?? new Map<string, EpochRange>();
@@ -215,9 +216,9 @@ const isInUse = (key: ListedKey): boolean => !isPending(inForce(key)) && key.ter
 function epochRangeOf(key: ListedKey | undefined): EpochRange {
   if (key === undefined) return null;
   const epochs = key.sharings.map(({ sharing }) => sharing.epoch);
-  // A share that was recovered from a backup may come from a failed refresh, unless all holders are known to
-  // have stored that sharing (`confirmed`). Its epoch could then be higher than the real one, and the other
-  // holders would look stale. So report 0 as the oldest epoch.
+  // A recovered backup may contain a share from a refresh that later failed. The epoch of that share is
+  // higher than the epoch in use, so the other holders would wrongly look stale. To prevent that, report 0 as
+  // the oldest epoch. This is not needed if all holders are known to have stored the sharing (`confirmed`).
   const { confirmed, origin } = inForce(key);
   return { oldest: origin === 'backup' && !confirmed ? 0 : Math.min(...epochs), newest: Math.max(...epochs) };
 }
@@ -228,8 +229,8 @@ function epochClaimOf(key: ListedKey): EpochClaim {
 }
 
 /**
- * Whether all shares in the range `one` are older than the oldest share in the range `other`. Having no share
- * counts as older.
+ * Whether all shares in the range `one` are older than the oldest share in the range `other`. Also true if
+ * `one` has no share and `other` has one.
  */
 const isBehind = (one: EpochRange, other: EpochRange): boolean =>
   other !== null && (one?.newest ?? -1) < other.oldest;

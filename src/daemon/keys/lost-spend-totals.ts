@@ -3,7 +3,7 @@
  * party has signed in the last 24 hours. The party needs them to enforce daily limits.
  *
  * Every request that the party signed was also signed by some of its peers, and is included in their spend
- * totals. So the peers' totals give an upper bound for the lost ones.
+ * totals. So once enough peers have sent their totals, the sum is an upper bound for the lost ones.
  */
 import type { SpendEntry } from '../../approvals/spend-entries.js';
 import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
@@ -29,9 +29,9 @@ function smallestQuorumSize(node: PolicyNode): number {
 export interface LostSpendTotals {
   readonly entries: readonly SpendEntry[];
   /**
-   * The peers whose spend totals are still needed. The peers that have not answered are needed if they form a
-   * quorum with this party. Such a quorum could have signed requests that appear in none of the totals
-   * received so far.
+   * The peers whose spend totals are still needed. If the peers that have not answered form a quorum with
+   * this party, they are all needed: that quorum could have signed requests that appear in none of the totals
+   * received so far. The list is empty once the peers named with `backup recover --trust` have all answered.
    */
   readonly awaited: readonly PartyName[];
 }
@@ -43,9 +43,10 @@ export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): 
   const sharings = keys.map((key) => inForce(key).sharing);
   const hasAnswered = (name: PartyName): boolean => Object.hasOwn(recoveryRecord.sums, name);
   const awaited = new Set<PartyName>();
-  // Each request that this party signed appears in the totals of at least `witnesses` of the peers that have
-  // answered. The sum of their totals therefore counts the request at least that many times. So the sum is
-  // still an upper bound after a division by `witnesses`.
+  // Adding up the peers' totals counts a request once for each peer that signed it. Each lost request was
+  // signed by at least `witnesses` of the peers that have answered. So the sum can be divided by `witnesses`,
+  // and is still an upper bound. For example, with a policy of 3 of 3 and answers from both peers, each
+  // request is counted twice.
   let witnesses = Number.POSITIVE_INFINITY;
   for (const { parties, policy } of sharings) {
     // This party never answers itself, so `silent` includes this party.

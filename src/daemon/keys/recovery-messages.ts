@@ -20,8 +20,8 @@ export const MAX_ASKED = 200;
 export const MAX_REPORTED = 512;
 
 /**
- * The maximum number of entries in an answer with spend totals. An entry is the amount that one rule has
- * counted in one time slot.
+ * The maximum number of entries in an answer with spend totals. An entry is the amount that was signed under
+ * one approval rule in one time slot.
  */
 export const MAX_SPEND_ENTRIES = 1_000;
 
@@ -60,7 +60,9 @@ export const RECOVERY_SCHEMAS = {
              */
             z.strictObject({ terms: attributesSchema, shid: bytesField(32), since: dateField }),
           ]),
-          /** The ids of the sender's sharings of the key that it is willing to use with the receiver. */
+          /**
+           * The ids of the sharings that the sender has, and is willing to use together with the receiver.
+           */
           sharings: z.array(bytesField(32)).max(MAX_REPORTED).exactOptional(),
           /**
            * The highest epoch for which the sender has a confirmation: the proof that all holders have stored

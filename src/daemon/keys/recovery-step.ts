@@ -1,18 +1,19 @@
 /**
  * Decides the next step for a key that this party has recovered from a backup (docs/security/protocol.md
- * §12). The backup may be outdated, so the key is blocked until the reports of its other holders allow its
- * release.
+ * §12). The backup may be outdated, so the key is blocked at first. Each other holder sends a *report* of
+ * what it knows about the key. If the reports allow it, the key is *released*, and can sign again.
  *
- * A report cannot be verified. So a single holder must not be able to do more than delay the recovery. A
- * change needs the same report from a quorum that does not include this party, or from the holders that the
- * operator trusts (`backup recover --trust`).
+ * A report cannot be verified, so one dishonest holder must at most be able to delay the recovery. This party
+ * therefore believes a reported change only if it comes from a quorum of other holders, or from the holders
+ * that the operator trusts (`backup recover --trust`).
  *
- * Terms in this file:
+ * Other terms in this file:
  *
  * - The *attributes* of a key are its name, message types and state. Their `number` rises with each change.
  * - A *manifest* is a file beside the backups that records the attributes. It is signed with a share.
  * - A sharing is *confirmed* if there is proof that all its holders have stored their shares.
  * - The sharing *in force* is the one that this party currently uses.
+ * - The *stage* says where the stored attributes come from. See `STAGES` in src/party/backups/losses.ts.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -32,9 +33,9 @@ export interface RecoveryEvidence {
   readonly key: StoredKey;
   readonly stage: RecoveryStage;
   /**
-   * The reports of the peers. A peer's report is included only after the peer has also sent all the key
-   * freezes and approver suspensions that it knows of. Otherwise this party could release a frozen key, and
-   * sign with it.
+   * The reports of the peers. A peer's report is included only after that peer has also sent all key freezes
+   * and approver suspensions that it knows of. Otherwise this party could release a key before it learns that
+   * the key is frozen.
    */
   readonly reports: ReadonlyMap<PartyName, RecoveryReport>;
   readonly trusted: readonly PartyName[];
@@ -70,10 +71,10 @@ const witnessesOf = (evidence: RecoveryEvidence): PartyName[] =>
   });
 
 /**
- * Returns the step for the stage `outdated`, in which the stored attributes come from the manifest of a
- * sharing that is not in force. The step accepts these attributes, because other holders have reported the
- * same ones. The manifest's `number` may be forged, so it is capped at the highest number that those holders
- * report.
+ * Returns the step for the stage `outdated`. In that stage, the stored attributes come from a manifest that
+ * was signed with a share of another sharing than the one in force. `nextStep` calls this function only after
+ * other holders have reported the same attributes, so the step accepts them. But the manifest's `number` may
+ * be forged, so the step caps it at the highest number that those holders report.
  */
 function witnessedAttributes(evidence: RecoveryEvidence): RecoveryStep {
   const { terms: attributes } = evidence.key;
@@ -82,7 +83,7 @@ function witnessedAttributes(evidence: RecoveryEvidence): RecoveryStep {
   return { do: 'take', terms: { ...attributes, number: Math.min(attributes.number, highest) }, parties };
 }
 
-/** Whether all other holders say that they do not share the key with this party. */
+/** Whether all other holders deny that they hold the key together with this party. */
 export const isAbandoned = (evidence: RecoveryEvidence): boolean =>
   holdersOf(evidence).every((peer) => {
     const held = evidence.reports.get(peer)?.held;
@@ -97,8 +98,8 @@ const holdersOf = ({ self, key }: RecoveryEvidence): PartyName[] =>
 function attributesOf({ key, reports }: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
   const { held, unverified, confirmed } = reports.get(peer) ?? {};
   const { sharing, confirmation } = inForce(key);
-  // Ignore the attributes of a peer that is itself recovering, and has only an earlier sharing than this
-  // party. That peer only repeats its manifest, which was signed with an old share.
+  // Ignore the attributes of a peer that is recovering too, if its newest confirmed sharing is older than
+  // this party's. Such a peer knows the attributes only from a manifest that was signed with an old share.
   const isOutdated = unverified && confirmation && sharing.history && (confirmed ?? -1) < sharing.epoch;
   return typeof held === 'object' && !isOutdated ? held.terms : undefined;
 }
@@ -111,7 +112,8 @@ const hasSharing = ({ reports }: RecoveryEvidence, peer: PartyName, { shid }: Sh
 
 /**
  * Whether `peers` satisfy the key's signing policy. If no sharing is confirmed, this party cannot tell which
- * of its stored sharings is the right one. The peers must then satisfy the policy of each.
+ * of its stored sharings is the right one. The peers must then satisfy the signing policies of all these
+ * sharings.
  */
 function satisfyPolicy({ key }: RecoveryEvidence, peers: readonly PartyName[]): boolean {
   const candidates = inForce(key).confirmed ? [inForce(key)] : key.sharings;
@@ -126,8 +128,8 @@ function trustedAmong({ trusted, reports }: RecoveryEvidence, parties: readonly 
 
 /**
  * Whether this party can believe something that all peers in `group` report. The group must either satisfy
- * the signing policy, or contain all trusted holders. A trusted holder that does not know the attributes need
- * not be in the group.
+ * the signing policy, or contain all trusted holders. A trusted holder that does not know the key's
+ * attributes may be missing from the group.
  */
 function isCredible(evidence: RecoveryEvidence, group: readonly PartyName[]): boolean {
   const voting = trustedAmong(evidence, holdersOf(evidence)).filter(
@@ -143,8 +145,9 @@ const isAhead = ({ key, reports }: RecoveryEvidence, peer: PartyName): boolean =
   (reports.get(peer)?.confirmed ?? -1) > key.sharings.at(-1)!.sharing.epoch;
 
 /**
- * Returns the newest sharing that this party and its trusted peers can use together. Returns undefined if
- * there is none, or if they can already use the sharing in force.
+ * Returns the newest sharing of which this party and its trusted peers have enough shares to sign. Returns
+ * undefined if there is none, or if they can already sign with the sharing in force. Also returns undefined
+ * if a trusted peer is ahead (see `isAhead`).
  */
 function commonSharing(evidence: RecoveryEvidence): Sharing | undefined {
   const { self, key, reports } = evidence;
@@ -171,13 +174,16 @@ function commonSharing(evidence: RecoveryEvidence): Sharing | undefined {
 }
 
 /**
- * Returns the attributes that `peer` reports, if they are newer than the stored ones. They are newer in these
- * cases:
+ * Returns the attributes that `peer` reports, if they are newer than the stored ones. The reported attributes
+ * count as newer in these cases:
  *
  * - This party has no reliable attributes.
- * - Their `number` is higher.
- * - Their `number` is the same, and they have a name while the stored ones have none. A recovered key is
- *   stored without its name if another key already has that name.
+ * - The reported `number` is higher.
+ * - The numbers are equal, and only the reported attributes have a name. This happens because a recovered key
+ *   is stored without its name if another key already has that name.
+ *
+ * In the stage `agreed`, this party has approved new attributes since the recovery, so no report counts as
+ * newer.
  */
 function newerAttributesFrom(evidence: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
   const { key, stage, clock } = evidence;
@@ -221,8 +227,9 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
     return `${peer} reports that ${self} is not a holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
   if (isAhead(evidence, peer))
     return `${peer} reports newer shares; recover the newest backups, or run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}`;
-  // If the sharing is not confirmed, anybody could have forged it and its manifest. So the stored attributes
-  // then do not override the report of a holder that is not recovering, even if their `number` is higher.
+  // Normally only newer attributes are a conflict. But anybody could have forged an unconfirmed sharing and
+  // its manifest, including a high `number`. So with such a manifest, any different attributes are a
+  // conflict, unless the peer is recovering too.
   const reportTakesPrecedence =
     stage === 'unverified' && !inForce(key).confirmed && !reports.get(peer)?.unverified;
   const attributes = reportTakesPrecedence
@@ -232,7 +239,7 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
   const allowsDefaults =
     attributes.state === 'enabled' && key.terms.kinds.every((kind) => attributes.kinds.includes(kind));
   // In the stage `single`, the key came from one backup file without a manifest, and has default attributes.
-  // A peer that allows at least as much as those defaults does not conflict with them.
+  // There is no conflict if the peer's attributes allow everything that the defaults allow.
   if (stage === 'single' && allowsDefaults) return undefined;
   return `${peer} reports other attributes (${textOf(attributes)}), and too few holders confirm them; run \`ecdsa-mpc keys terms\` at ${peer}`;
 }
@@ -252,9 +259,9 @@ function whyNotReleased(evidence: RecoveryEvidence): string | undefined {
   if (silent.length > 0 && !satisfyPolicy(evidence, sharers) && trustedAmong(evidence, holders).length === 0)
     return noAnswer;
 
-  // Supporters are the holders whose reports agree with the key as it is stored here. They can overrule an
-  // objection. A peer that is itself recovering is not a supporter, because its manifest may be as outdated
-  // as this party's.
+  // Supporters are the holders whose reports agree with the key as it is stored here. Enough supporters can
+  // overrule another holder's objection. A peer that is recovering too is not a supporter, because its
+  // manifest may be as outdated as this party's.
   const witnesses = witnessesOf(evidence);
   const supporters = witnesses.filter(
     (peer) => sharers.includes(peer) && !reports.get(peer)!.unverified && !objections.get(peer),

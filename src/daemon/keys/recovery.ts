@@ -2,13 +2,15 @@
  * Completes this party's recovery from backups with the help of its peers, and helps the peers with their own
  * recoveries (docs/security/protocol.md §12). A recovering party asks for two things:
  *
- * - A report on each recovered key, with its sharings and attributes (name, message types and state). The
- *   backup may be outdated, so the key is blocked until `recovery-step.ts` releases it. A peer's report
- *   counts only after the peer has sent all its statements: signed decisions such as freezes. Otherwise this
- *   party could release a frozen key, and sign with it.
- * - The spend totals: the amounts signed in the last 24 hours, which count against daily limits. Every party
- *   with a new state folder asks for them, because the folder may replace a lost one. Spend totals can only
- *   restrict signing, so a peer's answer is accepted without support from other peers.
+ * - A *report* on each recovered key, with its sharings and attributes (name, message types and state). The
+ *   backup may be outdated, so the key is blocked until `recovery-step.ts` accepts the reports and *releases*
+ *   it.
+ * - The *spend totals*: the amounts signed in the last 24 hours, which count against daily limits. Every
+ *   party with a new state folder asks for them, because the folder may replace a lost one. False totals can
+ *   only restrict signing, so each peer's totals are accepted as they are.
+ *
+ * A peer's report counts only after the peer has sent all its *statements*, which are signed decisions such
+ * as freezes. Otherwise this party could release a key before it learns that the key is frozen.
  */
 import { equalBytes, fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
@@ -45,8 +47,8 @@ export class Recovery {
   /** For each key id in hex, the id of this party's current sharing when it last asked for reports. */
   readonly #sharingWhenAsked = new Map<string, string>();
   /**
-   * For each key id in hex, the peers that have asked about the key. The value for a peer is the last report
-   * that it was sent, as JSON. A peer gets a new report whenever the report changes.
+   * For each key id in hex, the peers that have asked about the key. Each peer is mapped to the last report
+   * that this party sent it, as JSON. Whenever the report changes, the peer gets the new one.
    */
   readonly #askingPeers = new Map<string, Map<PartyName, string>>();
   /** The peers that were asked for their spend totals and have not answered yet. */
@@ -54,8 +56,8 @@ export class Recovery {
   /** The peers that have sent all their statements. */
   readonly #peersWithAllStatements = new Set<PartyName>();
   /**
-   * The ids of the recovered keys that cannot get their name yet, because another key still has that name.
-   * Each is stored under the id (in hex) of that other key.
+   * The recovered keys that cannot get their name yet, because another key still has that name. Maps the id
+   * (in hex) of the key that has the name to the id of the key that waits for it.
    */
   readonly #awaitingName = new Map<string, Uint8Array>();
   /**
@@ -156,15 +158,18 @@ export class Recovery {
   /** Handles the spend totals that `peer` has sent. Only one answer per peer is accepted. */
   spendTotalsReceived(peer: PartyName, { sums: spendTotals }: ControlBody<'remembered'>): void {
     if (!this.#askedForSpendTotals.delete(peer)) return;
-    // An amount counts for one day after its `until`. Cap `until`, so that a peer cannot make an amount count
-    // for longer than {@link SPEND_TOTALS_MILLIS} after the recovery.
+    // An amount counts against daily limits until one day after its time `until`. Cap `until`, so that a peer
+    // cannot make an amount count for longer than {@link SPEND_TOTALS_MILLIS} after the recovery.
     const latest = this.#recoveryState.folder!.at + SPEND_TOTALS_MILLIS - 86_400_000;
     const entries = spendTotals.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
     this.#recoveryState.recordPeerSpendTotals(peer, entries);
     this.#useSpendTotals();
   }
 
-  /** Whether the key was recovered, and all of its other holders deny that they share it with this party. */
+  /**
+   * Whether the key was recovered, and all of its other holders deny that they hold it together with this
+   * party.
+   */
   isAbandoned(keyId: Uint8Array): boolean {
     const evidence = this.#evidenceOn(keyId);
     return evidence !== undefined && isAbandoned(evidence);
@@ -216,9 +221,10 @@ export class Recovery {
     const id = printId(keyId);
     const key = this.#recoveryState.isRecovering(id) ? this.#stored(keyId) : undefined;
     if (key === undefined) return undefined;
-    // Ignore the report of a peer that has sent a freeze which this party cannot verify. The freeze may be
-    // genuine, but signed by an approver who has since been removed. The report could then release a key that
-    // should be frozen. There is no such risk if an approver's freeze already blocks the key here.
+    // Ignore the report of a peer that has sent a freeze which this party cannot verify. Such a freeze may
+    // still be genuine: its approver may have been removed from the approval policy since. Using the report
+    // could then release a key that should be frozen. There is no such risk if an approver's freeze already
+    // blocks the key at this party.
     const isReportUsable = (peer: PartyName): boolean =>
       this.#peersWithAllStatements.has(peer) &&
       (freezesOf(this.#context.store).byApprovers(id).length > 0 ||
@@ -235,8 +241,9 @@ export class Recovery {
   }
 
   /**
-   * Returns the next step. If that step would give the key a name that another key has, returns a `wait` step
-   * instead. The exception is when the other key is about to lose the name (see `#isOutdated`).
+   * Returns the next step of the key's recovery. If that step would give the key a name that another key has,
+   * returns a `wait` step instead. But there is no need to wait if the other key is about to lose the name
+   * (see `#isOutdated`).
    */
   #stepOf(evidence: RecoveryEvidence): RecoveryStep {
     const step = nextStep(evidence);
@@ -257,10 +264,7 @@ export class Recovery {
           .find((each) => each.terms.name === name && !equalBytes(each.keyId, keyId));
   }
 
-  /**
-   * Whether the key is being recovered too, and its next step replaces its name with the one that its holders
-   * report.
-   */
+  /** Whether the key is being recovered, and the next step of that recovery changes its name. */
   #isOutdated({ keyId, terms: attributes }: ListedKey): boolean {
     const evidence = this.#evidenceOn(keyId);
     const step = evidence && nextStep(evidence);

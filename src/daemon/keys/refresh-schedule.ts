@@ -1,14 +1,13 @@
 /**
- * Implements the setting `refreshEvery`. A key is *due* when its shares are older than the period in that
- * setting. The daemon then requests a refresh. This is an ordinary request, on which each party decides as
- * usual.
+ * Implements the setting `refreshEvery`. A key is *due* when its shares are older than the *period*, which is
+ * the value of that setting. The daemon then requests a refresh. This is an ordinary request, on which each
+ * party decides as usual.
  *
- * Keys whose refresh needs approvers go into one request, and the other keys go into a second request. At
- * most one request of each sort is open at a time. A key is left out if a holder's approval policy denies its
- * refresh.
+ * Keys whose refresh needs approvers go into one request, and the other keys go into a second request. This
+ * party has at most one unfinished request of each sort. A key is left out if a holder's approval policy
+ * denies its refresh.
  *
- * The wall clock is used only to determine which keys are due. Pauses use the monotonic clock, and no timer
- * is longer than a minute.
+ * The wall clock decides only which keys are due. All pauses use the monotonic clock.
  */
 import { asMpcError, type MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
@@ -30,8 +29,8 @@ const CHECK_MILLIS = { least: 200, most: 60_000 } as const;
 
 /**
  * The holders of a key take turns in the order of their names, so that they do not all request the same
- * refresh. Each holder waits this much longer than the previous one. That is enough time for the previous
- * holder's request to arrive.
+ * refresh. Each holder waits this much longer than the previous one, so that the previous holder's request
+ * has time to arrive. If a quarter of the period is shorter, that is used instead.
  */
 const TURN_MILLIS = 3_000;
 
@@ -61,13 +60,16 @@ export interface RefreshScheduleOptions {
     keys: readonly string[],
     failed: (key: string, reason: string) => void,
   ) => Promise<unknown>;
-  /** Returns the ids of the keys whose shares an open request of some holder is already about to replace. */
+  /**
+   * Returns the ids of the keys for which a holder has already requested new shares, in a request that has
+   * not finished.
+   */
   readonly underWay: () => ReadonlySet<string>;
   /** Whether `peer` has no share of the key that matches this party's share. */
   readonly differs: (peer: PartyName, key: string) => boolean;
   /**
-   * Returns the reason why some holder could not write a new backup after a refresh of the key, or undefined
-   * if there is none.
+   * Returns the reason why some holder might not get a new backup after a refresh of the key, or undefined if
+   * there is none.
    */
   readonly whyNoBackups: (key: ListedKey) => string | undefined;
   readonly warn: (reason: string) => void;
@@ -105,12 +107,13 @@ export class RefreshSchedule implements Disposable {
   /** The retry state of each key, by key id in hex. */
   readonly #retries = new Map<string, RefreshRetry>();
   /**
-   * For each key id in hex, the time since which the key has been due and nothing has prevented its refresh.
+   * For each key id in hex, the time at which the key became ready: it was due, and nothing prevented its
+   * refresh.
    */
   #readySince = new Map<string, number>();
   /**
-   * The ids of the keys whose refresh request is open and needs approvers. The refresh of other keys does not
-   * wait for that request.
+   * The ids of the keys in this party's unfinished refresh request that needs approvers. The refresh of keys
+   * that need no approvers does not wait for that request.
    */
   #awaitingApprovers = new Set<string>();
   #restUntil = 0;
@@ -189,18 +192,19 @@ export class RefreshSchedule implements Disposable {
     const { self, clock } = this.#options.context;
     const now = clock.millis();
     const underWay = this.#options.underWay();
-    // Include keys that are nearly due. Otherwise the approvers would get another request soon after this
-    // one.
+    // Include keys that are nearly due. Otherwise those keys would need a request of their own soon
+    // afterwards, and the approvers would be asked twice.
     const old = this.#keys().filter(
       (key) => this.#ageOf(key) >= 0.9 * period && !this.#awaitingApprovers.has(printId(key.keyId)),
     );
-    // Postpone the keys that another request is already refreshing. Otherwise, if that request failed, this
-    // party would immediately ask the same approvers again.
+    // Postpone the keys that another request is already refreshing. Otherwise, if the approvers rejected that
+    // request, this party would immediately ask them again.
     for (const key of old)
       if (underWay.has(printId(key.keyId))) this.#postpone(key, period / 30, period, false);
-    // One call handles only the keys that have the same holders as the first due key. So put first the keys
-    // that have waited longest for a retry. Otherwise keys that fail again and again could always come first,
-    // and keys with other holders would never be refreshed.
+    // Sort the keys by the time of their next attempt, so that keys which have just failed come last. The
+    // order matters, because one call handles only the keys that have the same holders as the first due key.
+    // Without sorting, a key that always fails could always be first, and keys with other holders would never
+    // be refreshed.
     const retryAt = (key: ListedKey): number => this.#retryOf(key)?.at ?? 0;
     const possible = old
       .filter((key) => now >= retryAt(key) && this.#whyCannotRefresh(key) === undefined)
@@ -406,6 +410,9 @@ export interface RefreshPreview {
    * to `preview`.
    */
   readonly keys: readonly { readonly deniedBy: readonly PartyName[]; readonly needsApprovers: boolean }[];
-  /** The holders that have an approval hook which decides on a request for many keys as a whole. */
+  /**
+   * The holders at which an approval hook decides on a request for many keys. Such a hook approves or rejects
+   * all of the keys together.
+   */
   readonly batchHooks: readonly PartyName[];
 }

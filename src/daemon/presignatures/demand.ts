@@ -8,12 +8,16 @@
 export const MIN_POOL_SIZE = 4;
 
 /**
- * The maximum size of a pool, with oblivious transfer (`ot`) and with Paillier encryption. With Paillier,
- * each presignature takes much more work, so fewer are created that might never be used.
+ * The maximum size of a pool, with oblivious transfer (`ot`) and with Paillier encryption. The limit is lower
+ * with Paillier, because each presignature then takes much more work, which is wasted if the presignature is
+ * never used.
  */
 export const MAX_POOL_SIZE = { ot: 128, paillier: 16 } as const;
 
-/** The maximum number of presignatures by which all pools together may exceed their minimum sizes. */
+/**
+ * Limits the growth of all pools together. The sum of their sizes may exceed the sum of their minimum sizes
+ * by at most this number.
+ */
 export const MAX_EXTRA_PRESIGNATURES = 512;
 
 /**

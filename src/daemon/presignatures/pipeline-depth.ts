@@ -40,8 +40,8 @@ export class PipelineDepth {
   readonly #self: PartyName;
   readonly #latencies: PeerLatencies;
   /**
-   * The duration of the last full batch. If the CPU is the bottleneck, batches take longer. The network then
-   * accounts for a smaller part of the duration, so the depth falls.
+   * The duration of the last batch of {@link MAX_BATCH_SIZE} presignatures. If the CPU is the bottleneck,
+   * batches take longer. The network then accounts for a smaller part of the duration, so the depth falls.
    */
   #lastBatchMillis = ASSUMED_BATCH_MILLIS;
 

@@ -1,11 +1,11 @@
 /**
  * The pools of precomputed presignatures, which exist in memory only (docs/security/protocol.md §8). There is
  * one pool for each *kind*, which is a combination of key and quorum. A *refill* creates new presignatures
- * for a pool.
+ * for a pool. A *session* is one run of a protocol among the parties of a quorum.
  *
  * Each presignature has an owner: the party that asked for its creation. Only the owner can choose the
- * presignature for a signature, so two signatures never use the same one. The other members of the quorum
- * *hold* their parts of the presignature on behalf of the owner.
+ * presignature for a signature, so two parties cannot choose the same one at the same time. The other members
+ * of the quorum *hold* their parts of the presignature on behalf of the owner.
  *
  * This folder stores and replenishes presignatures. `refiller.ts` creates them, `demand.ts` sizes each pool,
  * `pipeline-depth.ts` decides how many batches run in parallel, and `helped-kinds.ts` tracks what peers have
@@ -23,7 +23,7 @@ import { MAX_EXTRA_PRESIGNATURES, MIN_POOL_SIZE, PoolDemand } from './demand.js'
 
 /**
  * The maximum number of presignatures that this party holds for one peer. Above this limit, the oldest are
- * wiped. The peer is not told, and finds out when it tries to use them.
+ * wiped. The peer is not told, and finds out only when it tries to use a wiped presignature.
  */
 export const MAX_HELD = 2048;
 
@@ -147,9 +147,9 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Waits for running refills to put presignatures into an empty pool. Resolves when the pool is not empty,
-   * or when the refills are creating fewer than `count` presignatures. If `signal` is aborted, rejects with
-   * its reason.
+   * Waits for running refills to put presignatures into an empty pool. Resolves as soon as the pool has a
+   * presignature. Gives up and resolves too if fewer than `count` presignatures are being created. If
+   * `signal` is aborted, rejects with its reason.
    */
   refilled(kind: PresignatureTarget, count: number, signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.level(kind) > 0 || this.coming(kind) < count, signal);
@@ -157,8 +157,8 @@ export class PresignaturePool implements Disposable {
 
   /**
    * Returns a semaphore that lets at most `maxSessions` sessions create presignatures of this kind at a time.
-   * The requests that queue up in the meantime can then share one session, which halves the cost of each
-   * presignature.
+   * Signing requests queue up while they wait for the semaphore, and can then be served together by one
+   * session. That halves the cost of each presignature.
    *
    * Enter the semaphore immediately, because a later call of this method may discard an unused semaphore.
    */
@@ -228,8 +228,8 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Adds presignatures that this party owns to their pool. The pool becomes responsible for disposing them.
-   * If the pool has been removed in the meantime, wipes the presignatures.
+   * Adds presignatures that this party owns to the pool for `kind`. This object becomes responsible for
+   * disposing them. If that pool has been removed in the meantime, wipes the presignatures.
    */
   add(kind: PresignatureTarget, presignatures: readonly Presignature[]): void {
     const ready = this.#ownPools.get(kindName(kind));
@@ -296,7 +296,9 @@ export class PresignaturePool implements Disposable {
     for (const name of names) this.takeHeld(owner, name)?.[Symbol.dispose]();
   }
 
-  /** Wipes all presignatures whose quorum includes `peer`, because that peer has lost its parts of them. */
+  /**
+   * Wipes all presignatures whose quorum includes `peer`. Called when that peer has lost its parts of them.
+   */
   dropPeer(peer: PartyName): void {
     this.#drop(({ binding }) => binding.quorum.includes(peer));
   }

@@ -25,9 +25,9 @@ import { MAX_BATCH_SIZE, MAX_PIPELINE_DEPTH } from './pipeline-depth.js';
 import { kindName, MAX_HELD } from './pool.js';
 
 /**
- * Part of the work for a presignature needs no peer, and can be done while the daemon is idle. This is the
- * maximum number of presignatures of one kind for which that is done. The number is small because the work is
- * slow with Paillier encryption.
+ * Part of the work for a presignature needs no peer, and can be precomputed while the daemon is idle. For
+ * each kind, the daemon precomputes that part for at most this many presignatures. The number is small
+ * because the work is slow with Paillier encryption.
  */
 const MAX_PRECOMPUTED = 8;
 
@@ -35,9 +35,9 @@ const MAX_PRECOMPUTED = 8;
 const QUIET_MILLIS = 250;
 
 /**
- * Used instead of {@link QUIET_MILLIS} when a small refill is postponed (see `#isDue`). If a pool is busy
- * enough to grow, the average gap between its requests is shorter than this. So the refill does not start in
- * such a gap.
+ * Used instead of {@link QUIET_MILLIS} when `#isDue` postpones a small refill. In a pool that is busy enough
+ * to grow, the average gap between two signing requests is shorter than this. So an ordinary gap does not
+ * start the refill.
  */
 const LONG_QUIET_MILLIS = 5_000;
 
@@ -119,8 +119,9 @@ export class PoolRefiller implements Disposable {
   refillIfDue(): void {
     const { settings, pool, pipelineDepth, isUp, self } = this.#context;
     if (this.#shutdown.signal.aborted) return;
-    // Do this before the early return below, which can be taken for as long as a batch waits for a peer. If a
-    // refresh has erased a pairwise setup from the disk, that setup must not stay in memory all that time.
+    // `#dropUseless` must run before the early return below. That return is taken for as long as a batch
+    // waits for a peer. A pairwise setup that a refresh has erased from the disk must not stay in memory all
+    // that time.
     this.#dropUseless();
     if (settings.presignatures === undefined) this.#shrink();
     if ([...this.#own].some(({ quorum }) => pipelineDepth.of(quorum) <= this.#own.size)) return;
@@ -152,7 +153,7 @@ export class PoolRefiller implements Disposable {
     if (pipelineDepth.areFar(kind.quorum)) this.refillIfDue();
   }
 
-  /** Returns how many presignatures the pool lacks, not counting those that are already being created. */
+  /** Returns how many presignatures the pool will still lack after the running refills have finished. */
   #missing(kind: PresignatureTarget): number {
     const { pool, settings } = this.#context;
     return pool.size(kind, settings.presignatures) - pool.level(kind) - pool.coming(kind);
@@ -171,15 +172,14 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Whether a pool should be refilled now. Refilling takes CPU time away from signing, so a pool is normally
-   * refilled only when no operation is running. The pool must also be quiet, or more than three quarters
-   * empty. There are two exceptions:
+   * Whether a pool should be refilled now. Refilling takes CPU time away from signing, so normally two
+   * conditions must both be met: no operation is running, and the pool is quiet or more than three quarters
+   * empty. A refill can start earlier in two cases:
    *
-   * - A request has found the pool empty, so creating presignatures is the bottleneck. A full batch then
-   *   starts immediately, in parallel with the signing. If the pool is too small for a full batch, each
-   *   signing session creates its own presignatures instead.
-   * - The network delay between the parties is high. The CPU is then mostly idle, and a refill takes long. So
-   *   the refill starts as soon as the pool is half empty.
+   * - A request has found the pool empty, and the pool has room for a full batch. Creating presignatures is
+   *   then the bottleneck, so the batch runs in parallel with the signing.
+   * - The network delay between the parties is high, and the pool is at least half empty. With such a delay,
+   *   a refill takes long and the CPU is mostly idle.
    */
   #isDue(kind: PresignatureTarget): boolean {
     const { pool, pipelineDepth, settings, running, cluster } = this.#context;
@@ -198,9 +198,9 @@ export class PoolRefiller implements Disposable {
     )
       return true;
     if (!running.isIdle || this.#listeners.isBusy()) return false;
-    // Postpone a small refill, so that a later batch can be larger. With oblivious transfer (`ot`), a
-    // presignature costs several times as much alone as in a large batch. And a pool that has grown is likely
-    // to get more requests soon.
+    // Postpone a small refill of a pool that has grown. Such a pool is likely to get more requests soon, so a
+    // later batch can be larger. That saves work with oblivious transfer (`ot`), where a single presignature
+    // costs several times as much as one in a large batch.
     const hasGrown = settings.presignatures === undefined && size > MIN_POOL_SIZE;
     const canWait = isSmall && hasGrown && cluster.multiplication === 'ot';
     return pool.quietFor(kind) >= (canWait ? LONG_QUIET_MILLIS : QUIET_MILLIS) || 4 * level < size;
@@ -214,8 +214,9 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Resolves when this party has its parts of the named presignatures of `peer`. Also resolves when the parts
-   * cannot arrive any more: all batches that were unfinished for `peer` at the time of the call have ended.
+   * Waits until this party has its parts of the presignatures `names`, which `peer` owns. Only the batches
+   * that are already unfinished can deliver these parts, so the wait also ends when all of those batches have
+   * ended.
    */
   async waitUntilHeld(peer: PartyName, names: readonly Uint8Array[]): Promise<void> {
     const batches = this.#helpingFor(peer);
@@ -342,9 +343,9 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Creates presignatures for `owner`, together with the rest of the quorum. `begin` is passed only if this
-   * party is the owner, and asks the peers to start. It is called as soon as this party holds the key's lock
-   * in shared mode.
+   * Creates presignatures for `owner`, together with the rest of the quorum. The callback `begin` asks the
+   * peers to start, and is passed only if this party is the owner. It is called as soon as this party holds
+   * the key's lock in shared mode.
    */
   async #presign(
     owner: PartyName,

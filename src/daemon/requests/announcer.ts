@@ -1,8 +1,8 @@
 /**
- * Sends this party's requests to its peers. Each peer accepts only a limited number and total size of open
- * requests from this party: the quota. A request that exceeds the quota is held back. Held-back requests are
- * sent in order when the peer frees some quota, by reporting with an `ended` message that earlier requests
- * are over.
+ * Sends this party's requests to its peers. Each peer has a *quota* for this party: a limit on the number and
+ * total size of its open (unfinished) requests. A request that exceeds the quota is held back. When the peer
+ * reports with an `ended` message that earlier requests are over, quota becomes free, and held-back requests
+ * are sent.
  */
 
 import type { PartyName } from '../../core/errors.js';
@@ -24,15 +24,15 @@ const SLICE = 100;
 const SLICE_MILLIS = 20;
 
 /**
- * The part of the quota that requests which wait for approvers may not use. It stays free for requests that
- * need no approver.
+ * The part of the quota that is reserved for requests that need no approver. Requests that wait for approvers
+ * may not use it.
  */
 const RESERVE: RequestLoad = { count: 1_000, bytes: 2 * 1024 * 1024 };
 
 /**
  * Identifies a requester (a client or the operator) for the purpose of quotas. Each requester has two ids:
- * one for its requests that wait for approvers, and one for its other requests. Requests that wait for
- * approvers therefore cannot block the other requests.
+ * one for its requests that wait for approvers (`isToAll`), and one for its other requests. Each id has its
+ * own queue of held-back requests, so requests that wait for approvers cannot block the other requests.
  */
 type RequesterKey = string;
 
@@ -99,8 +99,8 @@ class PeerQuota {
 
   drop(own: OwnRequest): void {
     if (this.kept.size === 0) return;
-    // Look under both ids of the requester, because the request may have been held back before it began to
-    // wait for approvers.
+    // Look in both queues of the requester. A request that waits for approvers may have been held back before
+    // it began to wait, and is then in the other queue.
     for (const requester of [requesterOf(own), requesterOf(own, false)]) {
       const kept = this.kept.get(requester);
       if (kept?.delete(own) && kept.size === 0) this.kept.delete(requester);

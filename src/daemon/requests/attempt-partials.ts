@@ -1,8 +1,8 @@
 /**
- * Stores the partial signatures of one session (one run of the signing protocol) in the journal, the daemon's
- * encrypted key-value store. If the session is interrupted, a later session can use them to finish that
- * attempt. One session can sign several requests, and only the partial signatures of durable requests are
- * stored.
+ * Stores the partial signatures of one session in the journal, the daemon's encrypted key-value store. A
+ * session is one run of the signing protocol, and is an *attempt* to sign one or more requests. If the
+ * session is interrupted, a later session can finish the attempt with the stored partial signatures. Only the
+ * partial signatures of durable requests are stored.
  *
  * A stored partial signature is marked as "released" from the moment that it may be sent to other parties.
  */
@@ -27,9 +27,9 @@ export class AttemptPartials {
   #computedPartials: StoredSigning | undefined;
 
   /**
-   * `owners` holds the open request for each entry of `requests`, in the same order. `isAgain` is true if the
-   * session finishes an earlier attempt. In that case, the constructor throws `DISAGREEMENT` if this party
-   * has no stored partial signature from that attempt.
+   * For each entry of `requests`, `owners` has the object that tracks the state of that request. `isAgain` is
+   * true if the session finishes an earlier attempt. In that case, the constructor throws `DISAGREEMENT` if
+   * this party has no stored partial signature from that attempt.
    */
   constructor(
     context: AttemptPartialsContext,
@@ -62,9 +62,8 @@ export class AttemptPartials {
       },
       signed: (signatures) => {
         const { self, partials, synced } = this.#context;
-        // The initiator does not store the signatures here, because it stores the result of its request
-        // elsewhere. If the initiator is killed before it has done so, it repeats the attempt after the
-        // restart.
+        // The initiator does not store the finished signatures here, because it stores them as the result of
+        // its request. If it is killed before the result is stored, it repeats the attempt after the restart.
         if (this.#requests[0]!.from === self || !this.#owners.some(hasReleasedCopy)) return undefined;
         for (const [i, part] of partsOf(this.#requests, signatures).entries())
           if (hasReleasedCopy(this.#owners[i]!)) partials.putSignatures(this.#requests[i]!.id, part);
@@ -83,7 +82,8 @@ export class AttemptPartials {
 
   /**
    * Whether the partial signature of request `id` is stored and marked as released. Such a partial signature
-   * can be sent again, so the request's amount must keep counting towards the spending limits.
+   * can be sent again, and the request may then still be signed. So the request's amount must keep counting
+   * towards the spending limits.
    */
   canResend(id: string): boolean {
     return this.#owners.some((owner, i) => hasReleasedCopy(owner) && this.#requests[i]!.id === id);
@@ -91,8 +91,9 @@ export class AttemptPartials {
 
   /**
    * Erases the partial signatures that are marked as released, and syncs the journal. Called when another
-   * signer's partial signature is wrong, and this party is the only one that receives the signature. Erasing
-   * is safe in that case, because the only receiver never sends its own partial signatures to anybody.
+   * signer's partial signature is wrong, and this party is the only receiver of the signature. Erasing is
+   * safe in that case: a sole receiver does not send its own partial signatures, so they have never left this
+   * party.
    */
   erase(): void {
     const { partials, sync } = this.#context;

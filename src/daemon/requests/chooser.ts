@@ -1,11 +1,14 @@
 /**
  * Chooses the quorum that executes each request of this party. The chooser proposes a quorum and collects the
- * approvals of its parties. These parties then make an attempt, which is one try to execute the request. If a
- * party refuses, fails or stays disconnected, the chooser proposes another quorum. If no quorum is left, it
+ * approvals of its parties. These parties then make an *attempt*, which is one try to execute the request. If
+ * a party refuses, fails or stays disconnected, the chooser proposes another quorum. If no quorum is left, it
  * ends the request.
  *
- * A signer "releases" its partial signature when it lets the partial signature go to other parties. Each
- * signer releases at most one partial signature for a request.
+ * - An *excluded* party is not chosen for the request any more (`withheld` in the code).
+ * - A signer *releases* its partial signature when it sends or uses it. Each signer releases at most one
+ *   partial signature for a request.
+ * - An *interrupted* attempt (`cutOff` in the code) has failed after this party stored its partial signature
+ *   on disk. The same signers can finish that attempt later.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { withOtherQuorum } from '../../party/quorum.js';
@@ -81,10 +84,11 @@ export class Chooser {
   }
 
   /**
-   * Counts a failure for each peer that the error names as a culprit, and returns these peers. `isOfAttempt`
-   * is true if the error comes from a failed attempt. If such an error names no culprit apart from this
-   * party, any peer may be the cause. A failure is then counted for every peer of the request, but none is
-   * returned.
+   * Counts a failure for each peer that the error names as a culprit, and returns these peers.
+   *
+   * `isOfAttempt` is true if the error comes from a failed attempt. If such an error blames nobody, or only
+   * this party, then any peer may be the cause. In that case, a failure is counted for every peer of the
+   * request, and the returned list is empty.
    */
   blame({ peers }: OwnRequest, { culprits }: MpcError, isOfAttempt: boolean): readonly PartyName[] {
     const named = peers.filter((peer) => culprits.includes(peer));
@@ -110,8 +114,8 @@ export class Chooser {
     if (own.isApproved || !own.peers.includes(peer) || own.ending !== undefined) return;
     const other = this.withoutCutOff(own);
     if (other === undefined) return;
-    // This party's stored partial signature stays on disk until the next attempt stores a new one. If the
-    // peer reconnects before that, the interrupted attempt can still be finished.
+    // `abandonCutOff` leaves this party's stored partial signature on disk until the next attempt stores a
+    // new one. If the peer reconnects before that, the interrupted attempt can still be finished.
     own.abandonCutOff();
     this.#failed(peer);
     this.#propose(own, other);
@@ -119,9 +123,9 @@ export class Chooser {
   }
 
   /**
-   * Replaces a peer that keeps answering that it is busy, if another quorum is available. For example, a peer
-   * stays busy while a stalled attempt for another request has reserved the rest of that peer's daily
-   * spending limit.
+   * Replaces a peer that keeps answering that it is busy, if another quorum is available. A peer can stay
+   * busy for a long time, for example if another request has reserved the rest of the peer's daily spending
+   * limit and then hangs.
    */
   replaceBusyPeer(own: OwnRequest, error: MpcError): void {
     const [peer] = error.culprits;
@@ -158,8 +162,8 @@ export class Chooser {
 
   /**
    * Finds a quorum of connected parties that can all still create a partial signature. Returns the request
-   * with that quorum, or undefined if there is none. The peers that signed in an interrupted ("cut off")
-   * attempt are left out, because they may have released their partial signatures.
+   * with that quorum, or undefined if there is none. The peers of an interrupted attempt are left out,
+   * because they may have released their partial signatures.
    */
   withoutCutOff({ quorumTracker, cutOff, commitState, self }: OwnRequest): ValidRequest | undefined {
     const signers = cutOff?.participants.parties.filter((name) => name !== self) ?? [];
@@ -230,9 +234,10 @@ export class Chooser {
   }
 
   /**
-   * Handles the case that some parties have approved the request, while others still wait for approvers. It
-   * sends the peers a message that makes their consoles ask for the missing approvals. The message is delayed
-   * briefly, because the other parties may have just approved too, and their answers may still be in transit.
+   * Handles the case that some parties have approved the request, while other parties still wait for
+   * approvers. Sends the peers an `approvals-wanted` message, which makes their consoles ask the approvers
+   * for the missing approvals. The message is delayed briefly, because the missing answers may already be in
+   * transit.
    */
   #askForApprovals(own: OwnRequest): void {
     const { self, clock, post } = this.#context;
@@ -288,9 +293,9 @@ export class Chooser {
   }
 
   /**
-   * Returns whether the request has a proposed quorum without any excluded party. If the proposed quorum has
-   * an excluded party, this proposes another quorum. If no other quorum is available, this returns false and
-   * ends the request. With `mayWait`, it first gives disconnected parties {@link ABSENT_MILLIS} to reconnect.
+   * Makes sure that the proposed quorum has no excluded party, and proposes another quorum if necessary. If
+   * no other quorum is available, returns false and ends the request. With `mayWait`, disconnected parties
+   * first get {@link ABSENT_MILLIS} to reconnect.
    */
   #hasProposal(own: OwnRequest, mayWait = own.isDurable): boolean {
     const { isUp, clock } = this.#context;
@@ -302,10 +307,12 @@ export class Chooser {
       return false;
     }
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
-    // A durable request can also use a quorum whose parties are not all connected (`quorumWithDisconnected`).
-    // If a party was excluded after a failure, the request moves to that quorum and waits for it. If a party
-    // refused, the request waits only briefly (see below), in case the disconnected parties are just
-    // restarting.
+    // If no connected quorum is left, a durable request may still have a quorum with disconnected parties.
+    // What happens then depends on why a party was excluded:
+    //
+    // - The party failed: the request moves to that quorum, and waits for its parties.
+    // - The party refused the request, or let it expire: the request waits only for `ABSENT_MILLIS`, in case
+    //   the disconnected parties are just restarting.
     const quorumWithDisconnected = own.isDurable ? quorumTracker.findQuorum(() => true) : undefined;
     const other =
       quorumTracker.findQuorum(isUp) ??

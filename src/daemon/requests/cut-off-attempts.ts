@@ -3,9 +3,9 @@
  * had stored their partial signatures on disk (docs/security/protocol.md §8, Stored partial signatures). If
  * possible, the same signers finish the attempt.
  *
- * This party abandons the attempt only if it has not released its own partial signature, which means that it
- * has neither sent nor used it. Without that partial signature, the attempt can never produce a signature. A
- * new attempt may then begin, among the parties that have not released a partial signature.
+ * A party *releases* its partial signature when it sends or uses it. This party may abandon the attempt only
+ * before it has released its own partial signature. The abandoned attempt can then never produce a signature.
+ * A new attempt may begin among the parties that have not released a partial signature.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -17,8 +17,9 @@ import { mayBeSigned } from './request-errors.js';
 import type { StoredAttempt } from './stored-partials.js';
 
 /**
- * How many interrupted attempts of a request are retried immediately. Interruptions by a disconnected or busy
- * party are not counted. After that many, a failure is handled like the failure of any other attempt.
+ * After an attempt is abandoned, a new attempt starts immediately only if the request has had fewer
+ * interruptions than this. Otherwise the scheduler's usual retry rules apply. Temporary causes do not count
+ * as interruptions: a timeout, or a disconnected or busy party.
  */
 const MAX_IMMEDIATE_RETRIES = 2;
 
@@ -84,17 +85,18 @@ export class CutOffAttempts {
       this.#resumeStoredAttempt(own, stored);
       return;
     }
-    // This party stores every attempt before any signer releases a partial signature, so it should know this
-    // attempt. If it does not know the attempt after a restart, its state folder must be an old copy. The
-    // request may then already be signed.
+    // This party stores every attempt before any signer releases a partial signature. So it should either
+    // have this attempt, or remember that it has abandoned the attempt. If neither is true after a restart,
+    // the state folder must be an old copy, and the request may already be signed.
     if (own.caller.isResumed && !partials.isGivenUp(id, name)) own.end(mayBeSigned(own.request, from));
     else this.#chooser.exclude(own, from, { error: partialAlreadySentError(from), by: 'end' });
     this.#chooser.consider(own);
   }
 
   /**
-   * Switches the request back to the stored attempt. Called when a signer of that attempt has reconnected
-   * after it was replaced, and no later attempt has overwritten the stored one.
+   * Switches the request back to the stored attempt. This is needed if a signer of that attempt was replaced
+   * while it was disconnected, and has come back. It works only as long as no later attempt has overwritten
+   * the stored one.
    */
   #resumeStoredAttempt(own: OwnRequest, stored: StoredAttempt): void {
     if (own.partialSignature !== 'none' || own.commitState === 'partial-released') return;

@@ -1,7 +1,7 @@
 /**
- * Gives the classes in daemon/statements, which handle the signed approvals and rejections of approvers,
- * access to the daemon's open requests. This covers both this party's own requests and the requests of its
- * peers.
+ * The classes in src/daemon/statements handle the signed approvals and rejections of approvers. This file
+ * gives those classes access to the daemon's unfinished requests: both this party's own requests and the
+ * requests of its peers.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';

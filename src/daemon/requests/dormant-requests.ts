@@ -1,8 +1,8 @@
 /**
- * Tracks the dormant requests: durable requests of peers that were still open when this daemon last exited.
- * After the restart they exist only in the audit log, which does not contain the messages to be signed, so
- * they cannot run. A request stays dormant until its initiator sends it again or reports its result, or until
- * it expires.
+ * Tracks the dormant requests: durable requests of peers that were unfinished when this daemon last exited.
+ * After the restart, this daemon knows such a request only from the audit log. The log lacks the messages to
+ * be signed, so the request cannot run. It stays dormant until its initiator sends it again or reports its
+ * result, or until it expires.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isOperation, operationOf } from '../../party/operations/table.js';
@@ -44,7 +44,7 @@ export class DormantRequests implements Disposable {
     return [...this.#timers.keys()].filter((id) => this.find(id)?.request.from === from);
   }
 
-  /** Stops tracking a request, because it is open in this daemon again or has ended. */
+  /** Stops tracking a request, because its initiator has sent it again or because it has ended. */
   forget(id: string): void {
     this.#timers.get(id)?.[Symbol.dispose]();
     this.#timers.delete(id);

@@ -1,7 +1,7 @@
 /**
- * A batch operation refreshes or reshares many keys, and lists one entry for the request of each key. This
- * file computes the expected entry from such a request and from this party's own keystore, so that the listed
- * entry can be checked.
+ * A batch operation refreshes or reshares many keys. It has a list with one entry for each key, and each key
+ * is then handled by a request of its own. This file computes the entry for such a request, from the request
+ * and this party's keystore. The initiator uses it to build the list, and its peers use it to check the list.
  */
 import { namesOf } from '../../approvals/key-names.js';
 import { fromHex } from '../../core/bytes.js';

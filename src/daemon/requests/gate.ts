@@ -40,22 +40,22 @@ type GateContext = Pick<
 >;
 
 interface GateOptions {
-  /** The open request for each of the session's requests, in the same order. */
+  /** For each of the session's requests, the object that tracks its state, in the same order. */
   readonly owners: readonly OpenRequest[];
   /** Whether the session finishes an earlier attempt, with stored partial signatures. */
   readonly isAgain: boolean;
   readonly signal: AbortSignal;
   /**
-   * If the gate finds that the requests cannot pass at the moment, but may pass later, it awaits this
-   * callback before it aborts the session. The requests stay open, and can be attempted again.
+   * Called and awaited if the requests cannot pass the gate now, but may pass later. The gate then aborts the
+   * session, but the requests do not end, and can be attempted again.
    */
   readonly deferred?: ((error: BusyError) => Promise<void>) | undefined;
 }
 
 /**
  * The error codes with which a session fails if another signer's partial signature is wrong, and this party
- * is the only receiver of the signature. `PROTOCOL` names the sender. `EQUIVOCATION` is used if the sender
- * cannot be identified, as with ECDSA.
+ * is the only receiver of the signature. The code is `PROTOCOL` if the guilty signer is known. It is
+ * `EQUIVOCATION` if that signer cannot be identified, as with ECDSA.
  */
 const WRONG_PARTIAL: readonly ErrorCode[] = ['EQUIVOCATION', 'PROTOCOL'];
 
@@ -128,10 +128,11 @@ export class AttemptGate implements Disposable {
 
   /**
    * Undoes the effects of the gate after the session has failed, as far as that is safe. The amounts stay in
-   * the spend totals after two error codes:
+   * the spend totals if a signature may still result:
    *
-   * - `UNDECIDED`, which is the code of every failure after a partial signature has been sent.
-   * - `BUG`, because it is then unknown what was sent.
+   * - The error code is `UNDECIDED`, which means that this party has sent its partial signature.
+   * - The error code is `BUG`, so it is unknown what was sent.
+   * - The request has a stored partial signature that can be sent again.
    */
   failed({ code }: MpcError): void {
     if (WRONG_PARTIAL.includes(code) && !this.#isResend) this.partials.erase();

@@ -1,13 +1,13 @@
 /**
- * A head start saves one round trip for a signing request that has a protocol session to itself
- * (docs/security/protocol.md §12). Normally the initiator waits for the approvals of its peers before it
- * begins the session. With a head start, it sends three messages together: the request, the `begin` message
- * that starts an attempt, and the first message of the session (the "hello").
+ * A head start saves one round trip for a signing request (docs/security/protocol.md §12). It applies only if
+ * the protocol session signs no other request. Normally the initiator waits for the approvals of its peers
+ * before it begins the session. With a head start, it sends three messages together: the request, the `begin`
+ * message that starts an attempt to execute it, and the first message of the session (the "hello").
  *
  * Each peer still decides on the request first, and only then opens its session. The initiator's session
- * pauses after the exchange of hellos, until all parties have approved. During that pause, the request counts
- * as waiting, like any other request without approvals. A failed head start does not count as a failure of
- * any party.
+ * pauses after the exchange of hellos, until all parties have approved. During that pause, the request is in
+ * the state `waiting`, as it would be without a head start. A failed head start does not count as a failure
+ * of any party.
  */
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
@@ -79,9 +79,9 @@ export class HeadStart {
   }
 
   /**
-   * Turns the head start into a normal attempt, and returns its outcome. `chosen` is the request with a
-   * quorum whose parties have all approved. If the session cannot continue, for example because `chosen` has
-   * another quorum, this cancels the head start and returns undefined.
+   * Turns the head start into a normal attempt, and returns its outcome. `chosen` is the request together
+   * with the quorum that has approved it. If the session cannot continue, cancels the head start and returns
+   * undefined. That happens, for example, if the session was begun with another quorum.
    */
   finish(chosen: ValidRequest): Promise<OperationOutcome> | undefined {
     if (this.isPending && this.#session !== undefined && chosen === this.#request)

@@ -73,7 +73,7 @@ export class Initiator {
   /** Handles the messages that peers send about this party's requests. */
   readonly answers: PeerAnswers;
   readonly #context: InitiatorContext;
-  /** The open requests by id, oldest first. */
+  /** The open (unfinished) requests by id, oldest first. */
   readonly #own = new Map<string, OwnRequest>();
   readonly #announcer: Announcer;
   readonly #chooser: Chooser;
@@ -212,8 +212,8 @@ export class Initiator {
    */
   async run(own: OwnRequest): Promise<OperationOutcome> {
     try {
-      // Wait for the approval here, although the calls below could wait for it too. Thousands of requests may
-      // wait for days, and the suspended calls would hold several kilobytes of memory for each request.
+      // The calls below would wait for the approval too, but waiting here saves memory. Each of those calls
+      // holds several kilobytes while it is suspended, and thousands of requests may wait for days.
       while (!own.isApproved && !own.signal.aborted) await own.condition.next();
       const outcome = await (own.caller.runBatchOperation
         ? this.#executeBatchOperation(own)
@@ -262,8 +262,8 @@ export class Initiator {
   }
 
   /**
-   * Stops starting new attempts. Requests that are not durable end with `error`, unless their running attempt
-   * succeeds.
+   * Stops starting new attempts, because the daemon is stopping. A running attempt may still succeed. Any
+   * other request ends with `error`, but a durable request is resumed at the next start.
    */
   stop(error: MpcError): void {
     this.#stopping = error;
@@ -296,9 +296,10 @@ export class Initiator {
   }
 
   /**
-   * Returns the request `id` in the form that reviews.ts needs in order to evaluate the rules for it again.
-   * Returns undefined if the request is not waiting. Also returns undefined for a running batch operation (an
-   * operation on many keys), because each of its keys has a request that is evaluated separately.
+   * Returns the request `id` in the form that `reviews.ts` needs in order to evaluate the approval rules
+   * again. Returns undefined if the request is not waiting. Also returns undefined for a running batch
+   * operation (an operation on many keys), because each of its keys has a request that is evaluated
+   * separately.
    */
   reviewed(id: string): ReviewableRequest | undefined {
     const own = this.#own.get(id);
@@ -350,9 +351,9 @@ export class Initiator {
     this.#cutOffs.resume(own);
     const { id, made, facts } = own.request;
     const logged = audit.unfinished().get(id)!;
-    // The peers may have run protocol sessions for this request before the restart, and no two sessions may
-    // have the same name. The name contains the attempt number. So continue numbering from the age of the
-    // request in milliseconds, which is higher than every earlier attempt number.
+    // No two protocol sessions may have the same name, and the name contains the attempt number. So do not
+    // reuse a number from before the restart. Continue from the age of the request in milliseconds, which is
+    // higher than every earlier attempt number.
     own.continueAfter(Math.max(0, clock.now().getTime() - made));
     own.restoreCommitment(logged);
     if (hasTakenEffect(this.#context, id, own.request.content)) {
@@ -427,8 +428,10 @@ export class Initiator {
     } else {
       const refusal = refusalOf(decided);
       const error = refusalError(self, refusal, own.request);
-      // In two cases, end the request without writing a `decided` record. If the request has passed the gate,
-      // its outcome is unknown. If the audit log already has an approval, it accepts no second decision.
+      // In two cases, end the request without writing the rejection as a `decided` record:
+      //
+      // - The request has passed the gate, so it may have been executed despite the rejection.
+      // - The audit log already has this party's approval, and accepts no second decision.
       if (own.commitState !== 'uncommitted' || this.#context.audit.unfinished().get(id)?.isApproved) {
         own.end({ error, state: 'rejected' });
         return;
@@ -461,8 +464,9 @@ export class Initiator {
         const isOfAttempt = own.ending === undefined;
         const culprits =
           isOfAttempt || own.ending?.state === 'expired' ? this.#chooser.blame(own, error, isOfAttempt) : [];
-        // Try another quorum only if this party has not released its partial signature, because no signature
-        // can exist without it. After the release, another quorum could create a second signature.
+        // Try another quorum only if this party has not released its partial signature. Before the release,
+        // the failed attempt cannot produce a signature. After the release it can, and another quorum would
+        // then create a second signature.
         if (own.commitState === 'partial-released' || !isOfAttempt || culprits.length === 0) throw error;
         for (const peer of culprits) this.#chooser.exclude(own, peer, { error });
         this.#chooser.consider(own);

@@ -1,9 +1,11 @@
 /**
  * The in-memory index of durable requests, and the quotas that limit how much each owner (a client or the
- * operator) may store. The requests themselves are in the journal, the daemon's key-value store on disk. An
- * index entry is all that a daemon holds in memory about a stored request. The same entry, encoded as text,
- * is the request's key in the journal. The index can therefore be rebuilt at startup from the journal's keys,
- * without reading any request.
+ * operator) may store. A request is *open* until it has ended. After that, its result is kept until it
+ * expires.
+ *
+ * The requests themselves are in the journal, the daemon's key-value store on disk. Each index entry is
+ * encoded as text, and that text is the request's key in the journal. So the index can be rebuilt at startup
+ * from the journal's keys, without reading any request.
  */
 import { MpcError } from '../../../core/errors.js';
 import { type ResourceUsage, usageOfLargestUser } from '../../../core/usage.js';
@@ -109,14 +111,14 @@ const READS_PER_SWEEP = 5_000;
 
 /**
  * What the catalogue needs in order to apply the setting `keepResults` to results that are already stored. If
- * the operator shortens that setting, these results expire earlier in the catalogue. The journal still keeps
- * each result until its original expiry, so that a mistaken setting can be undone.
+ * the operator shortens that setting, stored results expire earlier in the catalogue. The journal still keeps
+ * each result until its original expiry, so the operator can undo a mistaken change.
  */
 export interface Retention {
   readonly keepMillis: () => number;
   /**
-   * The current time by this party's own clock. The clock may be wrong, because peers may not have confirmed
-   * it. So this time is used to free the quota of an entry, but never to drop the entry.
+   * The current time by this party's system clock, which may be wrong. So this time is used to free the quota
+   * of an expired entry, but never to drop the entry from the index.
    */
   readonly now: () => number;
   readonly readEnd: (entry: CatalogueEntry) => number | undefined;
@@ -139,9 +141,9 @@ export class DurableCatalogue {
   #lastSweep = { at: -Infinity, keepMillis: 0 };
 
   /**
-   * `now` returns the time that decides whether an entry has expired. `settled` returns a more cautious time,
-   * which decides whether the entry may be dropped from the index. Both are milliseconds since 1970. If two
-   * of the `entries` have the same id, the later one is used.
+   * `now` returns the time that decides whether lookups treat an entry as expired. `settled` returns the time
+   * that decides whether an entry is dropped from the index. It lags behind `now` while the clock is in
+   * doubt. Both are milliseconds since 1970. If two of the `entries` have the same id, the later one is used.
    */
   constructor(
     entries: readonly CatalogueEntry[],
@@ -182,9 +184,9 @@ export class DurableCatalogue {
   }
 
   /**
-   * Throws `UNREACHABLE` unless `owner` may store another request of this size. An owner may use at most as
-   * much as remains free afterwards. A single owner therefore gets at most half of the limit, and there is
-   * always some left for others.
+   * Throws `UNREACHABLE` unless `owner` may store another request of this size. The owner's total use must
+   * not exceed the capacity that stays free. So a single owner gets at most half of the limit, and leaves
+   * some capacity for the other owners.
    *
    * Results are never evicted to make space. Otherwise a caller that retried an API call would not find the
    * result, and the call would be executed a second time.
@@ -271,8 +273,9 @@ export class DurableCatalogue {
     const settled = this.#settled();
     let reads = 0;
     this.#entries = this.#entries.filter((entry) => {
-      // An entry from version 0.3 has no `endedAt`. Its number is roughly the time at which the request
-      // began, so read its result from disk only if it is old enough to have expired.
+      // An entry from version 0.3 has no `endedAt`, so the end time must be read from the result on disk.
+      // Skip that read if the entry is too young to have expired. Its `number` shows its age, because it is
+      // roughly the time at which the request began.
       const mayBeOver =
         entry.endedAt === undefined && (entry.until ?? 0) > now && entry.number + keepMillis <= now;
       if (mayBeOver && !this.#endTimesFromDisk.has(entry) && reads++ < READS_PER_SWEEP)

@@ -1,8 +1,10 @@
 /**
  * Manages this party's durable requests, which survive their callers and restarts of the daemon. They are
- * stored in the journal, the daemon's key-value store on disk. The journal is written before the audit log,
- * both when a request becomes durable and when it ends. Code that reports either event to a user must first
- * await `context.synced()`, which resolves when the writes are on disk.
+ * stored in the journal, the daemon's key-value store on disk. A request is *open* until it has ended.
+ *
+ * When a request becomes durable, and again when it ends, the journal is written before the audit log. Before
+ * code reports either event to a user, it must await `context.synced()`, which resolves when the writes are
+ * on disk.
  *
  * This folder stores durable requests and their results, and resumes them after a restart. `store.ts` has the
  * journal tables. `catalogue.ts` has the in-memory index and the quotas. `reconcile.ts` makes the repairs
@@ -74,8 +76,8 @@ export class DurableRequests {
   /** The locks that {@link turnOf} takes, by the hash that identifies the API call. */
   readonly #callLocks = new Map<string, Semaphore>();
   /**
-   * When each request ended, by the monotonic clock. Only kept for requests that a retry of their API call
-   * can find.
+   * When each request ended, by the monotonic clock. The time is kept only for entries with a `name`, by
+   * which a retried API call can find the request.
    */
   readonly #endedAt = new WeakMap<CatalogueEntry, number>();
   #resuming: RequestResumer | undefined;
@@ -151,15 +153,15 @@ export class DurableRequests {
   }
 
   /**
-   * Makes an open request durable, and returns true. A key import cannot be durable: it is left as it is, but
-   * the result is true as well.
+   * Makes an open request durable, and returns true. A key import must not be durable, so it stays unchanged,
+   * but the result is true as well.
    *
-   * Returns false if the request cannot be made durable, so that the caller must wait for it to end. This
-   * happens in two cases:
+   * Returns false in two cases. The caller must then wait for the request to end.
    *
    * - The request is already ending.
-   * - The owner has used up its storage quota. This method then ends the request, unless this party has
-   *   already passed the point where it commits to the operation.
+   * - The client or operator that owns the request has used up its storage quota. This method then ends the
+   *   request, unless this party has already committed to the operation, for example by sending its partial
+   *   signature.
    */
   makeDurable(own: OwnRequest, durableOptions: DurableOptions = {}): boolean {
     const { initiator } = this.#daemon;
@@ -197,8 +199,9 @@ export class DurableRequests {
   }
 
   /**
-   * Returns how many milliseconds ago the request `id` ended. `at` is the end time that is stored with its
-   * result. Setting the system clock forward does not increase the returned value.
+   * Returns how many milliseconds ago the request `id` ended. Uses the monotonic clock if `#endedAt` has the
+   * request. Otherwise counts from `at`, the end time that is stored with the result, and ignores a recent
+   * forward jump of the system clock.
    */
   millisSinceEnd(id: string, at: number): number {
     const { clock } = this.#context;

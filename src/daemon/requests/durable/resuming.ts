@@ -40,8 +40,8 @@ const STARTUP_WAIT_MILLIS = 500;
 const RETRY_MILLIS = 1_000;
 
 /**
- * A function that starts the timer for the time limit which the request's caller has set. Undefined if the
- * caller has set no limit.
+ * A function that starts the timer for the caller's time limit on a request. Undefined if no such limit
+ * applies.
  */
 type DeadlineStarter = (() => Disposable) | undefined;
 
@@ -170,8 +170,9 @@ export class RequestResumer {
   }
 
   /**
-   * For a resharing, waits until all new holders are connected. The request names their TLS certificates, and
-   * validation compares these with the certificates on the current connections.
+   * For a resharing, waits until all new holders are connected. The request cannot be validated earlier: it
+   * names the TLS certificates of the new holders, and validation compares these with the certificates on the
+   * current connections.
    */
   async #waitForNewHolders(
     id: string,

@@ -1,6 +1,6 @@
 /**
  * Stores durable requests in the journal, the daemon's encrypted key-value store on disk. There is one table
- * for open requests and one for ended requests.
+ * for open (unfinished) requests and one for ended requests.
  */
 import { z } from 'zod';
 import { toHex } from '../../../core/bytes.js';
@@ -114,8 +114,8 @@ export const errorOf = ({ error }: StoredEnd): MpcError | undefined =>
 export class DurableStore {
   readonly catalogue: DurableCatalogue;
   /**
-   * Entries in the table of open requests, although their requests already have a stored result. Such an
-   * entry remains if the daemon crashed between {@link end} and {@link close}.
+   * The entries that are still in the table of open requests, although their requests already have a stored
+   * result. Such an entry is left over if the daemon crashed between {@link end} and {@link close}.
    */
   readonly leftOver: readonly CatalogueEntry[];
   readonly #open: JournalTable<StoredOpenRequest>;
