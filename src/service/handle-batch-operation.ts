@@ -48,8 +48,9 @@ export async function handleBatchOperation(
     requester: requesterContextOf(parts, requester.client, asking.note),
     connectMillis: asking.connectTimeout,
   };
-  // Create the common fields before planning, because their nonce holds the creation time. The batch's
-  // request is then older than the requests for its single keys, and so expires before them.
+  // Create the common fields of the batch's request before planning, which creates the requests for the
+  // single keys. These fields include the nonce, and the nonce holds the creation time. The batch's request
+  // is then the oldest, so none of the other requests expires before it.
   const head = commonFieldsFor(planning.requester);
   const { planned, unfinished, removal, omitted } = await planBatchOperation(planning);
   if (params.keys === undefined) reportKeysWithoutLocalShare(planning, removal);
@@ -91,9 +92,9 @@ export async function handleBatchOperation(
 }
 
 /**
- * Adds a hint to use `--lost`, if the error was caused only by parties that the operation removes. Such a
- * party takes part in its own removal while it is connected, so that it erases its shares. It can therefore
- * block the operation by refusing. `--lost` leaves it out.
+ * Adds a hint to use `--lost`, if the error was caused only by parties that the operation removes. If such a
+ * party is connected, it takes part in its own removal, so that it erases its shares. But it can then also
+ * block the operation by refusing. With `--lost`, the operation runs without that party.
  */
 function withLostHint(error: MpcError, removed: readonly PartyName[]): MpcError {
   const { code, message, culprits } = error;

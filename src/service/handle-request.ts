@@ -40,7 +40,8 @@ export async function handleRequest<N extends OperationName>(
   const { asking, fields } = splitParams(sent);
   using limits = new TimeLimits(asking, requester.signal, parts);
 
-  // 2. Authorise. For a client, this also fills in the full id of the key and the type of each message.
+  // 2. Authorise. For a client, `authorise` also fills in the full id of the key and the type of each
+  //    message.
   const params = parse(compiled(operation.params), requester.authorise(fields));
   using privateKey = operation.privateKey?.(params);
 
@@ -81,9 +82,9 @@ export async function handleRequest<N extends OperationName>(
     const result = describeOutcome(context.self, name, outcome);
     return client === undefined ? result : { ...result, voided: undefined };
   });
-  // Return the promise without `await`, so that this function's variables can be freed: thousands of requests
-  // may wait for days. A key import must use `await`, because `using` wipes the private key as soon as this
-  // function returns.
+  // Return the promise without `await`, so that this function's variables can be freed. That saves much
+  // memory, because thousands of requests may wait for days. A key import is the exception: it still needs
+  // `privateKey`, which `using` wipes as soon as this function returns.
   return privateKey === undefined ? answer : await answer;
 }
 

@@ -5,8 +5,8 @@ import { entrySchema } from '../storage/history/entry.js';
 import { filterSchema } from '../storage/history/filter.js';
 
 /**
- * Lists the cases in which an approver has rejected another request for the same key and the same message.
- * One message in common is enough.
+ * The earlier requests that an approver has rejected, and that resemble the described request: they have the
+ * same key, and at least one message in common with it.
  */
 export const earlierRejections = z.array(earlierRejectionSchema).optional();
 

@@ -25,7 +25,8 @@ export type IdempotencyLookup = { readonly id: string } | { readonly orders: rea
  * is the call without its time limits, idempotency key and `detach`. Two calls are the same in either of
  * these cases:
  *
- * - They are equal as they were sent. This holds even if their signing key has changed or was erased since.
+ * - Their fields are equal, exactly as the caller sent them. This comparison works even if the signing key
+ *   has been changed or erased since the first call.
  * - They mean the same, but are written differently. For example, one gives the signing key by name, and the
  *   other by id.
  *

@@ -1,6 +1,7 @@
 /**
- * Presents all open requests at this party in one common form. `daemon.initiator` holds the requests that
- * this party has made, and `daemon.participant` holds the requests of its peers.
+ * Presents all open requests at this party in one common form. A request is open until it has ended.
+ * `daemon.initiator` holds the requests that this party has made, and `daemon.participant` holds the requests
+ * of its peers.
  */
 
 import { MpcError, type PartyName } from '../core/errors.js';
@@ -74,9 +75,10 @@ export function idBeginningWith(daemon: Daemon, digits: string): string {
 }
 
 /**
- * Whether this party's console should ask approvers to decide on the request. That is so if this party's
- * rules still need approvals. It is also so if another party needs approvals, provided that this party uses
- * the approval policy for this operation.
+ * Whether this party's console should ask approvers to decide on the request. It should in two cases:
+ *
+ * - This party's rules still need approvals.
+ * - Another party still needs approvals, and this party uses the approval policy for this operation.
  */
 export const awaitsApprovers = (
   { policyApprovals }: Pick<PublicContext, 'policyApprovals'>,

@@ -31,7 +31,7 @@ export interface ServiceParts {
   readonly reload?: (() => Promise<string[] | undefined>) | undefined;
 }
 
-/** The parts that endpoints may use. */
+/** The parts that endpoints, such as the REST API, may use. They give no access to the shares. */
 export type PublicParts = Omit<ServiceParts, 'context'> & { readonly context: PublicContext };
 
 /**
@@ -99,11 +99,10 @@ export interface OpenCall {
    * request to end. There are two such cases:
    *
    * - The request has ended, or is ending.
-   * - The owner's quota of durable requests is used up. The request is then ended, unless this party has
-   *   already committed to it, for example by releasing its partial signature. A committed request stays
-   *   open.
+   * - The request's owner has too many durable requests. This method then ends the request, unless this party
+   *   has already taken a step that it cannot undo, such as sending its partial signature.
    *
-   * A key import never becomes durable, but the result is true for it.
+   * For a key import, this method returns true, although an import never becomes durable.
    */
   makeDurable(): boolean;
 }

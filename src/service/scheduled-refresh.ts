@@ -37,9 +37,9 @@ export function scheduleOf(service: Service, warn: (reason: string) => void): Re
           : await service.ask('refresh-all', { keys, again: true, note: NOTE }, requester);
       await asked.outcome;
     },
-    // Returns the keys for which an open request would create new shares. A request counts only if it comes
-    // from a holder of the key. Any party can name any key in a batch operation, and could otherwise delay
-    // the scheduled refresh of a key that it does not hold.
+    // Returns the keys for which an open request would create new shares. The schedule postpones the refresh
+    // of these keys. A request counts only if its initiator holds the key. Otherwise any party could delay
+    // the refresh of any key, just by naming the key in a batch operation.
     underWay: () =>
       new Set(
         listRequests(daemon, context.self).flatMap(({ request }) =>

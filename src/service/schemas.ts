@@ -30,8 +30,8 @@ const time = z.iso.datetime();
 const key = z.string().max(80).optional();
 
 /**
- * A Bitcoin output descriptor (BIP-380) for a range of derived keys. Missing if the key has no chain code,
- * because no keys can be derived from it then.
+ * A Bitcoin output descriptor (BIP-380) for a range of derived keys. Missing if the key has no BIP-32 chain
+ * code, which is needed to derive keys.
  */
 const ranged = z.string().optional();
 
@@ -134,8 +134,8 @@ export const COMMANDS = {
   },
   /**
    * Creates all missing backups, and the manifest files that record each key's attributes. `recipient` is the
-   * SHA-256 of the recovery key. Fails unless the daemon's settings name the same recovery key and the same
-   * `folder`.
+   * SHA-256 of the recovery key. Fails unless `recipient` and `folder` match the recovery key and the backup
+   * folder in the daemon's settings.
    */
   'backup-all': {
     params: z.strictObject({ recipient: z.string(), folder: z.string() }),

@@ -32,9 +32,9 @@ import type { OpenCall, PublicParts, Requester, ServiceParts, SubmittedRequest, 
 import type { CommandName, CommandResult } from './schemas.js';
 
 /**
- * The interface through which endpoints use a daemon. The audit log is synced to disk before any result,
- * error or event reaches a caller. So a crash cannot lose the record of something that a caller has already
- * seen.
+ * The interface through which endpoints use a daemon. `run` and `ask` sync the audit log to disk before they
+ * pass a result, an error or an event to the caller. So a crash cannot lose the record of something that the
+ * caller has already seen.
  */
 export class Service implements PublicParts {
   readonly #parts: ServiceParts;
@@ -65,9 +65,9 @@ export class Service implements PublicParts {
     const result = this.#afterRecordsSynced(
       runCommand(this.#parts, name, params, { ...user, emit: this.#emitAfterSync(user.emit) }),
     );
-    // If one of these two commands returned a plain storage error, the caller would think that the request
-    // itself has failed. The request may still take effect, so the error becomes `UNDECIDED` (outcome
-    // unknown).
+    // The commands `request-state` and `cancel` are about an existing request. If they returned a plain
+    // storage error, the caller would think that the request itself has failed. But the request may still
+    // take effect, so the error becomes `UNDECIDED` (outcome unknown).
     const isOfRequest = (name === 'request-state' || name === 'cancel') && 'id' in params;
     return isOfRequest
       ? result.catch(rethrowAsUndecided(this.daemon.durable.entry(String(params.id))?.id))
@@ -132,9 +132,12 @@ export class Service implements PublicParts {
     return new Promise((resolve, reject) => {
       let idIfMayTakeEffect = (): string | undefined => undefined;
       const onSubmitted = (id: string, open?: OpenCall): void => {
-        // Decide whether the request may take effect even if the disk fails. It may if this party has
-        // committed to it, if it is done or its outcome is unknown, or if it is durable. A batch operation,
-        // for which `open` is undefined, always may: it can already have changed some keys.
+        // Even if the disk fails, the request may still take effect in these cases:
+        //
+        // - It is a batch operation (`open` is undefined), which may already have changed some keys.
+        // - This party has taken a step that it cannot undo, such as sending its partial signature.
+        // - The request is done, or its outcome is unknown.
+        // - The request is durable.
         idIfMayTakeEffect = () =>
           open === undefined ||
           open.progress.commitState !== 'uncommitted' ||

@@ -58,9 +58,9 @@ const item = (kind: MessageTypeName, bytes: Uint8Array): TypedMessage => ({
 });
 
 /**
- * Returns the message together with its detected type. The decoders of all the key's message types are tried.
- * At most one of them accepts the message, because the types of one key never overlap. Only this party
- * detects the type: the peers get it with the request.
+ * Returns the message together with its detected type. This function tries the decoder of each message type
+ * that the key may sign. A key never has two types that accept the same message, so at most one decoder
+ * succeeds. Only this party detects the type: the peers get it with the request.
  */
 async function itemOf({ context }: Service, key: ListedKey, signed: UntypedPayload): Promise<TypedMessage> {
   if ('digest' in signed) return item('digest', signed.digest);

@@ -8,8 +8,8 @@ export const oldBatchTitle = (summary: string): string => summary.split('. Keys:
 
 /**
  * Matches the part of an old refusal that lists each approval rule with its reasons, in the form `RULE:
- * REASONS; …`. It matches only if the list may reveal a rule for other keys. That is so if a rule failed
- * because of its key or its operation, or if the list was truncated.
+ * REASONS; …`. It matches only if the list may reveal a rule for other keys. That is so if a reason says that
+ * the rule is for another key or another operation, or if the list was truncated.
  */
 const OLD_RULES =
   /(?<=does not take part: |the request any more: )(?!denied by the approval policy: |closest rule ).*?: .*(?:\bthe key (?:\S+ )?is not |\bthe rule is for [a-z]+(?:;|$)|\.\.\.$).*/;

@@ -50,8 +50,8 @@ export async function cancelWithSuccessors(
 
 /**
  * Handles a cancellation that came too late to prevent the signature. If the daemon was going to send the
- * signed transaction to an Ethereum node, it is told not to. The cancellation then still succeeds if the
- * transaction has never left this daemon. In all other cases this throws.
+ * signed transaction to an Ethereum node, this function stops the sending. If the transaction has never left
+ * this daemon, the cancellation counts as successful. In all other cases, this function throws.
  */
 function stopSending({ context, daemon }: SuccessorParts, id: string, tooLate: MpcError): void {
   const store = transactionsOf(context);

@@ -45,8 +45,11 @@ export class TimeLimits implements Disposable {
 
   /**
    * Attaches the limits to the request `own`, so that a timeout error can name the parties that the request
-   * waits for. The timers must then run for as long as the request does. So disposing of this object stops
-   * them only before this call. Afterwards, call the returned function to stop them.
+   * waits for.
+   *
+   * The timers must keep running for as long as the request does. So after this call, disposing of this
+   * object does not stop them. Call the returned function instead when the request has ended. The result is
+   * undefined if there are no timers.
    */
   watch(own: OwnRequest): (() => void) | undefined {
     this.#own = own;

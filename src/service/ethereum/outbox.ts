@@ -1,8 +1,8 @@
 /**
  * The outbox of one Ethereum account. It sends each signed transaction to the chain's node immediately, and
- * resends it when the chain reaches its nonce. It then watches the transaction until its block is final. The
- * outbox also cancels a signing request that still waits for approval if the chain has used the request's
- * nonce.
+ * again when the transaction's nonce is the next one on the chain. It then watches the transaction until its
+ * block is final, which means that the chain cannot undo that block. If the chain uses the nonce of a
+ * transaction that still waits for approval, the outbox cancels that transaction's signing request.
  *
  * The outbox works in rounds. Each round reads the account's transaction counts from the node, and then
  * handles each nonce separately. All state that must survive a restart is stored by `transaction-store.ts`.
@@ -12,6 +12,7 @@
  * - *Rivals* are transactions with the same nonce.
  * - A *speed-up* repeats an earlier transaction (the *original*) with the same nonce and higher fees.
  * - A *caller* is a JSON-RPC call that waits for the result of a transaction.
+ * - A transaction is `queued` if it is signed, but the node is not known to have it.
  */
 import { fromHex } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';
@@ -58,15 +59,16 @@ const TICKS_PER_MINUTE = 12;
 /** If there is nothing to send, the node is polled only once in this many ticks. */
 const IDLE_TICKS = 3;
 /**
- * A node can report that it has a transaction and still never forward it. The replica nodes of rollups do
- * that. So every `RESEND_TICKS` ticks, the transactions for the account's next `RESEND_NONCES` nonces are
- * resent, even if the node has them.
+ * A node can report that it has a transaction, and still never pass it on to be mined. The replica nodes of
+ * rollups do that. So every `RESEND_TICKS` ticks, the outbox resends transactions even if the node has them.
+ * It does so for the account's next `RESEND_NONCES` nonces.
  */
 const [RESEND_TICKS, RESEND_NONCES] = [6, 16n];
 /**
- * A key may have been frozen while this party was down, and the peers need time to report that after a
- * restart. So during its first ticks, the outbox sends only if this party and the peers that have reported
- * their freezes form a quorum.
+ * The number of ticks during which a new outbox is cautious. A key may have been frozen while this party was
+ * down, and after a restart the peers need time to report that. So during these ticks, the outbox sends
+ * nothing until enough peers have reported their freezes. They are enough if they form a quorum together with
+ * this party.
  */
 const START_TICKS = 2;
 
@@ -78,7 +80,7 @@ interface ChainView {
   readonly node: ChainNode;
   /** The account's next nonce according to the latest block. */
   readonly latest: bigint;
-  /** Like `latest`, but also counts the transactions in the node's pool. */
+  /** Like `latest`, but also counts the unmined transactions in the node's mempool. */
   readonly pending: bigint;
   /** The number of the newest final block. It is queried once a minute, and is undefined in other rounds. */
   readonly final: number | undefined;
@@ -137,7 +139,10 @@ export class TransactionOutbox {
   #isFinalityDue = false;
   #isResendDue = false;
   #waitsToPoll = false;
-  /** The rate-limited node that the next round must use. Set only if the timer has started that round. */
+  /**
+   * The node to use in the next round, wrapped so that its calls count against the rate limit for polling.
+   * Set only if the timer has started that round.
+   */
   #rateLimitedNode: ChainNode | undefined;
   /** The reason why the last round failed, if it did. */
   #nodeFailure: string | undefined;
@@ -178,8 +183,9 @@ export class TransactionOutbox {
   }
 
   /**
-   * Resends a transaction that the node has refused before. Called when a client retries. Returns `false` if
-   * the transaction may not be sent.
+   * Resends a transaction that the node has refused before. Called when a client retries the payment. Returns
+   * `false` if the outbox is not allowed to send the transaction, or lacks its signed bytes. Otherwise
+   * returns `true`, even if the node refuses the transaction again.
    */
   async offerAgain(refused: TrackedTransaction, node: ChainNode): Promise<boolean> {
     const signed = this.#store.signedOf(refused);
@@ -246,9 +252,12 @@ export class TransactionOutbox {
     ]);
     const view: ChainView = { node, latest, pending: pooled > latest ? pooled : latest, final, isResendDue };
     this.#nodeFailure = undefined;
-    // Normally, check only the transactions whose nonce is not known to be used. Check the mined ones too
-    // when it is time to look for final blocks, or when the account's transaction count has decreased, which
-    // suggests a chain reorganisation.
+    // Normally, check only the transactions whose nonce is not known to be used. Check the mined ones too in
+    // two cases:
+    //
+    // - It is time to look for final blocks.
+    // - The account's transaction count has decreased, so a reorganisation of the chain may have undone a
+    //   block.
     const due = isFinalityDue || latest < this.#latest ? this.#all : this.#active;
     this.#latest = latest;
     const rivalsAt = (nonce: bigint): SameNonceTransactions =>
@@ -256,7 +265,8 @@ export class TransactionOutbox {
     for (const nonce of new Set([latest, ...due.map(({ head }) => BigInt(head.nonce))])) {
       const rivals = rivalsAt(nonce);
       if (!rivals.some((each) => isWatched(each) || (nonce < latest && isOpen(each)))) continue;
-      // Find a lower nonce that this one has to wait for, and the transaction that holds it, if there is one.
+      // Find an unused lower nonce that `nonce` has to wait for. Also find the transaction that has that
+      // lower nonce, if there is one.
       const before = [view.pending, latest].find((each) => each < nonce);
       const holder = rivalsAt(before ?? -1n).findLast((each) => !each.head.stopped && holdsNonce(each));
       for (const each of rivals)
@@ -305,8 +315,8 @@ export class TransactionOutbox {
 
   async #outcomeOf(winner: TrackedTransaction, { status, logs }: Receipt): Promise<'mined' | 'reverted'> {
     const signed = this.#store.signedOf(winner);
-    // Keep the state `reverted` if the signed bytes are gone. They are deleted once the block is final.
-    // `hasInnerFailure` needs them, so the state could otherwise wrongly change to `mined`.
+    // The signed bytes are deleted once the block is final. Without them, `hasInnerFailure` cannot be called,
+    // and a reverted transaction could wrongly become `mined`. So keep the state `reverted`.
     if (signed === undefined && winner.head.state === 'reverted') return 'reverted';
     const hasFailed =
       status === 0 ||
@@ -323,9 +333,9 @@ export class TransactionOutbox {
           other !== each && other.head.offered && isWatched(other) && isSamePayment(each, other, rivals),
       );
       if (isUnsigned(each)) {
-        // If this is a speed-up, the original has probably been mined, and the caller should get the
-        // original's hash. A node's receipts can lag behind its transaction count, so wait up to a minute for
-        // the receipt before ending the speed-up.
+        // If `each` is a speed-up, its original has probably been mined, and the caller should get the
+        // original's hash. But a node may count a transaction before it has the receipt. So wait up to a
+        // minute for the receipt before ending the speed-up.
         const since = this.#receiptAwaitedSince.get(each) ?? this.#ticks;
         this.#receiptAwaitedSince.set(each, since);
         if (!hasOriginal || this.#ticks - since >= TICKS_PER_MINUTE)
@@ -353,9 +363,10 @@ export class TransactionOutbox {
     const undone = rivals.filter(
       (each) => isWatched(each) && !isPending(each) && !isRefusedButMayBeMined(each),
     );
-    // For the `undone` transactions, an earlier round found the nonce used in a block. But the node reports
-    // the nonce as unused. If a receipt still exists, that report came from a node that lags behind.
-    // Otherwise the chain was reorganised, and their state is reset below.
+    // An earlier round found this nonce used in a block, and updated the transactions in `undone`
+    // accordingly. But the node now reports the nonce as unused. If a receipt still exists, that report came
+    // from a node that lags behind, and is ignored. Otherwise a reorganisation of the chain has undone the
+    // block, so reset the state of those transactions.
     if (undone.length > 0 && (await receiptOf(node, hashesOf(rivals))) !== undefined) return;
     for (const each of undone) {
       const { state, offered } = each.head;
@@ -366,9 +377,9 @@ export class TransactionOutbox {
     if (newest === undefined) return;
     const { offered, state, hash } = newest.head;
     if (offered) {
-      // `isForced` resends the transaction even if the node says that it has it (see `RESEND_TICKS`). That
-      // needs the signed bytes, which version 0.3.0 did not store. For a transaction of that version, the
-      // outbox has to believe the node.
+      // If `isForced` is true, the transaction is resent even if the node says that it has it (see
+      // `RESEND_TICKS`). Resending needs the signed bytes, which ecdsa-mpc 0.3.0 did not store. For a
+      // transaction from that version, the outbox has to believe the node.
       const isForced =
         isResendDue &&
         nonce <= pending &&
@@ -384,8 +395,8 @@ export class TransactionOutbox {
 
   async #offer(tracked: TrackedTransaction, node: ChainNode, isDue: boolean): Promise<void> {
     const signed = this.#store.signedOf(tracked);
-    // The signed bytes are missing for a transaction that version 0.3.0 stored, so it cannot be resent. Stop
-    // watching it, which frees its nonce for the next payment.
+    // ecdsa-mpc 0.3.0 did not store the signed bytes, so a transaction from that version cannot be resent.
+    // Stop watching it, which frees its nonce for the next payment.
     if (signed === undefined) return this.#store.advance(tracked, 'sent', { final: true });
     if (!this.#maySend(tracked)) return;
     const isFirst = !tracked.head.offered;
@@ -400,8 +411,9 @@ export class TransactionOutbox {
     if (isTaken) this.#markSent(tracked);
     else if (isFirst && isDefinite(error))
       this.#store.advance(tracked, 'refused', { refusal: error.message });
-    // Give the caller only the error code, because the transaction may still be mined. If the message
-    // contained the node's own wording, ethers and viem would recognise it and report a definite failure.
+    // The transaction may still be mined, so the caller must not conclude that it has failed. Give the caller
+    // only the node's error code. ethers and viem would recognise the text of the node's error, and report a
+    // definite failure.
     else if (isDue)
       return this.#reportDelay(tracked, `the node answers with the error ${error.number}`, error.message);
     this.wake();
@@ -499,10 +511,12 @@ export class TransactionOutbox {
 }
 
 /**
- * Whether two transactions with the same nonce are the same payment. Equal content is not enough. Two clients
- * can each submit an equal payment, and the second can be assigned the nonce after the first has lost it. So
- * either both transactions must come from one client, or the client of the later one must have chosen the
- * nonce itself.
+ * Whether two transactions with the same nonce are the same payment. Equal content is not enough, because two
+ * clients may each want to make an equal payment. If the first client's transaction gives up its nonce, the
+ * daemon may assign that nonce to the second client's. So one of these must also be true:
+ *
+ * - Both transactions come from the same client.
+ * - The client of the later transaction chose the nonce itself.
  */
 function isSamePayment(
   one: TrackedTransaction,

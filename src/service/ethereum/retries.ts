@@ -3,15 +3,19 @@
  * twice" in `docs/integrations/json-rpc.md`. This is hard for two reasons:
  *
  * - The call has no idempotency key, so a retry looks like a second payment with the same content.
- * - The daemon cannot tell whether a response was read. ethers leaves its connection open after a timeout.
+ * - The daemon cannot tell whether a response was read. For example, the library ethers leaves its connection
+ *   open after it has timed out.
  *
  * Terms in this file:
  *
  * - *Equal* calls have the same client, account, recipient, value and data. *Identical* calls also agree in
  *   all other fields, such as gas and fees.
- * - A transaction is *refused* if the chain's node answered it with an error. It may still be mined.
- * - A result is *delivered* once it has been written to a caller. `head.told` is the time of that.
- * - A *rerun* is a second run of a tool such as forge, which chooses nonces itself.
+ * - The *attempts* of a payment are the transactions that were created for its calls.
+ * - A transaction is *pending* if it is signed and on its way to the chain, and its nonce is not known to be
+ *   used.
+ * - A transaction is *refused* if the chain's node rejected it when it was first sent. It may still be mined.
+ * - A result is *delivered* once it has been written to a caller. `head.told` is the time of delivery.
+ * - A *rerun* is a second run of a tool that chooses nonces itself, such as Foundry's forge.
  */
 import { limitsOf } from '../../content/ethereum/unsigned.js';
 import { fromHex } from '../../core/bytes.js';
@@ -41,17 +45,18 @@ import {
  */
 export const PROMPT_MILLIS = 5_000;
 /**
- * How long a delivered result is given again to identical calls that specify a nonce. After any error, forge
- * repeats a call four times within ten seconds. Approvers should not be asked again for each repeat.
+ * For this long after a result was delivered, identical calls that specify a nonce get the same result. After
+ * any error, forge repeats a call four times within ten seconds. Without the stored result, each repeat would
+ * ask the approvers again.
  */
 const REPEAT_RESULT_MILLIS = 15_000;
 /** How long equal calls count as retries if the earlier result may not have reached any caller. */
 const UNDELIVERED_MILLIS = 3_600_000;
 
 /**
- * The maximum number of refused transactions in a row that are signed for one payment, with similar gas and
- * fees. The daemon has to watch each of them until its nonce is used. Without a limit, an application that
- * retries forever would pile them up.
+ * The maximum number of transactions with similar gas and fees that are signed in a row for one payment, if
+ * the node refuses each of them. The daemon has to watch every refused transaction until its nonce is used.
+ * Without a limit, an application that retries forever would pile them up.
  */
 export const MAX_REFUSALS = 8;
 
@@ -102,16 +107,19 @@ export class RetryDetector {
     const tracked = this.#store.named(name);
     if (tracked === undefined) return undefined;
     const { ended, told, nonceIs, hash } = tracked.head;
-    // Reuse a pending transaction whose nonce the client chose. If a second copy were signed, the node would
-    // refuse that copy and mine the first. A second copy could also replace a cancellation that was sent in
-    // between.
+    // If the client chose the nonce and the transaction is pending, reuse the transaction. Signing a second
+    // copy would do harm in two ways. The node would refuse the copy, although the first transaction makes
+    // the payment. And the copy could replace a cancellation that was sent in between.
     if (nonceIs === 'given' && isPending(tracked)) return tracked;
     if (ended === undefined) return tracked;
     // `reusesResult` says whether this call gets the earlier result:
     //
-    // - If the result has not been delivered, it does. The exception is an old failure without a signature.
-    // - If the result has been delivered, a call without a nonce is a second payment. A call with a nonce
-    //   gets the result again, but only for `REPEAT_RESULT_MILLIS`.
+    // - An undelivered result is reused. But if nothing was signed, the result is reused only for
+    //   `UNDELIVERED_MILLIS`.
+    // - A delivered result is reused only if the call has a nonce, and only for `REPEAT_RESULT_MILLIS`. A
+    //   call without a nonce is a second payment.
+    //
+    // A denial by the approval rules (`isByRules`) is never reused.
     const reusesResult =
       told === undefined
         ? hash !== undefined || !this.#isOver(ended + UNDELIVERED_MILLIS)
@@ -135,16 +143,18 @@ export class RetryDetector {
     const attempts = this.#lastAttempts(call).filter((each) => !call.isCancellation || filled.includes(each));
     const late = [...filled, ...attempts].findLast((each) => this.#isLate(each));
     if (late !== undefined && isPendingOrPaid(late)) throw hashMayBeUndelivered(late);
-    // The transaction with the late hash is neither pending nor mined, so another transaction has used its
-    // nonce. Give this call the error that says so.
+    // The earlier caller may have missed the hash of the transaction `late`. That transaction has not paid
+    // and is not pending, so another transaction has used its nonce. Its stored result is an error that says
+    // so, and this call gets that result.
     if (late !== undefined) return { earlier: late };
     const newest = filled.slice(-1).filter((each) => !wasRefused(each));
     const last = [...attempts, ...newest].findLast(isUnresolved);
     if (last === undefined) return {};
     const nonce = isRefusedButMayBeMined(last) ? await this.#nonceOfRetry(last, node) : undefined;
     if (nonce !== undefined) return { nonce };
-    // An equal call that is not identical differs in gas or fees. If it arrives within `PROMPT_MILLIS` of the
-    // earlier call, no tool can have timed out yet, so it is normally a separate payment.
+    // Identical calls were already handled by `findIdentical`, so this call differs from the earlier one in
+    // gas or fees. If it arrives within `PROMPT_MILLIS` of the earlier call, no tool can have timed out yet.
+    // It is then normally a separate payment, and not a retry.
     const isRetry =
       wasRefused(last) || last.head.nonceIs === 'given' || call.arrived - last.arrived > PROMPT_MILLIS;
     return isRetry && isUnresolved(last) ? { earlier: last } : {};
@@ -162,22 +172,26 @@ export class RetryDetector {
     checkUnused(nonce, next);
     if (call.isCancellation || same.length > 0) return {};
     // Check whether this payment was refused earlier with a different nonce. This call may then be a rerun,
-    // because a rerun takes whichever nonce is free at that time. But the call may also be a second payment.
-    // So it gets an error, and not the earlier hash as its result.
+    // because a rerun takes whichever nonce is free at that time. Signing it could pay twice. But the call
+    // may also be a second payment, for which the earlier hash would be a wrong result. So the call gets an
+    // error.
     for (const last of this.#lastAttempts(call)) {
       if (isRefusedButMayBeMined(last) && BigInt(last.head.nonce) < next)
         await this.#findNonceUser(last, node);
       if (isRefusedButMayBeMined(last)) throw mayBeMined(last, 'this call has another nonce');
       if (isOpen(last)) throw stillWaiting(last);
-      // The error thrown below tells the caller the hash. Mark the hash as `late`, so that further equal
-      // calls get the same error. Otherwise forge, which repeats any call that fails, would pay twice with
-      // its next call.
+      // The error that is thrown below tells the caller the hash, so the result counts as delivered. But
+      // forge repeats any call that fails, and its next call would then count as a second payment. So mark
+      // the hash as `late`, which gives further equal calls the same error.
       if (isUnresolved(last)) this.told(last, true, Number.POSITIVE_INFINITY);
       if (this.#isLate(last) && isPendingOrPaid(last)) throw hashMayBeUndelivered(last);
     }
     // Also detect the rerun of a payment that still waits for its result. Such a rerun normally takes the
-    // same nonce. It takes a different one if a lower nonce has become free, or if another payment also holds
-    // the nonce of the waiting payment.
+    // same nonce, so at most one of the two transactions is mined. But in two cases it takes another nonce,
+    // and would pay twice:
+    //
+    // - A lower nonce has become free.
+    // - Another payment also holds the nonce of the waiting payment.
     const isShared = ({ head }: TrackedTransaction): boolean =>
       this.#store
         .withNonce(accountOf(head), BigInt(head.nonce))
@@ -193,8 +207,8 @@ export class RetryDetector {
   }
 
   /**
-   * Returns one transaction for each nonce at which the node refused this payment. Among the attempts with
-   * that nonce, it is the last one that was not refused. If all were refused, it is the last one.
+   * Finds each nonce at which the node refused the first attempt of this payment. For each such nonce,
+   * returns the last attempt that was not refused, or the very last attempt if all were refused.
    */
   #lastAttempts(payment: PaymentIdentity): TrackedTransaction[] {
     const transactions = this.#store.ofPayment(payment).filter(mayPay);
@@ -218,8 +232,9 @@ export class RetryDetector {
 
   /**
    * Returns the nonce for the retry of a refused transaction. A node may keep a transaction that it has
-   * refused, so the retry takes the same nonce, and the chain mines at most one of the two. Returns undefined
-   * if the chain has already used that nonce.
+   * refused. So the retry takes the same nonce, and the chain then mines at most one of the two. Returns
+   * undefined if the chain has already used that nonce. Throws `UNDECIDED` if a pending transaction has the
+   * nonce.
    */
   async #nonceOfRetry(refused: TrackedTransaction, node: ChainNode): Promise<bigint | undefined> {
     const { head } = refused;
@@ -297,9 +312,9 @@ export class RetryDetector {
     if (told === undefined) this.#store.change(tracked, { told: now, late: isLate || undefined });
     else if (late && !isLate) this.#store.change(tracked, { late: undefined });
     if (!isHash) return;
-    // The hash also tells the caller the outcome of the payment's refused attempts, so mark those as
-    // delivered too. Do not mark an accepted attempt that this transaction has replaced with higher fees,
-    // because the caller of that attempt may still retry.
+    // The hash also tells the caller the outcome of the payment's refused attempts with this nonce, so mark
+    // those as delivered too. Do not mark the attempts that the node accepted, even if this transaction has
+    // replaced them with higher fees. Their own callers may still retry.
     for (const each of this.#store.withNonce(accountOf(tracked.head), BigInt(nonce)))
       if (
         wasRefused(each) &&
@@ -337,10 +352,7 @@ const wasRefused = ({ head }: TrackedTransaction): boolean => head.refusal !== u
 const isPendingOrPaid = (tracked: TrackedTransaction): boolean =>
   isPending(tracked) || paidBy(tracked.head) !== undefined;
 
-/**
- * Whether the transaction has made its payment or may still make it, while no caller has received its hash as
- * a result.
- */
+/** Whether the transaction has paid or may still pay, and no caller has yet received its hash as a result. */
 const isUnresolved = (tracked: TrackedTransaction): boolean =>
   isOpen(tracked) ||
   isRefusedButMayBeMined(tracked) ||

@@ -15,14 +15,14 @@ interface StuckTransaction {
 }
 
 /**
- * Selects the transaction that the alert should name. Among the transactions that a gap blocks, it is the one
- * with the lowest nonce. If there is no gap, it is the one with the lowest nonce of all. `unmined` must be
- * sorted oldest first.
+ * Selects the transaction that the alert should name. If a gap blocks any transactions, selects the blocked
+ * one with the lowest nonce. Otherwise selects the one with the lowest nonce of all. `unmined` must be sorted
+ * oldest first.
  */
 export function blockingTransactionOf(unmined: readonly TrackedTransaction[]): StuckTransaction | undefined {
   // For each nonce, consider only the newest transaction, because only that one is sent. The alert advises
-  // resending the named transaction with higher fees. For an older transaction, that would bring back a
-  // payment that was replaced on purpose.
+  // the operator to resend the named transaction with higher fees. If the alert named an older transaction,
+  // the operator would bring back a payment that was replaced on purpose.
   const newest = new Map(unmined.map((each) => [Number(each.head.nonce), each]));
   const sorted = [...newest].sort(([one], [other]) => one - other).map(([, each]) => each);
   const afterGap = sorted.filter(({ behind }) => behind !== undefined && behind.request === undefined);

@@ -69,7 +69,16 @@ const headSchema = z.strictObject({
    * client queries that hash, which proves that it has received the hash.
    */
   late: z.literal(true).optional(),
-  /** The hash of the signed transaction. `state` is set once the transaction has entered the outbox. */
+  /**
+   * `hash` is the hash of the signed transaction. `state` is set once the transaction has entered the outbox:
+   *
+   * - `queued`: the node is not known to have the transaction.
+   * - `sent`: the node has it.
+   * - `mined`, `reverted`: it is in a block, and has succeeded or failed there.
+   * - `replaced`: another transaction has used its nonce.
+   * - `refused`: the node rejected it.
+   * - `withdrawn`: it was stopped before it was sent to any node.
+   */
   hash: z.string().optional(),
   state: z.enum(TRANSACTION_STATES).optional(),
   /**
@@ -153,8 +162,8 @@ export class TrackedTransaction {
 }
 
 /**
- * The minimum time that a finished transaction is kept, even if a caller has received its result. It matches
- * the time for which nodes keep a transaction that waits for a lower nonce.
+ * The minimum time that a finished transaction is kept, even if a caller has received its result. Ethereum
+ * nodes use the same time limit for a transaction that waits for a lower nonce.
  */
 const KEPT_MILLIS = 3 * 3_600_000;
 
@@ -288,9 +297,11 @@ export class TransactionStore {
   }
 
   /**
-   * Updates a transaction in the journal and in memory. If the arguments supply the entry's whole content,
-   * the stored entry is not read. This matters when the id of a new signing request is stored: a failed read
-   * would leave that request open, with no transaction that refers to it.
+   * Updates a transaction in the journal and in memory.
+   *
+   * The stored entry is read only if the arguments do not supply its whole content, because a read can fail.
+   * A failure would be harmful when the caller stores the id of a new signing request: that request would
+   * stay open, and no transaction would refer to it.
    */
   change(
     tracked: TrackedTransaction,
@@ -327,7 +338,8 @@ export class TransactionStore {
     const head = { ...tracked.head, ...fields, state };
     // A transaction that the node refused has been mined after all, but its caller has seen only the refusal.
     // Clear `told` and `ended`, so that the next call for the same payment gets the hash instead of paying
-    // again. This is unnecessary if the client has already retried, because the retry reports the payment.
+    // again. Skip this if the client has already retried, because the result of that retry tells the client
+    // of the payment.
     if (
       tracked.head.state === 'refused' &&
       !paidBy(tracked.head) &&
@@ -415,7 +427,10 @@ export class TransactionStore {
     );
   }
 
-  /** Keeps the transaction in memory for as long as the journal has its entry. */
+  /**
+   * Keeps the transaction in memory until its entry in the journal has expired. Checks that every
+   * `KEPT_MILLIS`.
+   */
   #track(tracked: TrackedTransaction): void {
     this.#byRequest.set(tracked.request, tracked);
     tracked.expiry?.[Symbol.dispose]();

@@ -54,8 +54,8 @@ export interface TransactionsOptions {
   /** The maximum number of transactions that one client may have open (without a result) for one account. */
   readonly most: number;
   /**
-   * Logs an internal error, or the failure of a signed transaction to reach its node. Without the log, nobody
-   * might notice, because there may be no caller waiting at that time.
+   * Logs an internal error, or reports in the log that a signed transaction has not reached its node. Without
+   * the log, nobody might notice, because no caller may be waiting at that time.
    */
   readonly warn: (error: MpcError) => void;
 }
@@ -106,11 +106,11 @@ export class Transactions {
     const { owner, idempotencyKey, sends, hash, state, offered } = tracked.head;
     if (state === undefined && (isOpen(tracked) || (sends && hash !== undefined))) {
       const durable = this.#service.daemon.durable.repeated(owner, { idempotencyKey });
-      // Restore the request id, in case the daemon stopped before storing it. Also upgrade entries that
-      // version 0.3.0 wrote without `offered` and `state`:
+      // Restore the id of the signing request, in case the daemon stopped before storing it. Also upgrade the
+      // entries of ecdsa-mpc 0.3.0, which lack `offered` and `state`:
       //
-      // - That version sent a transaction as soon as it was signed. So if the request is `done`, a node may
-      //   have the transaction (`offered`).
+      // - That version sent a transaction as soon as it was signed. So if the signing request is `done`, a
+      //   node may have the transaction. Set `offered`, which records that.
       // - That version stored the hash only once a node had the transaction. So a hash means the state
       //   `sent`.
       if (durable !== undefined)
@@ -169,8 +169,9 @@ export class Transactions {
    * Returns the nonce that a tool should use next for the account `from`. `pending` is the node's pending
    * transaction count. Skips the nonces that the daemon has assigned or is sending.
    *
-   * A nonce that a tool chose itself counts as free until its transaction is signed. If the tool is run a
-   * second time, it then takes the same nonce, and cannot pay twice.
+   * A nonce that a tool chose itself counts as free until its transaction is signed. If somebody runs the
+   * tool a second time while the first run waits for approval, both runs get the same nonce. At most one of
+   * them can then pay.
    */
   nextNonce(node: ChainNode, from: string, pending: bigint, keys: readonly string[]): Promise<bigint> {
     const account = accountOf({ chain: node.chain, from: from.toLowerCase() });
@@ -302,8 +303,9 @@ export class Transactions {
     try {
       await this.#requestSignature(tracked, message);
     } catch (error) {
-      // Keep the transaction after `UNDECIDED`. That error means that storage has failed, and the signing
-      // request may have reached the disk anyway. The next start of the daemon would then resume the request.
+      // The error `UNDECIDED` means that storage has failed, but the signing request may have reached the
+      // disk anyway. The next start of the daemon would then resume that request, so keep its transaction.
+      // After any other error, remove the transaction.
       if (asMpcError(error).code !== 'UNDECIDED') this.#store.remove(tracked);
       throw error;
     }
@@ -337,8 +339,8 @@ export class Transactions {
   /** Drives a transaction to its result in the background, unless the daemon stops first. */
   #follow(tracked: TrackedTransaction): void {
     const { signal } = this.#service.context;
-    // Create the account's outbox before signing, because the outbox detects when the chain uses the nonce of
-    // a waiting request.
+    // Create the account's outbox before signing. The outbox also watches transactions that wait for
+    // approval, to notice if the chain uses their nonce.
     if (this.#options.nodeOf(tracked.head.chain) !== undefined) this.#outboxOf(tracked.head);
     this.#signAndSend(tracked).catch(
       (cause: unknown) => signal.aborted || this.#options.warn(asMpcError(cause)),
@@ -352,8 +354,9 @@ export class Transactions {
     } catch (cause) {
       signal.throwIfAborted();
       if (!isOpen(tracked)) return;
-      // The error may be just a failed read of the journal, while the request is still open or is already
-      // signed. Giving up would then lose the payment, so try again in those two cases.
+      // The error may be just a failed read of the journal. If the signing request is still open, or is
+      // already signed, giving up would lose the payment. So try again in those two cases. For a signed
+      // request, `tries` limits the number of tries.
       const { durable } = this.#service.daemon;
       const isWaiting = durable.isOpen(tracked.request);
       const isSigned = durable.entry(tracked.request)?.state === 'done';
@@ -457,8 +460,9 @@ export class Transactions {
 
   /**
    * Called when a transaction has ended without using its nonce. A chain accepts nonces only in sequence, so
-   * this gap would block all later transactions. To fill the gap, takes the transaction with the highest
-   * nonce among those that wait for approval, and moves it to the free nonce.
+   * this gap would block all later transactions. To fill the gap, moves another transaction to the free
+   * nonce. Only `movable` transactions that wait for approval qualify, and the one with the highest nonce is
+   * moved.
    */
   async #closeGap(ended: TransactionHead): Promise<void> {
     const { daemon } = this.#service;
@@ -483,8 +487,8 @@ export class Transactions {
 
   /**
    * Moves a transaction that waits for approval to another nonce. An approval is valid for only one nonce, so
-   * the signing request is cancelled and a new one is created. If the request cannot be cancelled, it may
-   * have been signed, and the transaction is not moved.
+   * the signing request is cancelled and a new one is created. If the cancellation fails, the transaction may
+   * already be signed, so it is not moved.
    */
   async #move(tracked: TrackedTransaction, nonce: bigint): Promise<void> {
     const { request, head } = tracked;

@@ -4,8 +4,8 @@
  *
  * The newest requests are stored by id. For all older ones there is a single cutoff time: every request that
  * was created up to that time counts as begun. Memory use therefore stays small however many requests there
- * are. The cutoff never moves back and does not depend on this party's clock, so a jump of that clock cannot
- * make a request usable again.
+ * are. The cutoff never moves back and does not depend on this party's clock. So even if that clock jumps, a
+ * begun request cannot start again.
  */
 import { type AuditEventOf, FAILED_STATES, MAX_REJECTIONS } from './record.js';
 
@@ -92,9 +92,10 @@ export class BegunRequests {
     else if (end === 'signing' || !this.#createdAt.has(name)) this.#ends.set(name, end);
     this.#createdAt.set(name, made);
     if (this.#createdAt.size <= MAX_BEGUN) return;
-    // Drop the requests with the earliest creation times, not those that began first. A request that began
-    // long ago may have a creation time in the future, if the initiator's clock was ahead. Dropping it would
-    // move the cutoff into the future, and all new requests would be refused until then.
+    // When dropping requests, go by their creation times, and not by the order in which they were added. The
+    // cutoff moves to the latest creation time among the dropped requests. A request that was added long ago
+    // may have a creation time in the future, if the initiator's clock was ahead. Dropping it would move the
+    // cutoff into the future, and all new requests would be refused until then.
     const latest = [...this.#createdAt].toSorted(([, one], [, other]) => other - one);
     this.forget(latest[KEPT_AFTER_TRIM]![1]);
     this.#createdAt = new Map(latest.slice(0, KEPT_AFTER_TRIM).reverse());

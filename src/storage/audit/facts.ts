@@ -6,8 +6,8 @@
  * - `readings`: everything else that approval rules evaluate, such as risk flags and inner calls. An inner
  *   call is a contract call inside a message, such as one payment of a batch.
  *
- * The two lists together may take 4 KiB. If values must be omitted, the record also holds their number and a
- * hash of the complete lists.
+ * The two lists together may take at most 4 KiB. If some values do not fit, they are omitted. The record then
+ * says how many values are missing, and holds a hash of the complete lists.
  */
 import { asciiJson } from '../../core/untrusted.js';
 import type { AuditEventOf } from './record.js';
@@ -88,11 +88,13 @@ class ByteBudget {
 type FullAndKeptFacts = readonly [whole: MessageFacts, kept: MessageFacts];
 
 /**
- * Returns as much of `all` (for the field `facts`) and `read` (for the field `readings`) as fits into a
- * record. A value is either recorded in full or omitted. Space is assigned in this order:
+ * Returns as much of the decoded data as fits into a record. `all` has the data for the field `facts`, and
+ * `read` has the data for the field `readings`. A value is either recorded in full or omitted. Space is
+ * assigned in this order:
  *
  * - risk flags
- * - for Bitcoin transactions (PSBTs): the amounts, and the derivation paths of the keys that receive change
+ * - for Bitcoin transactions (PSBTs): the amounts, and the derivation paths of the keys that receive the
+ *   transaction's change
  * - the decoded fields of the messages
  * - the inner calls of the messages
  * - the rest of `readings`
@@ -111,8 +113,8 @@ export function boundedFacts(
     ({ grave: riskFlags }): RecordedDecoding =>
       riskFlags && budget.tryReserve({ grave: riskFlags }) ? { grave: riskFlags } : {},
   );
-  // Amounts and change paths get space before recipients do. The recipients of a transaction can be looked up
-  // on the blockchain later, but the change paths cannot.
+  // For a Bitcoin transaction, the amounts and the derivation paths of the change outputs get space before
+  // the recipients do. The recipients can be looked up on the blockchain later, but the paths cannot.
   const first = all.map((message, at) =>
     read[at]?.change
       ? keepFacts(
@@ -201,7 +203,8 @@ function keepRest(whole: RecordedDecoding, kept: RecordedDecoding, budget: ByteB
 }
 
 /**
- * Copies the call arguments that fit into `kept`. Each argument is copied with all its values, or not at all.
+ * Copies a contract call's arguments from `whole` to `kept`, as far as `budget` allows. Each argument is
+ * copied with all its values, or not at all.
  */
 function keepArguments([whole, kept]: FullAndKeptFacts, budget: ByteBudget): void {
   const entries: [string, string[]][] = [];

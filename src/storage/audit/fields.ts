@@ -39,7 +39,10 @@ export const rule = z.string().refine((text) => isDisplayText(text, 80), 'not th
 export const rules = z.array(rule).min(2).max(100);
 /** A list of message types, risk flags or client permissions. */
 export const words = z.array(z.string().regex(/^[a-z][a-z-]{0,31}$/, 'not a word'));
-/** The id of a request, which its initiator chose. */
+/**
+ * The id of a request. This version makes ids of 32 bytes (see request-id.ts), but old logs can have shorter
+ * ones.
+ */
 export const id = z.string().regex(/^(?:[0-9a-f]{2}){4,32}$/, 'not an id');
 export const key = hex(16);
 export const epoch = z.int().min(0).max(0xffffffff);
@@ -156,8 +159,8 @@ export const request = {
     .optional(),
   nonce: hex(16).optional(),
   /**
-   * Set if the request allows any quorum to sign. The value is the party that receives the signatures, or
-   * `all`. In such a request, `quorum` and `receivers` are only the initiator's first proposal.
+   * Set if the request leaves open which quorum signs. The value is the party that receives the signatures,
+   * or `all`. In such a request, `quorum` and `receivers` are only the initiator's first proposal.
    */
   receiver: party.optional(),
   noteHash: digest.optional(),
@@ -191,8 +194,11 @@ export const erasure = {
   /** The id (`shid`) of the sharing that the share belongs to. */
   sharing: digest,
   /**
-   * The reason for the erasure. `replaced`: this party has a share of a newer sharing. `left`: only other
-   * parties hold the key. `deleted`: the key is deleted.
+   * The reason for the erasure:
+   *
+   * - `replaced`: this party has a share of a newer sharing.
+   * - `left`: this party has stopped being a holder of the key.
+   * - `deleted`: the key is deleted.
    */
   why: z.enum(['replaced', 'left', 'deleted']),
   /** The id (`shid`) of the newer sharing. */
@@ -260,8 +266,9 @@ export const decoded = z.strictObject({
   basicFacts: messageFacts.optional(),
   /**
    * `calls` has one entry for each contract call inside the message, such as each payment of a batch. An
-   * entry holds the call's decoded fields, its risk flags (`grave`) and its `purse` (see `InnerCall` in
-   * content/message-type.ts). Fields that are equal in all calls are stored once, in `shared`.
+   * entry holds the call's decoded fields and its risk flags (`grave`). It can also have the field `purse`,
+   * which `InnerCall` in content/message-type.ts explains. Fields that are equal in all calls are stored
+   * once, in `shared`.
    */
   shared: messageFacts.optional(),
   calls: z.array(messageFacts).optional(),

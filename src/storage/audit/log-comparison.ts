@@ -3,10 +3,12 @@
  * log must contain the requests in which its party took part. A log that was truncated, lost or copied too
  * early lacks some requests. These requests are reported as missing, not as errors.
  *
- * A request that names no quorum lets the initiator try several quorums in turn. Each try is an "attempt".
- * The logs may then name different quorums, and these rules apply instead:
+ * A party *releases* its partial signature when it gives it out, which cannot be undone.
  *
- * - The signers of one attempt must agree with each other.
+ * If a request names no quorum, the initiator may try several quorums in turn. Each try is an "attempt". The
+ * logs may then name different quorums for the request, but these rules must hold:
+ *
+ * - The logs of the signers of one attempt must agree with each other.
  * - No party may release partial signatures in two attempts.
  * - At most one attempt may produce a signature.
  */
@@ -80,8 +82,8 @@ interface LoggedRequest {
   time: string;
   readonly parts: Map<PartyName, PartyProgress>;
   /**
-   * Set only if the request names no quorum. Otherwise there is exactly one attempt, and `facts` describes
-   * it.
+   * The attempts to sign the request. Set only if the request names no quorum. Otherwise there is exactly one
+   * attempt, and `facts` describes it.
    */
   attempts?: LoggedAttempt[];
   /**
@@ -99,7 +101,8 @@ export class LogComparison {
   /** The counts for the requests that {@link settle} has evaluated. */
   readonly signatures = { made: 0, confirmed: 0, undecided: [] as string[] };
   /**
-   * Errors found by {@link settle}: a log records a signature, but the log of a signer denies taking part.
+   * The errors that {@link settle} has found. In each case, one log records a signature by a quorum, but the
+   * log of a member of that quorum says that the member did not take part.
    */
   readonly faults: LogProblem[] = [];
   readonly #gaps = new Map<PartyName, { count: number; id: string; since: string; until: string }>();
@@ -237,9 +240,9 @@ function asRequestRecord(
  * Returns the fields of a record that must be equal in all logs.
  *
  * The epoch is compared only in `signing` records. Other records hold the epoch in which the party finished
- * the request, and that epoch can differ between honest parties. For example, a party finishes and then exits
- * before it can notify the others. It later finishes the request again together with them, and another
- * refresh may have raised the epoch in between.
+ * the request, and honest parties can differ in that. For example, alice finishes a request, but exits before
+ * she can notify the others. Another refresh then raises the epoch. Later alice finishes the request again,
+ * together with the others. The logs then have two different epochs for the request.
  */
 function comparableFacts(record: AuditRecord, { attempts }: LoggedRequest): ComparedFields {
   const facts = comparedFieldsOf(record);
@@ -250,8 +253,9 @@ function comparableFacts(record: AuditRecord, { attempts }: LoggedRequest): Comp
 }
 
 /**
- * The decoded fields that are equal at every party. Assets, amounts and hosts are not compared, because each
- * party decodes them with the lists in its own configuration, such as its list of tokens.
+ * The decoded fields that must be equal at every party. Assets, amounts and hosts are not compared, because
+ * honest parties can differ in them. Each party decodes them with its own configuration, such as its list of
+ * tokens.
  */
 const RECIPIENT_FIELDS = ['to', 'contract', 'names'];
 /**
@@ -392,8 +396,8 @@ const mayBeSigned = (logged: LoggedRequest): boolean =>
   );
 
 /**
- * Whether the log of `party` lacks records that it must have for a request. The other logs can prove this,
- * because parties write and send in a fixed order:
+ * Whether the log of `party` lacks records that it must have for a request. The other logs can prove that a
+ * record is missing, because every party records certain steps before it tells other parties of them:
  *
  * - An initiator records its request before it sends the request to other parties.
  * - An initiator records its partial signature before it notifies holders that they were not needed.

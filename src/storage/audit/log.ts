@@ -1,19 +1,20 @@
 /**
- * This folder writes and verifies the audit log. This file is the writer. record.ts and fields.ts define the
- * format, and request-tracker.ts checks the order of a request's records. verify.ts verifies logs, using
- * chain.ts for the hash chain and log-comparison.ts for the comparison between parties.
+ * This folder writes and verifies the audit log. This file is the writer. Its neighbours are:
+ *
+ * - record.ts and fields.ts define the format.
+ * - request-tracker.ts checks the order of a request's records.
+ * - verify.ts verifies logs. It uses chain.ts for the hash chain, and log-comparison.ts to compare parties.
  *
  * The log is `audit.log` in the state folder. It holds every request, decision and signature in hash-chained
- * records. A call of `sync` writes all appended records to the disk. The daemon records an action before it
- * performs the action. For example, it syncs the `signing` record first, and only then sends the partial
- * signature.
+ * records. The daemon records an action before it performs the action. For example, it syncs the `signing`
+ * record to disk first, and only then sends the partial signature.
  *
- * Nothing is ever overwritten. A crash can damage only the last write (a "torn write", see last-write.ts),
- * and the daemon has not yet acted on that write.
+ * Records are only appended. So a crash can damage only the last write (a "torn write", see
+ * storage/files/last-write.ts), and the daemon has not yet acted on that write.
  *
  * A full file is renamed to `audit-DATE-N.log`, where N is the number of its last record. The next file
  * continues the hash chain. Its first records "carry over" all the state that the daemon still needs, such as
- * the open requests. A daemon therefore never needs the earlier files to start.
+ * the requests that have not ended. A daemon therefore never needs the earlier files to start.
  */
 
 import { dirname, join } from 'node:path';
@@ -65,9 +66,9 @@ const CARRIED_EVENTS: ReadonlySet<AuditEvent['event']> = new Set(['continued', '
 /** The open audit log of one party. Appends records, and tracks the state of the requests in them. */
 export class AuditLog implements Disposable {
   /**
-   * The source of the records' timestamps. A daemon replaces it with the clock that the daemon uses for its
-   * decisions. The two must agree, because `audit verify` checks each decision again for the time in its
-   * record.
+   * The source of the records' timestamps. A daemon sets this field to the clock that it uses for its
+   * decisions. `audit verify` evaluates each decision again at the time given in its record, and could reach
+   * another result if the two clocks differed.
    */
   clock: Pick<Clock, 'now'> = systemClock;
   readonly #file: AppendOnlyFile;
@@ -143,7 +144,8 @@ export class AuditLog implements Disposable {
    *
    * The blocks of a write reach the disk in any order, so a torn write can contain zero bytes. But zero bytes
    * can also come from other damage. They count as a torn write only if the log is intact up to the start of
-   * the last write.
+   * the last write. The file `last-write` marks that point: it holds the hash of the last record before the
+   * write.
    */
   #isTorn({ bytes, isWhole }: FileLine, start: number, hashes: readonly string[]): boolean {
     using file = new BlockFile(this.#file.path);
@@ -159,8 +161,8 @@ export class AuditLog implements Disposable {
   #repair(bytes: number): void {
     using file = new BlockFile(this.#file.path);
     const torn = file.read(file.size - bytes, bytes);
-    // If the removed bytes include complete lines, save the bytes in a separate file. They may only look like
-    // a torn write, and really be damaged records of actual signatures.
+    // If the bytes to remove include complete lines, first save them in a separate file. They may only look
+    // like a torn write, and really be damaged records of signatures that were made.
     if (torn.includes('\n'))
       putInPlace(join(dirname(file.path), `torn-write-${this.#head.n}-${Date.now()}`), torn, SECRET);
     this.#file.cut(this.#file.length - bytes);
@@ -270,7 +272,7 @@ export class AuditLog implements Disposable {
   /**
    * Whether the next file must be started. Only new records count towards the limit, not the records that
    * were carried over. If the carried records are larger than {@link FULL_BYTES}, their size becomes the
-   * limit. Otherwise the log could spend most of its writing on repeating them in each file.
+   * limit. Otherwise each file could consist mostly of repeated records.
    */
   #isFull(): boolean {
     const limit = this.#carriedBytes > FULL_BYTES ? this.#carriedBytes : this.fullBytes;

@@ -3,9 +3,10 @@ import type { PartyName } from '../../core/errors.js';
 import type { AuditRecord } from './record.js';
 
 /**
- * A difference between two logs. The log of `party` ends with the approval policy `policy` in force. The
- * party `other` did not have that policy at that time or later, and its log ends with `otherPolicy`. Both
- * policies are given as hashes. An undefined hash means that the party had no approval policy.
+ * A difference between two logs. The log of `party` ends first, with the approval policy `policy` in force.
+ * The party `other` did not have that policy when the log of `party` ended, or at any later time. The log of
+ * `other` ends with `otherPolicy` in force. Both policies are given as hashes. An undefined hash means that
+ * the party had no approval policy.
  */
 export interface PolicyDifference {
   readonly party: PartyName;
@@ -19,9 +20,9 @@ interface PartyPolicyTimeline {
   ends: string;
   policy?: string;
   /**
-   * Maps the hash of each earlier approval policy to the time at which the policy was replaced. Only changes
-   * that approvers approved count, because a party that missed such a change gets it from its peers. Any
-   * other change clears the map.
+   * Maps the hash of each earlier approval policy to the time at which the policy was replaced. Another party
+   * whose log ends with such a policy may just be behind. But a party catches up by itself only on changes
+   * that approvers approved, because its peers send it those. So any other change clears the map.
    */
   readonly until: Map<string | undefined, string>;
 }

@@ -7,8 +7,8 @@
  * - the id of a presignature
  * - the hash by which a file refers to the last record of the preceding file
  *
- * The result is stored in a hash table that does not hold the names themselves, similar to a Bloom filter. A
- * collision only makes the verifier keep some data for longer.
+ * To save memory, the table that maps names to files stores only hashed positions and not the names, like a
+ * Bloom filter. If two names collide, the verifier just keeps some data for longer than necessary.
  */
 import { setImmediate } from 'node:timers/promises';
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
@@ -42,7 +42,10 @@ export interface ReadingPlan {
 
 /** Logs that are smaller than this in total need no first pass. */
 const SMALL_BYTES = 16 * 2 ** 20;
-/** This ratio gives about eight slots of the table for each name. */
+/**
+ * The table of names gets one slot for this many bytes of the largest log. That gives about eight slots for
+ * each name.
+ */
 const LOG_BYTES_PER_SLOT = 160;
 const MAX_STEP = 0xffff;
 

@@ -157,8 +157,8 @@ export const recordSchema = z.discriminatedUnion('event', [
     /** Set if several rules allow the request together. The first one is `rule`. */
     rules: rules.optional(),
     /**
-     * The key names that the request gives to the key or takes from it, as in a renaming. Set only if the
-     * approval policy allows the request.
+     * If the request changes the name of the key: the name that the key loses, and the name that it gains.
+     * Set only if the approval policy allows the request.
      */
     names: z.array(keyName).max(2).optional(),
     reason: reason.optional(),
@@ -208,9 +208,9 @@ export const recordSchema = z.discriminatedUnion('event', [
     by: party,
     suspended: z.boolean(),
     /**
-     * Identifies the latest time that the party `by` lifted a suspension of this approver. From this record
-     * on, an approval counts only if the passkey has also signed this id. Approvals from before the lifting
-     * therefore stay invalid.
+     * Each lifting of a suspension has an id. This is the id of the latest lifting that the party `by` made
+     * for this approver. From this record on, an approval counts only if the passkey has also signed this id.
+     * Approvals from before the lifting therefore stay invalid.
      */
     lifting: z
       .string()
@@ -220,7 +220,8 @@ export const recordSchema = z.discriminatedUnion('event', [
     reason: reason.optional(),
   }),
   /**
-   * This party is about to release its partial signatures. From this record on, the request counts as used.
+   * This party is about to release (give out) its partial signatures. From this record on, it never creates
+   * other partial signatures for this request.
    */
   record('signing', {
     id,
@@ -242,8 +243,8 @@ export const recordSchema = z.discriminatedUnion('event', [
    */
   record('committed', { id, ...verdict }),
   /**
-   * A command that runs without a daemon has passed its gate. The last five fields are set if the command
-   * signs.
+   * A command that runs without a daemon has passed its gate. `items` and the fields after it are set if the
+   * command signs.
    */
   record('command', {
     operation: request.operation,
@@ -288,13 +289,13 @@ export const recordSchema = z.discriminatedUnion('event', [
   }),
   /**
    * The outcome is unknown: this party has passed the gate, and cannot know whether the request took effect.
-   * A signing request then counts as signed. `unneeded` means that this party did not pass the gate itself,
-   * but the initiator has reported that other parties did.
+   * For a signing request, assume that the signature exists. `unneeded` means that this party did not pass
+   * the gate itself, but the initiator has reported that other parties did.
    */
   record('undecided', { id, reason, unneeded: z.literal(true).optional() }),
   /**
-   * This party sends the Ethereum transaction of a request to the blockchain, and the transaction has a new
-   * state.
+   * The Ethereum transaction that a request has signed has a new state, such as `mined`. Only the party that
+   * sends the transaction to the blockchain writes this record.
    */
   record('transaction', { request: id, transaction: recordedTransaction }),
   /** All holders, including this party, have confirmed their shares of a new or reshared key. */
@@ -472,8 +473,8 @@ export function recordLine(
   const sanitized =
     'reason' in event && event.reason !== undefined ? { ...event, reason: recordable(event.reason) } : event;
   const n = head.n + 1;
-  // Apply these fields last. An event that is repeated at the start of the next file may still have its old
-  // number, time and hashes, which must be overwritten.
+  // Apply these fields last, so that they overwrite the event's own. An event that is copied to the start of
+  // the next file may still have its old number, time and hashes.
   const chainFields = { n, time: time.toISOString(), previous: head.hash, hash: NO_HASH };
   const schema: z.ZodType<AuditRecord> = SCHEMA_OF_EVENT.get(event.event) ?? recordSchema;
   const parsed = compiled(schema).safeParse(Object.assign({}, sanitized, chainFields));

@@ -34,10 +34,10 @@ export class RequestIdChecker {
       case 'rejection':
         return problemOfId(record, this.#hasIds);
       case 'carried':
-        // A `carried` record repeats a request that was still open at the end of the previous file. After an
-        // upgrade, that request may have an earlier format, which has no nonce. So do not require a nonce
-        // here. That is safe, because the `default` case reports an error if such a request is signed or
-        // succeeds.
+        // A `carried` record repeats a request that had not ended at the end of the previous file. That
+        // request may have been made before an upgrade, in an earlier format that has no nonce. So do not
+        // require a nonce here. This does not let a forged request through: the `default` case below reports
+        // an error if a request without a nonce is signed or succeeds.
         return problemOfId(record, false);
       case 'facts':
         return (record.note && hashOfContent(record.note)) === request?.noteHash
@@ -83,7 +83,8 @@ const idOfPolicyChange = ({
 
 /**
  * Checks that the request id in a policy change was computed from the recorded text of the new policy.
- * Without this check, a forged log could present the approvals of a payment as approvals of any policy file.
+ * Without this check, a forger could copy the id and the approvals of a payment into the record, and so make
+ * any policy file look approved.
  */
 function problemOfChange(change: AuditEventOf<'approval-policy'>): string | undefined {
   const { request, from = '', nonce } = change;

@@ -19,8 +19,8 @@ export interface RequestIdInputs {
   readonly client?: string | undefined;
   readonly key?: string | undefined;
   /**
-   * Set if the request allows any quorum to sign. The value is the party that receives the signatures, or
-   * `all`. In such a request, `quorum` and `receivers` are only a proposal, and do not affect the id.
+   * Set if the request leaves open which quorum signs. The value is the party that receives the signatures,
+   * or `all`. In such a request, `quorum` and `receivers` are only a proposal, and do not affect the id.
    */
   readonly receiver?: string | undefined;
   readonly quorum?: readonly PartyName[] | undefined;

@@ -2,7 +2,8 @@
  * Tracks the state of each request through one file of an audit log, and checks the order of the request's
  * records. The writer and the verifier of the log both apply these rules:
  *
- * - A request is made once, and ends once.
+ * - A request is *open* from its first record until it ends. It can be made again afterwards only if signing
+ *   has not begun, and it has not ended in a final state.
  * - This party decides on it once for each proposal. A proposal is a quorum that the initiator suggests.
  * - Its signing begins at most once, with presignatures that no other request has used.
  */
@@ -113,9 +114,9 @@ const OPERATIONS: Readonly<Partial<Record<AuditEvent['event'], string>>> = {
 export class RequestTracker {
   readonly #unfinished = new Map<string, TrackedRequest>();
   /**
-   * The requests that must never start again, by initiator. Each set has a size limit, beyond which it
-   * forgets ids and refuses all older requests. With one shared set, an initiator that sent many requests
-   * could get the requests of other initiators refused.
+   * The requests that must never start again, by initiator. When a set reaches its size limit, it forgets its
+   * oldest ids, and from then on refuses all requests of that age. So each initiator has its own set. With
+   * one shared set, an initiator that sent many requests could get the requests of other initiators refused.
    */
   readonly #begun = new Map<PartyName, BegunRequests>();
   readonly #presignatures = new Set<string>();
@@ -253,9 +254,9 @@ export class RequestTracker {
     if (event.event === 'decided') return open.isApproved ? `decides on ${id} a second time` : undefined;
     if ((OPERATIONS[event.event] ?? operation) !== operation)
       return `is ${event.event}, and ${id} asks for ${operation}`;
-    // A durable request may have an unknown outcome even without a `signing` record. This happens if the
-    // initiator's state folder was restored from an old copy, which lacks that record. A peer may then report
-    // that the initiator has already released its partial signature.
+    // A durable request may have an unknown outcome even without a `signing` record. For example, the
+    // initiator's state folder was restored from an old copy, which lacks that record. A peer then reports
+    // that the initiator had already sent its partial signature.
     if (event.event === 'undecided' && (open.isDurable || open.commitState !== 'uncommitted'))
       return undefined;
     if (event.event === 'committed' && operation === SIGN) return `is committed, and ${id} asks for ${SIGN}`;
@@ -388,13 +389,12 @@ type RequestReference = Pick<UnfinishedRequest['request'], 'from' | 'id' | 'made
 /**
  * Returns the fields of the request that `event` must not contradict.
  *
- * Normally these include the quorum. But if the request allows any quorum to sign (`receiver` is set), two
- * events may name a new quorum:
+ * Normally these include the quorum. But if the request leaves open which quorum signs (`receiver` is set),
+ * two events may name a new quorum:
  *
  * - `proposed`, always.
- * - `signing`, if the approval policy or the requester approved the request. All other approvals are valid
- *   for one quorum only: those by the operator, by the approval hook, and by the setting `"approval":
- *   "auto"`.
+ * - `signing`, if the approval policy or the requester approved the request. An approval by the operator, by
+ *   the approval hook or by the setting `"approval": "auto"` is valid for one quorum only.
  */
 function fixedFieldsFor({ event }: AuditEvent, { request, facts, by }: TrackedRequest): ComparedFields {
   if (request.receiver === undefined) return facts;
