@@ -9,9 +9,9 @@
  * - one-shot.ts runs a one-shot command.
  * - Backups, freezes and batch operations have their own subfolders.
  *
- * This file starts a party, and shuts it down afterwards. A running party has TLS connections, a router that
- * delivers messages to sessions, worker threads, and a stock of safe primes for Paillier encryption. A party
- * runs for one command, or for the lifetime of a daemon.
+ * This file starts a party and shuts it down. A party runs for one command, or for the lifetime of a daemon.
+ * While it runs, it has TLS connections, a router that delivers messages to sessions, worker threads, and a
+ * stock of safe primes for Paillier encryption.
  */
 
 import { type LoadedIdentity, loadIdentity } from '../certificates/identity.js';
@@ -75,14 +75,17 @@ export interface Party {
    */
   prepareSetups(count: number): void;
   /**
-   * Waits until all `peers` are connected, and returns how many milliseconds that took. After the time limit,
-   * throws `UNREACHABLE` with the names of the missing peers. Returns early if a peer has aborted the
-   * command. The first session that is opened afterwards then fails with that peer's reason.
+   * Waits until all `peers` are connected, and returns how many milliseconds that took. After
+   * `connectTimeoutMillis`, throws `UNREACHABLE` with the names of the missing peers.
+   *
+   * If a peer aborts the command in the meantime, returns early without an error. The next session that is
+   * opened then fails with that peer's reason.
    */
   connect(peers: readonly PartyName[]): Promise<number>;
   /**
-   * Runs `body` with a session context for a key of this curve and signing policy, within `limits`. Many
-   * calls may run concurrently. If a peer is disconnected, messages to it wait until it reconnects.
+   * Runs `body` within `limits`. `body` gets the context that it needs to open sessions for a key with the
+   * given curve and signing policy. Many calls may run concurrently. If a peer is disconnected, messages to
+   * it wait until it reconnects.
    */
   runWithSessions<T>(
     key: CurveAndPolicy,
@@ -91,7 +94,8 @@ export interface Party {
   ): Promise<T>;
   /**
    * Sends all further peer events to `handler`. Earlier events are lost, so call this method before the first
-   * `await` in the body of {@link withParty}. A caller that uses {@link connect} needs no handler.
+   * `await` in the callback that is passed to {@link withParty}. A caller that uses {@link connect} needs no
+   * handler.
    */
   setPeerHandler(handler: PeerHandler): void;
   /** Returns the current state of the connection to `peer`. */
@@ -111,8 +115,10 @@ export interface Party {
   readonly cluster: ClusterConfig;
   /**
    * Reloads this party's certificate, and returns whether the certificate has changed. If so, all connections
-   * are re-established with the new certificate, while operations continue. If `cluster` is given, it
-   * replaces the current cluster file. It must contain all parties of the current cluster file.
+   * are re-established with the new certificate, while operations continue.
+   *
+   * If `cluster` is given, it replaces the current cluster file. The new `cluster` may add parties, but must
+   * not remove any.
    *
    * Throws `CERTIFICATE` and changes nothing if the certificate cannot be used, or if the CA has changed.
    */
@@ -124,9 +130,9 @@ export interface Party {
 const WAITING_EVERY_MILLIS = 10_000;
 const ANNOUNCE_EVERY_MILLIS = 2_000;
 /**
- * How long the connections get to deliver their last messages at shutdown. After a success the wait is
- * longer, because a peer may still need these messages and may be briefly disconnected. After a failure or an
- * interruption it is short, because the user does not want to wait.
+ * How long the connections may take to deliver their last messages at shutdown. After a successful run, the
+ * wait is long: a peer may still need these messages, and may be briefly disconnected. After a failure or an
+ * interruption, the wait is short, because the user does not want to wait.
  */
 const CLOSE_AFTER_SUCCESS_MILLIS = 3_000;
 const CLOSE_AFTER_FAILURE_MILLIS = 500;
@@ -251,9 +257,10 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
 type PartyCertificate = Omit<LoadedIdentity, 'ca' | 'cert' | 'key'>;
 
 /**
- * Starts this party's transport, and returns it together with the certificate that it uses. This code is not
- * inside {@link withParty}, because a variable there would keep the TLS private key in memory for the party's
- * whole lifetime. After this function returns, only OpenSSL has the private key.
+ * Starts this party's TLS connections (the transport), and returns the transport with its certificate.
+ *
+ * This is a separate function, so that the variable with the TLS private key goes out of scope and only
+ * OpenSSL keeps the key. A variable in {@link withParty} would hold the key for the party's whole lifetime.
  */
 async function startTransport({ cluster, self, logger }: PartyOptions) {
   const { ca, cert, key, ...certificate } = loadIdentity(cluster, self);

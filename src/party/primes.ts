@@ -40,8 +40,8 @@ export class PrimeStock implements Disposable {
   }
 
   /**
-   * Returns two different primes, from the searches that were started first. If `signal` is aborted, rejects
-   * at once and wipes any prime that it has already taken.
+   * Takes two different primes from the stock, using the oldest searches first. If `signal` is aborted,
+   * rejects at once and wipes any prime that was already taken.
    */
   readonly take: PrimeSource = async (signal) => {
     const first = await this.#next(signal);

@@ -60,9 +60,10 @@ interface WantedQuorum {
 }
 
 /**
- * A party's rank is normally its number of recent failures, and the lowest ranks are chosen first. A
- * preferred party gets a negative rank instead. This value exceeds the failures of all parties together, so a
- * group with a preferred party always ranks first.
+ * `chooseQuorum` gives each party a rank, and chooses the lowest ranks first. The rank is normally the
+ * party's number of recent failures. The receiver and the peer `first` are preferred, and get a negative
+ * multiple of this constant instead. The constant exceeds the failures of all parties together, so no
+ * failures can outweigh a preference.
  */
 const PREFERRED_RANK_OFFSET = 2 ** 40;
 
@@ -76,12 +77,12 @@ export interface PeerState {
 }
 
 /**
- * Chooses the quorum for a request at a daemon. The quorum consists of reachable parties, and includes `self`
- * and the receiver. The receiver defaults to `self`. Parties that have failed recently are chosen last. If
- * the caller names a quorum, that quorum is used instead.
+ * Chooses the quorum for a request at a daemon. If the caller has named a quorum, that quorum is used.
+ * Otherwise the quorum consists of reachable parties, and parties that have failed recently are chosen last.
+ * The quorum must include `self` and the receiver, which defaults to `self`.
  *
- * Throws `USAGE` if the named quorum cannot sign or does not include `self`. Throws `UNREACHABLE` if too few
- * parties are reachable.
+ * Throws `USAGE` if the named quorum cannot sign, or if the quorum lacks `self` or the receiver. Throws
+ * `UNREACHABLE` if too few parties are reachable.
  */
 export function chooseQuorum(
   { parties, policy }: Pick<Sharing, 'parties' | 'policy'>,
@@ -122,7 +123,8 @@ export function chooseQuorum(
 /**
  * Returns a subset of the `present` parties that satisfies `node`, or undefined if there is none. A signing
  * policy is a tree, in which each inner node needs `threshold` of its children. At each node, this function
- * prefers the child that contains `self`, and then the children whose parties have the fewest failures.
+ * prefers the child that contains `self`. After that, it prefers the children whose parties have the lowest
+ * sum of `failuresOf`.
  */
 function quorumAround(
   self: PartyName,
@@ -143,8 +145,8 @@ function quorumAround(
 }
 
 /**
- * Adds a suggestion for another quorum to the hint of a signing error. That quorum is chosen from the
- * `present` parties, without the error's `culprits`.
+ * Extends the hint of a signing error: the hint then suggests another quorum, if there is one. That quorum is
+ * chosen from the `present` parties, without the parties that caused the error (`culprits`).
  */
 export function withOtherQuorum(
   error: MpcError,

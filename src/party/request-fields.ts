@@ -1,4 +1,4 @@
-/** Fields and errors that the requests and API calls of several operations share. */
+/** Fields and errors that several operations use in their requests and API calls. */
 
 import { z } from 'zod';
 import { isMessageTypeName } from '../content/message-type-names.js';
@@ -21,8 +21,10 @@ import type { RequesterContext } from './operation.js';
 
 /**
  * Returns a new nonce, which distinguishes two requests with the same content. It consists of the time
- * (milliseconds since 1970, 6 bytes) and 10 random bytes. The time lets participants refuse old requests.
- * Without it, they would have to remember every request forever, in order to detect a replay.
+ * (milliseconds since 1970, 6 bytes) and 10 random bytes.
+ *
+ * To detect a replay, participants remember the requests that they have seen. The time lets them refuse old
+ * requests outright, so they need not remember every request forever.
  */
 export const newNonce = ({ clock, random }: Pick<RequesterContext, 'clock' | 'random'>): Uint8Array =>
   concatBytes(bigintToBytes(BigInt(clock.now().getTime()), 6), random(10));
@@ -48,7 +50,8 @@ export const noteField = z
 export const commonRequestFields = {
   nonce: bytesField(16),
   /**
-   * The client that made the request, as reported by the initiator. Null if the initiator's own user made it.
+   * The client that made the request, as reported by the initiator. Null if the initiator's operator made the
+   * request.
    */
   client: clientNameField.nullable(),
   note: noteField.min(1).exactOptional(),

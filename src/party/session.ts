@@ -24,7 +24,7 @@ export interface CurveAndPolicy {
   readonly policy: Policy;
 }
 
-/** The resources and parameters that all sessions of one operation share. */
+/** The resources and parameters that are common to all sessions of one operation. */
 export interface SessionContext extends CurveAndPolicy {
   readonly cluster: ClusterConfig;
   /** SHA-256 of the certificate authority's certificate, hex. */
@@ -51,8 +51,8 @@ export interface SessionPlan {
   /** The sharings of that key that this party holds, newest first. */
   readonly sharings?: readonly HeldSharing[] | undefined;
   /**
-   * The pairwise setup that the session uses. If a peer is caught cheating with this setup, in any session,
-   * the setup becomes invalid and this session is aborted.
+   * The pairwise setup that the session uses. Other sessions may use the same setup. If a peer is caught
+   * cheating in any of them, the setup becomes invalid, and this session is aborted too.
    */
   readonly setup?: PairwiseSetup | undefined;
   /** Further parameters on which the participants must agree. */

@@ -1,12 +1,12 @@
 /**
- * Determines which of a key's stored sharings are usable, and which one is in force (the current one). A key
- * can have several sharings, for example after an interrupted refresh. A sharing is confirmed once all its
+ * Determines which of a key's stored sharings are usable, and which one is current ("in force"). A key can
+ * have several sharings, for example after an interrupted refresh. A sharing is "confirmed" once all its
  * holders have proved that they have stored their shares.
  */
 import { invariant } from '../core/errors.js';
 import type { ListedSharing } from '../storage/keystore/keystore.js';
 
-/** A stored key, or its summary. */
+/** A stored key, or its entry in the list of keys. */
 interface WithSharings<S extends ListedSharing> {
   readonly sharings: readonly S[];
 }
@@ -37,8 +37,8 @@ export const newestOf = <S extends ListedSharing>(key: WithSharings<S>): S => {
 /**
  * Returns the sharing in force: the confirmed one, or the newest usable one if none is confirmed.
  *
- * Always take the chain code (from which child keys are derived) from this sharing, and not from the newest
- * one. A key of version 0.1.0 gets its first chain code in a refresh. If that refresh is interrupted, the new
+ * To derive child keys, take the chain code from this sharing, and not from the newest one. A key that was
+ * created by version 0.1.0 has no chain code until its first refresh. If that refresh is interrupted, the new
  * sharing may later be discarded, together with its chain code.
  */
 export const inForce = <S extends ListedSharing>(key: WithSharings<S>): S =>

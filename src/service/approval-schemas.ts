@@ -1,6 +1,9 @@
 /**
  * The schemas of the commands for the approval policy and its approvers. They are part of the table in
  * `schemas.ts`.
+ *
+ * A party can "suspend" an approver, whose approvals then do not count until the suspension is "lifted". The
+ * parties pass suspensions on to each other.
  */
 
 import { z } from 'zod';
@@ -24,8 +27,8 @@ const enrolments = z.array(
     offeredAt: party,
     confirmedAt: parties,
     /**
-     * True if an operator invited the approver at each party in `offeredAt` and `confirmedAt`. It becomes
-     * false if a proposal to add the passkey is rejected.
+     * True if the operators of all parties in `offeredAt` and `confirmedAt` have invited the approver to
+     * enrol the passkey. It becomes false if a proposed policy that adds the passkey is rejected.
      */
     invited: z.boolean().optional(),
   }),
@@ -59,8 +62,9 @@ export const APPROVAL_COMMANDS = {
           /** True if the approver is suspended, so that their approvals do not count. */
           suspended: z.boolean(),
           /**
-           * The parties that have suspended the approver. If the issuer's signature on a suspension cannot be
-           * verified, the peer that passed the suspension on is listed instead.
+           * The parties that have suspended the approver. A peer may pass on another party's suspension. If
+           * the signature on that suspension cannot be verified, the peer that passed it on is listed instead
+           * of its author.
            */
           suspendedBy: z.array(party).optional(),
           /** The parties in `suspendedBy` that have only passed on another party's suspension. */
@@ -70,9 +74,9 @@ export const APPROVAL_COMMANDS = {
           /** The parties whose suspensions of this approver are ignored at this party. */
           ignored: z.array(party).optional(),
           /**
-           * Each time a suspension of this approver is lifted, the lifting gets a random id. These are the
-           * ids, in hex. The challenge for an approval must include them, which proves that the approver
-           * signed after the lifting.
+           * The ids of the liftings of this approver's suspensions, in hex. Each lifting gets a random id.
+           * The data that the approver's passkey signs for an approval must include these ids. That proves
+           * that the approval was given after the liftings.
            */
           liftings: z.array(z.string()).optional(),
         }),
@@ -99,7 +103,7 @@ export const APPROVAL_COMMANDS = {
       nextEnrolments: enrolments.optional(),
     }),
   },
-  /** Explains how the approval policy evaluates an open request. */
+  /** Explains how the approval policy evaluates a request that has not ended yet. */
   explain: {
     params: z.strictObject({ id }),
     result: z.strictObject({
@@ -153,8 +157,8 @@ export const APPROVAL_COMMANDS = {
     }),
   },
   /**
-   * Reports to all parties that an approver has used a new passkey at this party's console. Two parties must
-   * report a passkey before it can be added to the approval policy.
+   * Reports to all parties that an approver has used a new passkey at this party's console. A passkey can be
+   * added to the approval policy only after two parties have reported it.
    */
   enrol: {
     params: firstUse,
@@ -167,8 +171,8 @@ export const APPROVAL_COMMANDS = {
     }),
   },
   /**
-   * Installs an approval policy at this party without any approval. This is for the first policy, or for the
-   * case that no approver can approve any more.
+   * Installs an approval policy at this party without any approval. Use it for the first policy, or if no
+   * approver is able to approve any more.
    */
   'install-approvals': {
     params: z.strictObject({ text: z.string().max(128 * 1024) }),
@@ -183,8 +187,9 @@ export const APPROVAL_COMMANDS = {
     }),
   },
   /**
-   * Suspends an approver at all parties, or lifts the approver's suspensions. A suspension that this party
-   * issued is lifted at all parties. A suspension that a peer issued is lifted only at this party.
+   * With `on: true`, suspends an approver at all parties. With `on: false`, lifts the approver's suspensions.
+   * This party's own suspension is then lifted at all parties, but a peer's suspension is lifted only at this
+   * party.
    */
   suspend: {
     params: z.strictObject({
@@ -203,7 +208,7 @@ export const APPROVAL_COMMANDS = {
       suspended: z.boolean(),
       /**
        * Only with `on: false`: the connected peers at which the approver is still suspended, because another
-       * party has suspended them too.
+       * party has also suspended this approver.
        */
       suspendedAt: parties.optional(),
       unreached,

@@ -77,8 +77,8 @@ const consolesOf = ({ exchange }: Daemon, parties: readonly PartyName[]): [Party
   });
 
 /**
- * Returns the open request `id`. Throws `USAGE` if there is no such request, or if this party has not decoded
- * it yet.
+ * Returns the request `id`, which must be open (not ended yet). Throws `USAGE` if there is no such request,
+ * or if this party has not decoded it yet.
  */
 function openRequest(daemon: Daemon, self: PartyName, id: string): ApprovalRequest {
   const valid = findRequest(daemon, self, id)?.valid;
@@ -122,13 +122,12 @@ export function giveApproval(
   { context: { self, policyApprovals, statements }, daemon }: ApprovalCommandParts,
   { id, approval }: CommandParams<'give-approval'>,
 ): CommandResult<'give-approval'> {
-  // A rejection does not need an open request. An approver can reject a request that this party has not
-  // decoded yet. They can also reject one that this party has already replaced with a request to another
-  // quorum.
+  // Do not look up the request for a rejection. An approver may reject a request that this party has not
+  // decoded yet, or one that this party has already replaced with a request to another quorum.
   const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, self, id);
   const { policy } = policyApprovals.file;
   // The approval of a suspended approver can never count, so it is verified but not stored. The command still
-  // succeeds, because applications expect the state of the request rather than an error.
+  // succeeds and returns the state of the request, because applications do not expect an error here.
   if (request && policy && statements.suspended.has(approval.person))
     checkPasskeyApproval(policy, id, approval);
   else statements.decide(id, approval);

@@ -1,9 +1,9 @@
 /**
- * Handles the calls that have the field `idempotencyKey` or `detach`. Their requests are durable from the
- * start. `detach` means that the caller does not wait for the result.
+ * Handles the calls that have the field `idempotencyKey` or `detach`. Such a call creates a request that is
+ * durable from the start. `detach` means that the caller does not wait for the result.
  *
- * A call is repeated if an earlier call had the same idempotency key. A repeated call creates no new request,
- * and gets the result of the first call's request.
+ * A "repeated call" has the same idempotency key as an earlier call. It creates no new request, and gets the
+ * result of the earlier call's request.
  */
 
 import { isBatchOperation } from '../config/operations.js';
@@ -30,8 +30,8 @@ export const wantsDurableRequest = (params: object): boolean =>
  * Returns the durable request for a call. For a new call, `ask` creates the request. For a repeated call, the
  * existing request is returned, even while no peer is connected.
  *
- * Throws `USAGE` for a key import or a batch operation, because they cannot be durable. Throws `DISAGREEMENT`
- * if the idempotency key was used for a different call. Errors of `ask` are passed on.
+ * Throws `USAGE` for a key import or a batch operation, which cannot be durable. Throws `DISAGREEMENT` if an
+ * earlier call had the same idempotency key but different content. Errors of `ask` are passed on.
  */
 export async function askDurable<N extends OperationName>(
   parts: ServiceParts,
@@ -61,8 +61,8 @@ export async function askDurable<N extends OperationName>(
   await context.synced().catch(rethrowAsUndecided(id));
   if (asking.detach) events.close();
 
-  // The `timeout` of the first call ends the request itself. The `timeout` of a repeated call only limits how
-  // long that call waits.
+  // In the first call, `timeout` is the time limit of the request. In a repeated call, `timeout` only limits
+  // how long that call waits, and the request continues afterwards.
   const millis = 'id' in found ? asking.timeout : undefined;
   let outcome: Promise<OperationResult<N>> | undefined;
   return {

@@ -42,8 +42,8 @@ export async function backUpAllAtDaemon(
   const result = await backUpAll(auto, { ...context, signal, beforeBackup }, emit, (keyId) =>
     daemon.coverage.changed(keyId),
   );
-  // Check the folder again, so that the peers learn its current state. This party may have told them earlier
-  // that it cannot create backups.
+  // Check the backup folder again, so that the peers learn its current state. They may still have an earlier
+  // report that this party cannot create backups.
   await daemon.backups.checkFolder();
   return result;
 }
@@ -52,9 +52,10 @@ export async function backUpAllAtDaemon(
  * Backs up every key. A failure for one key does not stop the other keys. `done` is called for each key that
  * has a backup.
  *
- * A party that was restored from backups remembers the recovery key of those backups, and normally refuses to
- * use a different one. Here the operator has explicitly named the recovery key of `auto`, so it is accepted.
- * If it differs from the remembered key, an event is sent to `emit`.
+ * A party that was restored from backups remembers the recovery key of those backups. It normally refuses to
+ * create backups for a different recovery key, because its settings may be outdated. But for this command,
+ * the operator has explicitly named the recovery key, so a different one is accepted. The difference is only
+ * reported to `emit`.
  */
 export async function backUpAll(
   auto: AutoBackup,
@@ -71,8 +72,8 @@ export async function backUpAll(
   const backedUp: BackupAllReport['backedUp'] = [];
   const left: BackupAllReport['left'] = store.faults.map((problem) => ({ reason: withHint(problem) }));
   for (const { keyId, terms: attributes } of keys) {
-    // Yield to the event loop for each key. A key that needs no new backup causes no waiting, so a long run
-    // of such keys would otherwise block the daemon.
+    // Yield to the event loop before each key. If a key needs no new backup, nothing else in this loop
+    // yields. Many such keys in a row would block the daemon.
     await setImmediate();
     throwIfAborted(signal);
     const key = { keyId: printId(keyId), name: attributes.name ?? undefined };
@@ -103,8 +104,8 @@ async function backUpKey(
   context: BackupContext,
 ): Promise<string | undefined> {
   const { store } = context;
-  // Explicitly back up the shares that were restored from a backup. `AutoBackup` skips such shares, but their
-  // old backups may be in another folder, or encrypted to another recovery key.
+  // Explicitly back up the shares that were restored from a backup, because `auto.backUpKey` skips them.
+  // Their old backups are not enough: those may be in another folder, or encrypted to another recovery key.
   for (const { sharing, origin } of store.key(keyId)?.sharings ?? []) {
     if (origin !== 'backup') continue;
     using share = store.loadShare(keyId, sharing.shid);

@@ -34,9 +34,11 @@ export function backupHints(
 const MAX_NAMED = 10;
 
 /**
- * Returns a hint to refresh the keys whose shares were created by version 0.1.0. A key's attributes, such as
- * its name, are backed up in a manifest file. For such old shares, the manifest cannot prove that all holders
- * have stored their shares, so a recovery may ignore it.
+ * Returns a hint to refresh the keys whose shares were created by version 0.1.0.
+ *
+ * A key's attributes, such as its name, are backed up in a "manifest" file. A recovery may ignore a manifest
+ * that does not prove that all holders have stored their shares. Manifests of such old shares cannot prove
+ * that, so the attributes could be lost.
  */
 export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): string[] {
   const names = keys.filter((key) => hasVersion010Shares(store, key)).map(nameOf);
@@ -49,9 +51,9 @@ export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): st
 
 function hasVersion010Shares(store: PublicStore, key: ListedKey): boolean {
   const { madeAt, origin } = inForce(key);
-  // Reading a whole key is slow, so first exclude keys by the data in the list. Version 0.1.0 stored no date
-  // with a share. A share with a date is therefore from a later version, unless it was restored from a
-  // backup.
+  // Reading a whole key is slow, so first rule out keys by their entry in the list of keys. Version 0.1.0
+  // stored no date with a share, so a share with a date is from a later version. The exception is a share
+  // that was restored from a backup, which can have a date in either case.
   if (key.terms.deletedAt !== null || (madeAt !== undefined && origin !== 'backup')) return false;
   try {
     return inForce(store.key(key.keyId)!).sharing.history === undefined;

@@ -1,7 +1,6 @@
 /**
  * Handles the fields that the call of any operation may have: the time limits, the note, the idempotency key
- * and `detach` (do not wait for the result). Also collects the options that are stored with a durable
- * request.
+ * and `detach` (do not wait for the result).
  */
 import type { z } from 'zod';
 import { compiled } from '../core/codec.js';

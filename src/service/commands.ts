@@ -45,8 +45,8 @@ type CommandHandler<N extends CommandName> = (
 ) => CommandResult<N> | Promise<CommandResult<N>>;
 
 /**
- * The commands that need the decoded messages of a request. A peer's request is already open while this
- * daemon is still decoding it. So these commands first wait until all decoding has finished.
+ * The commands that need the decoded messages of a request. A peer's request is already listed while this
+ * daemon is still decoding its messages. So these commands first wait until all decoding has finished.
  */
 const NEEDS_DECODED_REQUEST: ReadonlySet<CommandName> = new Set([
   'requests',
@@ -192,9 +192,8 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
             .filter(({ request: { id, from } }) => from === params.from && approvals.isWaiting(id))
             .map(({ request }) => request.id);
     const { reason } = params;
-    // If this party has already approved the request, the rejection withdraws that approval. The audit log
-    // records a withdrawal as a failure, and that record has no field for the client. So the client's name
-    // goes into the reason.
+    // If this party has already approved the request, the rejection withdraws that approval. The audit record
+    // of a withdrawal has no field for the client, so put the client's name into the reason.
     const why =
       client === undefined ? reason : `the client ${client} has rejected it${reason ? `: ${reason}` : ''}`;
     for (const id of ids) if (!daemon.participant.withdraw(id, why)) approvals.reject(id, reason, client);

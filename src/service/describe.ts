@@ -112,8 +112,8 @@ export async function describePublicKey(
 const isOf = (shid: Uint8Array, { sharing }: ListedSharing): boolean => equalBytes(sharing.shid, shid);
 
 /**
- * The fields of a key description that are cheap to get, because they do not need the key's curve points to
- * be decoded.
+ * The fields of a key description that are cheap to get. The other fields are slower, because the key's curve
+ * points must be decoded for them.
  */
 export type KeyState = Pick<KeyDescription, 'keyId' | 'epoch' | 'share' | 'backedUp'>;
 
@@ -242,7 +242,7 @@ export function describeList(
   });
 }
 
-/** Describes the open requests, oldest first. */
+/** Describes the open requests, which are those that have not ended yet, oldest first. */
 export const describeRequests = (daemon: Daemon, self: PartyName): RequestDescription[] =>
   describeList(listRequests(daemon, self));
 
@@ -282,8 +282,8 @@ export function describeWithKeyName({ store }: PublicContext, listed: ListedRequ
 }
 
 /**
- * Describes a request for the operator and the approvers of this party. It includes earlier rejections by
- * approvers, which clients must not see.
+ * Describes a request for the operator and the approvers of this party. The description includes earlier
+ * rejections by approvers. Clients must not see those rejections.
  */
 export const describeForApprovers = (context: PublicContext, listed: ListedRequest): RequestDescription => ({
   ...describeWithKeyName(context, listed),
@@ -425,8 +425,9 @@ export function describeBackupStatus(
       (party) => coverage.folderOf(party) !== 'ready' || !epochs.differs(party, printId(key.keyId)),
     ),
   );
-  // Give a hint for this party's own folder even if no backup is missing. The exception is a replaced
-  // recovery key in the settings, which has its own message.
+  // If this party's own backup folder is not ready, give a hint even if no backup is missing. Give none if
+  // the settings may name an outdated recovery key (`whyReplaced`), because `problems` already has a message
+  // for that case.
   if (coverage.folderOf(self) !== 'ready' && daemon.backups.whyReplaced() === undefined) concerned.push(self);
   const hints = [
     ...backupHints(self, concerned, (party) => coverage.folderOf(party)),

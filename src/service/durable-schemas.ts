@@ -52,8 +52,8 @@ const time = z.iso.datetime();
 const state = z.enum(REQUEST_STATES);
 
 /**
- * The response to a call with `detach` at the control socket, which is the daemon's local socket for its
- * operator.
+ * The response to a call with `detach` that arrives at the control socket. The control socket is the local
+ * socket through which the operator calls the daemon.
  */
 export const detachedSchema = z.strictObject({ event: z.literal('detached'), party, id, state });
 export type DetachedResponse = z.output<typeof detachedSchema>;
@@ -138,8 +138,8 @@ export const DURABLE_COMMANDS = {
       after: id.optional(),
       /**
        * Whether each listed request should include the field `transaction`. The default is true for clients.
-       * It is false at the control socket, because the SDK of version 0.3 rejects unknown fields in responses
-       * from that socket.
+       * For the operator's calls at the control socket, the default is false, because the SDK of version 0.3
+       * rejects unknown fields in responses from that socket.
        */
       transactions: z.boolean().optional(),
     }),

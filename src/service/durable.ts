@@ -37,7 +37,8 @@ export interface DescribeDurableOptions {
 
 /**
  * Returns a handler for `catch` that throws the error again. If `id` is given, the handler turns a storage
- * failure into `UNDECIDED` (outcome unknown), because the request `id` may still take effect.
+ * failure into `UNDECIDED` (outcome unknown). Despite the failure, the request `id` may have reached the
+ * disk, and may continue after a restart.
  */
 export const rethrowAsUndecided =
   (id: string | undefined) =>
@@ -101,9 +102,11 @@ function resultForCaller(
 }
 
 /**
- * Returns the error that ended a request, in the form that the caller may see. `choosesIdempotencyKeys` is
- * true if the caller chooses its own idempotency keys, so that the advice to use a new one makes sense. It is
- * false for Ethereum JSON-RPC clients.
+ * Returns the error that ended a request, in the form that the caller may see.
+ *
+ * The error's hint normally advises a new idempotency key if the request had one. Set
+ * `choosesIdempotencyKeys` to false to omit that advice. Ethereum JSON-RPC clients cannot follow it, because
+ * the daemon chooses their idempotency keys.
  */
 function errorForCaller(
   { end, facts, state }: DurableRequest,
@@ -156,13 +159,15 @@ export async function resultOfDurable(
 }
 
 /**
- * Finds the durable request of an earlier, identical call, for a call that has no idempotency key. The
+ * For a call that has no idempotency key, finds the durable request of an earlier, identical call. That
  * request is returned only in these cases:
  *
- * - It is still open.
+ * - It has not ended yet.
  * - It was signed recently.
- * - It was rejected recently, but not by the approval rules. After a refusal by the rules, the new call gets
- *   a request of its own, so that the rules are evaluated again.
+ * - It was rejected recently, for example by an approver.
+ *
+ * A refusal by the approval rules does not count as a rejection here. The new call then gets a request of its
+ * own, so that the rules are evaluated again.
  */
 export function recentDurable(
   { context, daemon }: DurableRequestParts,

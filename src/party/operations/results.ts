@@ -1,14 +1,14 @@
 /**
- * Building blocks for the results of operations. An operation returns an internal outcome. Its result is the
- * JSON that the caller gets for that outcome.
+ * Building blocks for the results of operations. An operation returns an "outcome", which is an internal
+ * object. The "result" is the JSON that is built from the outcome and given to the caller.
  */
 import { z } from 'zod';
 import type { KeyOutcome, OperationOutcome, ResultFormat } from '../operation.js';
 import { describeSharing } from '../sharing-facts.js';
 
 /**
- * The fields of a result. Every field of `Shape` must be present as a property. An optional field may have
- * the value undefined, and is then omitted from the JSON.
+ * The fields of a result. The code must write out every field of `Shape`, even an optional one. An optional
+ * field can be set to undefined, and is then omitted from the JSON.
  */
 type ResultFields<Shape extends z.ZodRawShape> = { [K in keyof Shape]: z.output<Shape[K]> };
 
@@ -18,7 +18,10 @@ export const resultOf = <Shape extends z.ZodRawShape, TOutcome extends Operation
   describe: (outcome: TOutcome) => NoInfer<ResultFields<Shape>>,
 ): ResultFormat<TOutcome, ResultFields<Shape>> => ({ shape, describe });
 
-/** The fields that describe a sharing of a key. The public key is in uncompressed SEC 1 form, in hex. */
+/**
+ * The fields that describe a sharing of a key. The public key is in hex: an uncompressed SEC 1 point, or the
+ * 32 bytes of an Ed25519 key.
+ */
 export const sharingFields = {
   keyId: z.string(),
   epoch: z.int(),
@@ -30,7 +33,7 @@ export const sharingFields = {
 /** A backup that was created, verified and written. */
 export const madeBackupField = z.strictObject({ label: z.string(), file: z.string(), bytes: z.int() });
 
-/** The result of an operation that reports only its key. */
+/** The result of an operation that only describes the key's sharing, and reports nothing else. */
 export const keyResult = resultOf(sharingFields, ({ sharing }: KeyOutcome) => describeSharing(sharing));
 
 /** The fields that the results of all operations have. */

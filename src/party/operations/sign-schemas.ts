@@ -33,9 +33,11 @@ export const signedFields = {
   /** The parties that got the signatures. Undefined at a party outside the quorum. */
   receivers: z.array(z.string()).optional(),
   /**
-   * One signature for each hash that was signed. A message can have several such hashes. At a party that is
-   * not in `receivers`, this field is undefined rather than an empty list, because released versions of the
-   * SDK refuse an empty list.
+   * One signature for each hash that was signed. One message can need several signatures, as a Bitcoin
+   * transaction with several inputs does.
+   *
+   * At a party that is not in `receivers`, this field is undefined. An empty list is not used, because
+   * released versions of the SDK refuse it.
    */
   signatures: z.array(signatureField).optional(),
 };

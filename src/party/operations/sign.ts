@@ -1,7 +1,9 @@
 /**
  * The operation that signs messages with a stored key (docs/security/protocol.md §8). Every signer decodes
- * each message itself, and computes the hash to sign. An item is one message with its message type and
- * derivation path. The receivers are the signers that get the finished signatures.
+ * each message on its own, and computes the hash to sign. Two terms are used below:
+ *
+ * - An "item" is one message with its message type and derivation path.
+ * - The "receivers" are the signers that get the finished signatures.
  */
 
 import { z } from 'zod';
@@ -70,9 +72,9 @@ const request = z.strictObject({
   quorum: partiesField,
   receivers: partiesField,
   /**
-   * Set if the request lets any quorum sign. The value is either `all` or the name of the receiver. A named
-   * receiver must be in every quorum that is tried. If this field is set, `quorum` and `receivers` are only a
-   * proposal.
+   * If this field is set, `quorum` and `receivers` are only a proposal, and the initiator may later choose
+   * another quorum. The value says who gets the signatures: `all` for every signer, or the name of one party.
+   * That party must be in every quorum that is tried.
    */
   receiver: partyField.exactOptional(),
   items: z.array(itemField).min(1).max(MAX_ITEMS),
@@ -123,8 +125,8 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
-      // Setting `receiver` lets any quorum sign. Do that only in a daemon (`isUp` is set), and only if the
-      // caller named no quorum. Without daemons there is no initiator that could choose a quorum later.
+      // Setting `receiver` allows the initiator to switch to another quorum later. Only a daemon can do that,
+      // and `isUp` is set only in a daemon. If the caller has named a quorum, that quorum is fixed.
       ...(isUp !== undefined && wanted === undefined && { receiver: receiver ?? store.party }),
       ...(predecessors && { predecessors }),
       items: items.map((item) => requestItemOf(item, kindOf(item, kinds, sharing.curve.name))),
@@ -211,8 +213,8 @@ export function kindOf(
 
 /**
  * Converts an item of an API call to an item of a request. A message in an input format such as hex is
- * converted to raw bytes. Every API passes its calls through this function, so peers, approvers and logs only
- * ever see the raw bytes.
+ * converted to raw bytes. Signing calls from all APIs pass through this function, so peers, approvers and
+ * logs see only the raw bytes.
  */
 const requestItemOf = (
   { message, path }: z.output<typeof itemParams>,

@@ -68,7 +68,10 @@ export const reportsNewShares = ({ event }: PartyEvent): boolean => SHARE_EVENTS
 
 export const isOperation = (name: string): name is OperationName => Object.hasOwn(TABLE, name);
 
-/** The operation `N`, for code that handles the requests and outcomes of all operations alike. */
+/**
+ * The type of the operation `N`, widened to the request and outcome types of all operations. It is for code
+ * that treats all operations alike.
+ */
 type NamedOperation<N extends OperationName> = CallableOperation<
   ParamsOf<N>,
   OperationRequest,

@@ -1,10 +1,11 @@
 /**
- * The operation that lifts an approver's freeze of a key (docs/operate/incidents.md). Approvers always decide
- * on it, whatever the party's approval mode is. The rules are the same as for a change of the approval policy
- * (the operation `approvals`).
+ * The operation that lifts a freeze which an approver has put on a key (docs/operate/incidents.md). Approvers
+ * decide on this operation, even at a party that normally approves automatically, manually or through a hook.
+ * The approval rules for policy changes (the operation `approvals`) apply to it.
  *
- * Each participant signs a gate record, which says that it has committed to the request (see majority.ts).
- * The approvals and the gate records later prove to absent parties that the freeze was lifted.
+ * A majority of the parties takes part. Each participant signs a "gate record", which says that it has
+ * committed to the request (see majority.ts). The approvals and the gate records later prove to the absent
+ * parties that the freeze was lifted.
  */
 
 import { z } from 'zod';
@@ -91,8 +92,9 @@ export const unfreeze: CallableOperation<
 
   participants({ parties }, party) {
     checkMajority(parties, party);
-    // Every protocol session needs a curve and a signing policy. This operation uses no share, and some
-    // participants may not hold the key, so it uses fixed values.
+    // Every protocol session needs a curve and a signing policy. Use fixed values instead of those of the
+    // key, because some participants may not hold the key. The values do not matter, since this operation
+    // uses no share.
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
 
@@ -135,8 +137,8 @@ export const unfreeze: CallableOperation<
 };
 
 /**
- * Returns the active freeze by an approver whose id begins with `digits`. Throws `USAGE` if no id matches, or
- * if several different ids match.
+ * Among the active freezes that approvers have put on the key, returns the one whose id begins with `digits`.
+ * Throws `USAGE` if no id matches, or if several different ids match.
  */
 function chooseFreeze(store: Keystore, stored: StoredKey, digits = ''): FreezeName {
   const name = nameOf(stored);

@@ -88,8 +88,8 @@ export async function decodeItem(
     name: 'signed by',
     value: `derived key ${path.join('/')}, ${toHex(curve.name === 'Ed25519' ? derived.toUncompressed() : derived.toBytes())}`,
   };
-  // A mark locates an amount or address inside a field, and refers to that field by index. Shift these
-  // indexes, because `signedBy` becomes the first field.
+  // A mark is a highlighted range of text in one of the `fields`, and refers to that field by index. Shift
+  // these indexes, because `signedBy` becomes the first field.
   const marks = decoded.marks?.map((mark) =>
     mark.field === undefined ? mark : { ...mark, field: mark.field + 1 },
   );

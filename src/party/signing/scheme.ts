@@ -1,7 +1,7 @@
 /**
  * This folder holds the signature schemes, ecdsa.ts and schnorr.ts. This file defines their interface.
- * messages.ts decodes the messages to sign, presign.ts creates presignatures, and stored.ts finishes a
- * signing with stored partial signatures.
+ * messages.ts decodes the messages to sign, and presign.ts creates presignatures. stored.ts finishes an
+ * interrupted signing attempt with the partial signatures that were stored during it.
  *
  * A new scheme needs a file in this folder, an entry in `SCHEMES` of operations/sign.ts, and its curves in
  * crypto/curve/names.ts. Key generation, refresh, resharing, backups and requests are the same for all
@@ -41,13 +41,13 @@ export interface SignatureScheme {
    */
   readonly hasPresignatures: boolean;
   /**
-   * Signs the messages, and creates new partial signatures to do so. The parties in `asked.receivers` get the
-   * signatures, in the order of the messages.
+   * Signs the messages with new partial signatures, unlike `resendSession`. The parties in `asked.receivers`
+   * get the signatures, in the order of the messages.
    */
   sign(context: KeyContext & SignInputs, asked: SigningParameters): Promise<SignOutcome>;
   /**
-   * Returns the protocol session that finishes an interrupted signing. That session sends the `stored`
-   * partial signatures of these messages again.
+   * Returns the protocol session that finishes an interrupted signing attempt. In that session, the partial
+   * signatures that were `stored` during the attempt are sent again.
    */
   resendSession(sharing: Sharing, messages: readonly DecodedItem[], stored: StoredSigning): ResendSession;
 }
@@ -78,8 +78,9 @@ export const signingDescriptor = ({
 });
 
 /**
- * Returns the parameters on which the participants must agree when they choose a sharing for a signing. At
- * that point the messages may not be decoded yet, so the parameters include a hash of the raw messages.
+ * Before they sign, the participants may run a session in which they choose which sharing of the key to use.
+ * Returns the parameters on which they must agree in that session. The messages may not be decoded yet, so a
+ * hash of the raw messages identifies them.
  */
 export const descriptorWithMessageHash = (asked: SigningParameters): Descriptor => ({
   ...signingDescriptor(asked),

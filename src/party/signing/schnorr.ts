@@ -78,10 +78,12 @@ export const schnorr: SignatureScheme = {
  * Returns the sharings that this party offers to sign with, newest first. The signing session then uses the
  * newest sharing that all signers offer.
  *
- * If this signing has exclusive use of the key, the signers first agree on one sharing in an extra session
- * (docs/security/protocol.md §9, Settling). That session can also complete an interrupted refresh, and create
- * a pairwise setup. If other operations may be using the key (`shared`), the extra session is skipped,
- * because it would gain nothing. Completing a refresh is not allowed then, and FROST needs no pairwise setup.
+ * If no other operation can be using the key, the signers first agree on one sharing in an extra session
+ * (docs/security/protocol.md §9, Settling). That session can also complete an interrupted refresh.
+ *
+ * If other operations may be using the key (`shared`), the extra session is skipped, because it would gain
+ * nothing. It could not complete a refresh, since that erases secrets which the other operations may need. It
+ * could not usefully create a pairwise setup either, since FROST needs none.
  */
 async function sharingsOffered(context: KeyContext, asked: SigningParameters): Promise<readonly Sharing[]> {
   const { keys, shared } = context;

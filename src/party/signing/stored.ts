@@ -1,7 +1,7 @@
 /**
- * Finishes a signing that was interrupted, for example by a restart. For a durable request, each signer
- * stores its partial signatures before it sends them. The protocol session in this file sends them again
- * (docs/security/protocol.md §8, Stored partial signatures).
+ * Finishes a signing attempt that was interrupted, for example by a restart. For a durable request, each
+ * signer stores its partial signatures before it sends them. The protocol session in this file sends the
+ * stored partial signatures again (docs/security/protocol.md §8, Stored partial signatures).
  */
 import { toHex } from '../../core/bytes.js';
 import type { KeyContext, SignInputs, StoredSigning } from '../operation.js';

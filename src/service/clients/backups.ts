@@ -17,8 +17,8 @@ import type { CallParams } from './clients.js';
 import type { ClientView } from './view.js';
 
 /**
- * The field `backup` in a client's call. A client can set `to` to check that the daemon uses the expected
- * recovery key.
+ * The field `backup` in a client's call. A client can set `backup.to` to the public recovery key that it
+ * expects. The call then fails if the daemon uses another one.
  */
 export const clientBackupField = backupField.pick({ to: true }).partial().optional();
 

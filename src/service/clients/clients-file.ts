@@ -62,7 +62,7 @@ const clientSchema = clientOfFormat1.extend({
    * The keys whose creation the client has started, but which are not complete. The client cannot use them.
    */
   begun: keyIds.max(MAX_CREATED_KEYS),
-  /** Whether the restriction to `kinds` also applies to the keys that the client has created. */
+  /** Whether `kinds` also restricts the keys that the client has created (`made`). */
   limitsMade: z.boolean(),
   webhook: webhookSchema.nullable().default(null),
   /**
@@ -87,8 +87,9 @@ export function readClients(store: Keystore): readonly Client[] {
   using content = store.readOwn('clients');
   if (content === undefined) return [];
   const { clients } = decodeAs(anyFormat, content.bytes, CONTENT_MAX_BYTES, Infinity);
-  // Fill in the fields that format 1 lacks. That format does not record whether `kinds` was the operator's
-  // choice or the default. So assume the stricter case, in which `kinds` restricts all keys (`limitsMade`).
+  // Fill in the fields that version 1 of the file lacks. That version does not record whether the operator
+  // chose `kinds`. Assume the stricter case, in which `kinds` also restricts the keys that the client creates
+  // (`limitsMade`).
   return clients.map((client) => ({
     made: [],
     begun: [],
@@ -118,8 +119,8 @@ export const newClient = z.strictObject({
   /** The keys to grant, each given by its name or by the first digits of its id. */
   keys: z.array(z.string().max(80)),
   /**
-   * The message types that the client may sign. The default is all types that the granted keys sign. With the
-   * default, a key that the client creates is not restricted: the client may sign all types of that key.
+   * The message types that the client may sign. The default is all types that the granted keys sign. If this
+   * field is omitted, the client may also sign every type that is allowed by a key which the client creates.
    */
   kinds: kindsField.optional(),
   may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),

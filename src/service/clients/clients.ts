@@ -11,8 +11,8 @@
  * - `quota.ts` limits the memory that a client can use.
  *
  * Clients are stored in the state folder, encrypted like shares. The daemon stores each client's secret, and
- * not just a hash of it. Clients of the AWS KMS API sign their calls with the secret, and the daemon needs
- * the secret to verify those signatures.
+ * not just a hash of it. In the AWS KMS API, a client authenticates each call with an HMAC, and the daemon
+ * needs the secret to verify that HMAC.
  */
 
 import { z } from 'zod';
@@ -176,9 +176,9 @@ export class Clients implements Disposable {
    * Returns the callbacks that assign a new key to the `client` that requested it. Throws `USAGE` if the
    * client has reached its limit of created keys.
    *
-   * The client gets the key only if it has both started and completed its creation. Completing is not enough,
-   * because a `keygen` can also complete an interrupted creation that somebody else started. The client would
-   * then gain access to that caller's key.
+   * The client gets the key only if the client has both started and completed the key generation. A `keygen`
+   * request can also complete an interrupted key generation that somebody else started. If completing were
+   * enough, the client would gain access to that other caller's key.
    */
   makerFor(client: Client): NewKeyListener {
     this.#checkKeyQuota(client);
@@ -196,8 +196,8 @@ export class Clients implements Disposable {
   }
 
   /**
-   * Throws `USAGE` if the client has reached its limit of created keys. Before it throws, it tries to make
-   * room by removing erased keys from the client's lists.
+   * Throws `USAGE` if the client has reached its limit of created keys. First tries to make room by removing
+   * erased keys from the client's lists `made` and `begun`.
    */
   #checkKeyQuota(client: Client): void {
     const isFull = (): boolean => client.made.length + client.begun.length >= MAX_CREATED_KEYS;
@@ -214,8 +214,8 @@ export class Clients implements Disposable {
   }
 
   /**
-   * Stores the new key lists of `client`. Also updates the `client` object in place, because open sessions
-   * refer to that object. If the client has been removed, its lists are not stored.
+   * Stores the new key lists of `client`. Also updates the `client` object in place, because existing
+   * `ClientSession` objects refer to it. If the client has been removed, its lists are not stored.
    */
   #change(client: Client, keys: Pick<Client, 'made' | 'begun'>): void {
     writeClients(

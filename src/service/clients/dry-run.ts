@@ -1,5 +1,5 @@
 /**
- * Checks whether this party would accept a client's call to sign. No peer or approver is asked. Nothing is
+ * Checks whether this party would accept a client's signing call. No peer or approver is asked. Nothing is
  * signed, counted against limits or recorded.
  */
 import { MpcError } from '../../core/errors.js';

@@ -1,6 +1,7 @@
 /**
- * Detects the message type, such as an X.509 certificate or a JWT, when a client does not state it. The
- * client only sends the message and asks for a signature of its SHA-256 hash, as in the AWS KMS API.
+ * Detects the type of a message, such as an X.509 certificate or a JWT. This is needed for APIs such as AWS
+ * KMS. In such an API, the client does not state the type: it only sends the message, and asks for a
+ * signature of the message's SHA-256 hash.
  */
 import {
   guessMessageType,
@@ -21,7 +22,7 @@ type DecodeDigests = (kind: MessageTypeName) => Promise<readonly string[]>;
 
 /**
  * Returns the first message type among `kinds` that fits `message`. A type fits if its decoder accepts the
- * message, and would sign exactly the message's SHA-256 hash.
+ * message, and if the only hash to sign is the SHA-256 of the message.
  *
  * Throws `CONTENT` if no type fits. If the message resembles one of the types, the error comes from the
  * decoder of that type. Otherwise the error lists the reasons of all decoders.

@@ -12,9 +12,9 @@ export const allowsPath = (client: Client, path: Path): boolean =>
   client.path === null || isAtPath(client.path, path);
 
 /**
- * Whether the client may use every key derived from `path`. The index -1 stands for any index: no pattern can
- * contain -1, so only a `*` matches it. Two levels are tested, because a `*` at the end of a pattern also
- * matches all deeper levels.
+ * Whether the client may use every key derived from `path`. The index -1 stands for any index: the client's
+ * patterns, such as `7/*`, cannot contain -1, so only a `*` matches it. Deeper levels need no test of their
+ * own, because a `*` at the end of a pattern matches all of them.
  */
 const allowsAllBelow = (client: Client, path: Path): boolean =>
   path.length < MAX_PATH_LENGTH && allowsPath(client, [...path, -1]) && allowsPath(client, [...path, -1, -1]);
@@ -46,10 +46,12 @@ export function checkPaths(
 }
 
 /**
- * Returns the part of a `public-key` result that the client may see. The result contains an extended public
- * key, from which the public keys of all derived keys can be computed. So the extended key is included only
- * if the client may use all those derived keys. If the client may use only the requested key, it gets the
- * result without the extended key. Otherwise throws `FORBIDDEN`.
+ * Returns the part of a `public-key` result that the client may see. The full result contains an extended
+ * public key, from which anyone can compute the public keys that are derived from the requested key.
+ *
+ * - If the client may use all those derived keys, it gets the full result.
+ * - If it may use the requested key but not all derived keys, it gets the result without the extended key.
+ * - Otherwise this function throws `FORBIDDEN`.
  */
 export function publicKeyFor(
   client: Client,

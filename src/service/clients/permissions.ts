@@ -3,8 +3,8 @@
  * client gets. An *operation*, such as `sign`, is a request on which the parties decide. A *command*, such as
  * `status`, is answered by this party alone.
  *
- * A client's permissions apply only to its own keys. No client may use an operation that is not listed here,
- * or a command that is marked {@link NEVER}.
+ * A client's permissions apply only to its own keys. Operations and commands that are marked {@link NEVER}
+ * are reserved for the operator.
  */
 import { OPERATION_NAMES, type OperationName } from '../../config/operations.js';
 import { printable } from '../../core/untrusted.js';
@@ -58,8 +58,8 @@ interface CommandPermission<N extends CommandName> extends PermissionRule {
 }
 
 const OPERATION_PERMISSIONS: { readonly [N in OperationName]?: OperationPermission | typeof NEVER } = {
-  // The default is `NEVER`. One exception bypasses this table: a client may give a name to a key that has
-  // none yet (see `checkNaming`).
+  // The default is `NEVER`. There is one exception, which bypasses this table: a client may name a key that
+  // it has created and that has no name yet (see `checkNaming`).
   ...Object.fromEntries(OPERATION_NAMES.map((name) => [name, NEVER])),
   sign: { needs: 'sign', params: authoriseSigning },
   // The new key is assigned to the client: see `Clients.makerFor`.
@@ -147,7 +147,7 @@ export const checkPermission = (client: Client, operation: OperationName): void 
 /**
  * Throws `FORBIDDEN` unless the client may give the key a name. In the AWS KMS API, a key is created first
  * and named later. So a client may name a key that it has created, as long as the key has no name. The
- * parties still decide on this like on any other change to a key.
+ * parties must still approve the name, like any other change to a key.
  */
 export function checkNaming(client: Client, { keyId, terms: attributes }: ListedKey): void {
   checkPermission(client, 'keygen');
@@ -267,7 +267,8 @@ async function listOwnDurable(
 }
 
 /**
- * Returns the open request `id`. A request that the client may not see gives the same error as an unknown id.
+ * Returns the request `id`, which must be open (not ended yet). A request that the client may not see gives
+ * the same error as an unknown id.
  */
 function visibleRequest(view: ClientView, id: string): ListedRequest {
   const listed = view.request(id);
@@ -276,10 +277,10 @@ function visibleRequest(view: ClientView, id: string): ListedRequest {
 }
 
 /**
- * Approves a request on behalf of a client. Approving a request to sign causes a signature, so the client
- * needs permission for the request's message types and derivation paths.
+ * Approves a request on behalf of a client. An approved signing request leads to a signature. So the client
+ * must have permission for the request's message types and derivation paths.
  *
- * A message that its decoder flags as high-risk normally needs a human, and a client is an application. So a
+ * A message with risk flags normally needs the approval of a human, but a client is an application. So a
  * client can approve such a message only if the setting `approveAlso` lists all of the message's risk flags.
  */
 function approve(
@@ -293,6 +294,8 @@ function approve(
     request: { from, content },
     valid,
   } = visibleRequest(view, id);
+  // The checks below are only for signing requests from peers. A request that started at this party never
+  // waits for manual approval, so `run` refuses to approve it.
   if (from === service.context.self || content.operation !== 'sign') return run({ id });
   const other = content.items.find(({ kind }) => !allowsKind(client, content.key, kind));
   if (other !== undefined) throw forbidden(client, `approve ${other.kind}, only ${client.kinds.join(', ')}`);

@@ -1,8 +1,10 @@
 /**
- * Limits the memory that all clients share. Each stored item, such as an open request, takes one slot and
- * some bytes. A client may never hold more than what remains free. For example, of 100 slots, the first
- * client can take 50, and a second client can then take 25. So no client can use up the capacity of the
- * others.
+ * Limits the memory that all clients use together. Each stored item, such as an open request, takes one slot
+ * and some bytes.
+ *
+ * A client can reserve more only if at least as much stays free as that client then holds. For example, of
+ * 100 slots, the first client can take 50, and a second client can then take 25. So no single client can use
+ * up the whole capacity.
  */
 import { MpcError } from '../../core/errors.js';
 
@@ -10,7 +12,10 @@ export interface QuotaLimits {
   /** The maximum number of slots and of bytes, for all clients together. */
   readonly count: number;
   readonly bytes: number;
-  /** An additional limit on the slots of one client. It has an effect only if it is below half of `count`. */
+  /**
+   * An additional limit on the slots of one client. No client can get more than half of `count` anyway, so
+   * only a lower value has an effect.
+   */
   readonly ofClient?: number;
 }
 

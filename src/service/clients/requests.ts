@@ -1,10 +1,11 @@
 /**
- * Tracks the requests that clients have made over the network. Approvers can take longer to decide than a
- * client keeps its connection open. So a request continues after its client disconnects. If the client then
- * sends the same call again, it gets the answer to its first request.
+ * Tracks the requests, such as signing requests, that clients have created with their API calls. Approvers
+ * can take longer to decide than a client keeps its connection open. So a request continues after its client
+ * disconnects. If the client then sends the same call again, it gets the outcome of the first request.
  *
- * When a request has ended, only its answer is kept, as JSON text. All of this state is in memory. Durable
- * requests, which survive a restart, are kept in `daemon.durable` instead.
+ * A request is "open" until it ends. After that, only its outcome is "remembered" for a while, as JSON text.
+ * All of this state is in memory. Durable requests, which survive a restart, are kept in `daemon.durable`
+ * instead.
  */
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../core/clock.js';
@@ -19,8 +20,8 @@ import { Quota, type QuotaLimits } from './quota.js';
 export const REMEMBERED_MILLIS = 10 * 60_000;
 
 /**
- * The limits for all clients together. Open requests, remembered answers and {@link Announcements} each have
- * their own limits of this size. One client can use at most half.
+ * The limits for all clients together. They apply separately to open requests, to remembered outcomes and to
+ * {@link Announcements}. One client can use at most half of each limit.
  */
 const LIMITS: QuotaLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };
 
@@ -28,8 +29,8 @@ const LIMITS: QuotaLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };
 type SubmitRequest<N extends OperationName> = () => Promise<SubmittedRequest<N>>;
 
 /**
- * The outcome of a request. An error is kept only as a description. The error object itself would refer to
- * the whole request through its cause and its stack, and so prevent its garbage collection.
+ * The outcome of a request. An error is kept only as a description. The error object would refer to the whole
+ * request through its cause and its stack, so the request could not be garbage-collected.
  */
 type ClientRequestOutcome<N extends OperationName = OperationName> =
   | { readonly result: OperationResult<N> }
@@ -51,8 +52,9 @@ export interface CallFingerprint {
   readonly hash: string;
   readonly bytes: number;
   /**
-   * A value that changes whenever the approval rules of any party may have changed. If the rules refused a
-   * call, a repetition gets the same refusal only while this value is unchanged.
+   * A value that changes whenever the approval rules of any party may have changed. Suppose that the rules
+   * have refused a call, and the client repeats the call. If this value is unchanged, the client gets the
+   * same refusal. Otherwise a new request is created.
    */
   readonly rules?: unknown;
 }
@@ -148,14 +150,14 @@ interface EndedRequests {
   bytes: number;
 }
 
-/** The request that answers a call and its repetitions. */
+/** The request that was created for a call. Its outcome is reused if the client repeats the call. */
 interface ReusableAnswer {
   /** The key in `#byCall`: the client and the hash of the call. */
   readonly name: string;
   readonly request: Promise<RecentRequest>;
   /**
-   * The value of {@link CallFingerprint.rules} when the request was created. `isRefusedByRules` says whether
-   * the approval rules of that time refused the request.
+   * `rules` is the value of {@link CallFingerprint.rules} when the request was created. `isRefusedByRules`
+   * says whether the approval rules of that time refused the request.
    */
   readonly rules: unknown;
   isRefusedByRules: boolean;
@@ -171,7 +173,7 @@ export class ClientRequests {
   readonly #byId = new Map<string, RecentRequest>();
   readonly #open: Quota;
   readonly #ended = new Map<string, EndedRequests>();
-  /** The number and size of the remembered answers of all clients. */
+  /** The number and total size of the remembered outcomes of all clients. */
   readonly #remembered = { count: 0, bytes: 0 };
 
   constructor(clock: Clock, limits: QuotaLimits = LIMITS) {
@@ -187,9 +189,13 @@ export class ClientRequests {
   }
 
   /**
-   * Calls `act` to create the request for `params`. If `client` has made the same call before, returns the
-   * earlier request instead. That applies only if the earlier request is still open, or has ended with a
-   * signature or a rejection. Throws if `act` fails to create the request.
+   * Calls `act` to create the request for `params`. Throws if `act` fails.
+   *
+   * If `client` has made the same call before, returns the earlier request instead, in these cases:
+   *
+   * - The earlier request is still open.
+   * - It has ended with a signature or a rejection, and is still remembered. But a refusal by the approval
+   *   rules is not reused if the rules may have changed since.
    */
   ask<N extends OperationName>(
     client: string,
@@ -281,7 +287,7 @@ export class ClientRequests {
 
   /**
    * Keeps an ended request and its `answer` for {@link REMEMBERED_MILLIS}, or until the memory is needed for
-   * newer answers.
+   * newer outcomes.
    */
   #remember({ client, id }: RecentRequest, bytes: number, answer: ReusableAnswer): void {
     const own = this.#ended.get(client) ?? { forgetters: new Set(), bytes: 0 };
@@ -306,9 +312,9 @@ export class ClientRequests {
   }
 
   /**
-   * Evicts remembered answers, oldest first, until the limits are met. `own` has the answers of the client
-   * that has just added one. That client is first cut down to half of the limits. Any further answers are
-   * evicted from whichever client uses the most.
+   * Evicts remembered outcomes, oldest first, until the limits are met. `own` has the outcomes of the client
+   * that has just added one. First, that client's outcomes are reduced to half of the limits. If the total is
+   * still too high, outcomes are evicted from whichever client uses the most.
    */
   #evictOverLimit(own: EndedRequests): void {
     const { count, bytes } = this.#limits;

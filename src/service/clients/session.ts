@@ -49,7 +49,7 @@ import { ClientView } from './view.js';
  */
 const ANSWER_MILLIS = 10_000;
 
-/** The state that the sessions of all clients share. */
+/** The state that is common to the sessions of all clients. */
 export interface ClientsContext {
   readonly service: Service;
   readonly requests: ClientRequests;
@@ -93,8 +93,8 @@ export class ClientSession {
   }
 
   /**
-   * Returns the holders at which the key is frozen, if those freezes prevent this party from signing.
-   * Otherwise returns an empty list.
+   * Returns the holders at which the key is frozen. Returns an empty list if this party can still sign: the
+   * key is not frozen here, and the holders without a freeze form a quorum.
    */
   frozenAt(key: StoredKey): readonly string[] {
     const frozen = describeFrozen(this.#store, key);
@@ -129,9 +129,9 @@ export class ClientSession {
   }
 
   /**
-   * Creates a request to sign that replaces the earlier requests with the ids `predecessors`. That is needed
-   * when an Ethereum transaction gets another nonce. `asked` must have an idempotency key. A rejection of any
-   * predecessor also rejects the new request.
+   * Creates a signing request that replaces the earlier requests with the ids `predecessors`. This is needed
+   * when the daemon gives an unsigned Ethereum transaction another nonce. `asked` must have an idempotency
+   * key. A rejection of any of the earlier requests also rejects the new request.
    */
   async signInPlaceOf(predecessors: string[] | undefined, asked: CallParams): Promise<ClientRequest<'sign'>> {
     return await this.#askDurable('sign', asked, {
@@ -140,7 +140,10 @@ export class ClientSession {
     });
   }
 
-  /** Requests a new key. Each call creates its own request, even if an identical one is open. */
+  /**
+   * Requests a new key. Unlike {@link ask}, two identical calls create two requests, unless they have the
+   * same idempotency key.
+   */
   async createKey(asked: CallParams): Promise<ClientRequest<'keygen'>> {
     return await this.#ask(
       'keygen',
@@ -159,8 +162,9 @@ export class ClientSession {
   }
 
   /**
-   * Whether any key of this party has this name. Throws `FORBIDDEN` unless the client has the permission
-   * `keygen`. Such a client learns nothing new here, because creating a key with a taken name would fail too.
+   * Whether any key of this party has this name, even a key that the client cannot see. Throws `FORBIDDEN`
+   * unless the client has the permission `keygen`. Such a client could find this out anyway, by trying to
+   * create a key with the name.
    */
   isNameTaken(name: string): boolean {
     checkPermission(this.client, 'keygen');
@@ -175,7 +179,8 @@ export class ClientSession {
     try {
       return await request.within(this.clock, millis);
     } catch (error) {
-      // When the daemon stops, the wait for a durable request fails, but the request itself stays open.
+      // The wait for a durable request fails when the daemon stops. The request has not ended, so report only
+      // that there is no result yet.
       if (this.#context.service.daemon.durable.isOpen(request.id)) return undefined;
       throw error;
     }
@@ -200,9 +205,12 @@ export class ClientSession {
   }
 
   /**
-   * Requests a signature for one message, and returns the signature of its digest number `index`. Returns
-   * undefined if the request is still waiting for approval. `once` lets the endpoint detect retries: it
-   * either calls `ask` to create the request, or returns an earlier request.
+   * Requests the signing of one message. A message can have several digests, and the signature of the digest
+   * at `index` is returned. Returns undefined if the request has not ended within {@link ANSWER_MILLIS}, for
+   * example because it waits for approval.
+   *
+   * The endpoint passes `once` to handle retries. `once` either calls `ask` to create the request, or returns
+   * an earlier request.
    */
   async sign(
     { keyId }: StoredKey,
@@ -227,8 +235,8 @@ export class ClientSession {
   }
 
   /**
-   * Follows the replacements of `request` (see {@link signInPlaceOf}), and returns the newest one. Returns
-   * `request` itself if it has not been replaced.
+   * If `request` has been replaced (see {@link signInPlaceOf}), possibly several times, returns the newest
+   * replacement. Otherwise returns `request`.
    */
   latest(request: ClientRequest): ClientRequest {
     const next = successorOf(this.#context.service, request.id);
@@ -270,9 +278,9 @@ export class ClientSession {
   }
 
   /**
-   * Returns the item to sign in order to get a signature of the SHA-256 hash of `message`. If the key signs
-   * raw digests, the item is the hash. Otherwise the item is the message, with its detected message type.
-   * Throws `CONTENT` if the message fits none of the key's message types.
+   * For a client that wants a signature of the SHA-256 hash of `message`, returns the item to put into the
+   * signing request. If the key signs raw digests, the item is that hash. Otherwise the item is the message,
+   * with its detected message type. Throws `CONTENT` if the message fits none of the key's message types.
    */
   async identify(key: StoredKey, message: Uint8Array): Promise<AnnouncedMessage> {
     checkPermission(this.client, 'sign');
@@ -291,8 +299,8 @@ export class ClientSession {
   }
 
   /**
-   * Creates the request for a call, or joins the request of an identical earlier call. Calls with a different
-   * `label` are never treated as identical.
+   * Creates the request for a call, or returns the request of an identical earlier call. A unique `label`
+   * makes the call differ from all earlier calls. `label` is ignored if the call has an idempotency key.
    */
   async #ask<N extends OperationName>(
     operation: N,
@@ -303,9 +311,9 @@ export class ClientSession {
     const { service, requests } = this.#context;
     const { accessKeyId } = this.client;
     if (asked.idempotencyKey !== undefined) return await this.#askDurable(operation, asked, { authorise });
-    // Authorise first, because a repeated call needs permission too. `authorise` also replaces the key's name
-    // with its full id. So two calls count as identical even if one gives the name and the other gives the
-    // id.
+    // Authorise before looking for an identical earlier call, because a repeated call needs permission too.
+    // `authorise` also replaces the key's name with its full id. So two calls count as identical even if one
+    // gives the name and the other gives the id.
     const params = authorise(asked);
     const { asking, fields } = splitParams(params);
     const content = sorted({ ...fields, note: asking.note || undefined }, 0);
@@ -379,15 +387,16 @@ export class ClientSession {
   }
 
   /**
-   * Returns the client as a {@link User} of the service. The user's `signal` is aborted when the client is
-   * removed or the daemon stops, which ends the requests that are not durable. It is not aborted when the
-   * client disconnects, so requests continue after that.
+   * Returns the client as a {@link User} of the service. The `signal` of the result ends the client's
+   * requests that are not durable. It is aborted when the client is removed or the daemon stops. It is not
+   * aborted when the client disconnects, so a request outlives the connection.
    */
   #user(): User & Disposable {
     const { context, clients } = this.#context.service;
     const ending = anyOf(context.signal, clients.removalOf(this.client));
-    // If the daemon is stopping because its storage has failed (`FILE`), let the call through. The call may
-    // repeat an earlier one, and the service can then still tell the client the id of the earlier request.
+    // Refuse the call if the signal is already aborted. The exception is a daemon that is stopping because
+    // its storage has failed (`FILE`). The call may repeat an earlier one, and the service can then still
+    // tell the client the id of the earlier request.
     if (ending.signal.aborted && asMpcError(ending.signal.reason).code !== 'FILE') {
       ending[Symbol.dispose]();
       throw ending.signal.reason;

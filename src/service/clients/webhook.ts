@@ -18,8 +18,8 @@ export const webhookSchema = z.strictObject({
     encode: ({ bytes }) => bytes,
   }),
   /**
-   * The CA certificates, in PEM, that may sign the TLS certificate of the server at `url`. No others are
-   * trusted. If null, the default CAs of Node.js are trusted.
+   * The CA certificates, in PEM, that are trusted for the TLS connection to `url`. They replace the default
+   * CAs of Node.js. If null, those default CAs are trusted.
    */
   ca: z.string().nullable(),
 });

@@ -50,8 +50,8 @@ const MAX_CACHED_ADDRESSES = 20_000;
 
 export class EthereumAccounts {
   /**
-   * A cache of addresses by client, key and path. A lookup checks the client's permissions, but its result
-   * can still be reused, because a client's permissions never change.
+   * A cache of addresses by client, key and path. Deriving an address also checks the client's permissions,
+   * and a cache hit skips that check. This is safe, because a client's permissions never change.
    */
   readonly #addresses = new Map<string, Promise<string | undefined>>();
 
@@ -107,8 +107,8 @@ export class EthereumAccounts {
   }
 
   /**
-   * Returns an address from the cache, or derives it. The cache holds promises, so that the concurrent calls
-   * of a JSON-RPC batch share one derivation.
+   * Returns an address from the cache, or derives it. The cache holds promises, so that the address is
+   * derived only once for the concurrent calls of a JSON-RPC batch.
    */
   async #addressOf(
     session: ClientSession,
@@ -138,8 +138,8 @@ async function addressOf(
   key: string,
   path: string | undefined,
 ): Promise<string | undefined> {
-  // Yield to the event loop so that other requests are served, because deriving a thousand addresses takes
-  // seconds.
+  // Deriving a thousand addresses takes seconds. Yield to the event loop, so that the daemon can serve other
+  // calls in the meantime.
   await setImmediate();
   try {
     return ((await session.run('public-key', { key, path })) as CommandResult<'public-key'>).ethereum;

@@ -14,11 +14,11 @@ export interface ChainNode {
   call(method: string, ...params: readonly unknown[]): Promise<unknown>;
 }
 
-/** The node that all accounts of a chain share. */
+/** The node of a chain, as used by all of the daemon's Ethereum accounts on that chain. */
 export interface SharedNode extends ChainNode {
   /**
-   * Accounts poll the node for the state of their transactions, under a common rate limit. Waits until that
-   * limit allows one more account to poll. Calls through the returned node count against the limit.
+   * Waits until the calling account may poll the node for the state of its transactions. All accounts poll
+   * under one rate limit. Use the returned node for the polling, so that the calls count against that limit.
    */
   turnToPoll(): Promise<ChainNode>;
 }

@@ -9,9 +9,11 @@ const ALREADY_KNOWN_ERROR = /\b(already ?known|known transaction|already importe
 
 /**
  * Error messages that prove that the node has dropped a transaction. They come from the checks that a node
- * makes before it stores or forwards a transaction. After any other error the outcome is unknown. That
- * includes the errors for a full pool ("transaction underpriced", "FeeTooLowToCompete"), because some
- * versions of Nethermind still broadcast the transaction.
+ * makes before it stores or forwards a transaction.
+ *
+ * After any other error, the transaction may still be mined. The errors for a full pool ("transaction
+ * underpriced", "FeeTooLowToCompete") are deliberately missing from the list: some versions of Nethermind
+ * return them, and still broadcast the transaction.
  */
 const DEFINITE_ERRORS = [
   // Geth (core/txpool/validation.go), and Arbitrum (execution/gethexec/tx_pre_checker.go)
@@ -30,9 +32,9 @@ const DEFINITE_ERRORS = [
 ];
 
 /**
- * An error that mentions the nonce normally proves nothing, because the node may have just mined this very
- * transaction. This error is the exception: it proves that the transaction was dropped, although Hardhat's
- * text for it mentions the nonce.
+ * An error that mentions the nonce normally does not prove that the transaction was dropped. The node may
+ * complain about the nonce because this very transaction has just been mined. The error below is the
+ * exception: it does prove a drop, although Hardhat's version of its text mentions the nonce.
  */
 const UNDERPRICED = /replacement transaction underpriced/i;
 
@@ -111,9 +113,12 @@ export async function receiptOf(
 }
 
 /**
- * Returns the hash of the transaction from the account `from` that used `nonce`. Searches for the first block
- * in which the account's transaction count is above the nonce. This works only if the node still has the
- * state of the block before that one. Returns undefined if the transaction is not found.
+ * Returns the hash of the transaction from the account `from` that used `nonce`, or undefined if it is not
+ * found.
+ *
+ * The transaction is in the first block after which the account's transaction count exceeds `nonce`. The
+ * search for that block asks the node for old transaction counts, so it can fail if the node has pruned its
+ * old state.
  */
 export async function findTransactionWithNonce(
   node: ChainNode,

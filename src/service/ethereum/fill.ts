@@ -20,7 +20,10 @@ export interface TransactionParams extends Omit<TransactionFields, 'nonce' | 'ga
   readonly maxPriorityFeePerGas: bigint | undefined;
 }
 
-/** The gas of a plain transfer. It never changes, so no safety margin is added to this estimate. */
+/**
+ * The gas of a plain transfer. That amount never changes, so `gasOf` adds no safety margin to an estimate of
+ * exactly this value.
+ */
 const PAYMENT_GAS = 21_000n;
 /** The maximum gas of a transaction on a chain with EIP-7825. */
 const TRANSACTION_GAS_CAP = 2n ** 24n;

@@ -3,8 +3,8 @@
  * failed. That happens with a Safe (a smart contract wallet) and with the ERC-4337 EntryPoint. Both execute a
  * call on behalf of the sender, catch its failure, and report the failure in an event.
  *
- * Any contract can emit such an event. So an event counts only if the transaction has asked that very
- * contract to execute a call.
+ * Any contract can emit such an event. So an event counts only if it comes from a contract that the
+ * transaction has asked to execute a call.
  *
  * A *wrapper* is a contract function whose arguments contain further calls, such as `execTransaction` of a
  * Safe.
@@ -85,8 +85,8 @@ export async function hasInnerFailure(
     const asked = executions.filter((each) => each.contract === contract && each.outcomeOf === outcomeOf);
     const outcomes = logs.filter(({ address }) => address === contract).map(outcomeOf);
     // A failure event alone proves nothing. The recipient of a payment can make the same Safe execute one
-    // more transaction, which may fail although the payment succeeded. So also require fewer success events
-    // than executions that were asked for.
+    // more transaction, which may fail although the payment succeeded. So also require that the contract
+    // reports fewer successes than the number of executions in `asked`.
     return (
       outcomes.includes('failure') && outcomes.filter((each) => each === 'success').length < asked.length
     );

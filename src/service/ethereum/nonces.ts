@@ -9,21 +9,22 @@ import { type ChainNode, isKnownTo } from './chain-node.js';
 import { holdsNonce, isOpen, type TrackedTransaction, type TransactionHead } from './transaction-store.js';
 
 /**
- * How long a signed transaction keeps its nonce reserved if the daemon is not sending it, as after
- * `eth_signTransaction`. This gives the transaction time to reach the node. After this time, the nonce stays
- * reserved only if the node knows the transaction.
+ * After `eth_signTransaction`, the client sends the signed transaction, and the daemon does not. Such a
+ * transaction keeps its nonce reserved for this long, so that it has time to reach the node. Afterwards, the
+ * nonce stays reserved only if the node knows the transaction.
  */
 const PROPAGATION_MILLIS = 10_000;
 /**
- * The longest time for which a new transaction waits for the decision on an earlier one (see
- * {@link giveHeadStart}). Automatic rules decide within this time. Approvers take longer, and the new
- * transaction does not wait for them.
+ * The longest time for which a new transaction waits until an earlier one is signed or refused (see
+ * {@link giveHeadStart}). That is enough for approval rules that need no human. Approvers take longer, and
+ * the new transaction does not wait for them.
  */
 export const HEAD_START_MILLIS = 2_000;
 
 /**
- * Returns the lowest free nonce, starting at `pending`, the node's pending transaction count. `withNonce`
- * returns the account's transactions that have a given nonce.
+ * Returns the lowest free nonce that is at least `pending`. `pending` is the account's transaction count at
+ * the node, including transactions that are not mined yet. `withNonce` returns the transactions with a given
+ * nonce that the daemon tracks for the account.
  */
 export async function freeNonce(
   node: ChainNode,
@@ -63,11 +64,12 @@ export function checkUnused(nonce: bigint, next: bigint): void {
 
 /**
  * Checks a new transaction whose nonce the client chose. `rivals` are the earlier transactions with the same
- * nonce. Throws `USAGE` if the new transaction would replace a different payment by accident. That is assumed
- * in two cases:
+ * nonce. If one of them holds the nonce and makes a different payment, the new transaction would replace it.
+ * Throws `USAGE` if that looks like an accident, which is in two cases:
  *
- * - The different payment belongs to another client.
- * - The new transaction is a retry, and the different payment has taken the nonce since the first attempt.
+ * - The transaction that holds the nonce belongs to another client.
+ * - The new transaction repeats the payment of an earlier rival, so it is probably a retry and not a
+ *   deliberate replacement.
  *
  * A cancellation (a transfer of 0 to the account itself) is always allowed.
  */
@@ -76,9 +78,9 @@ export function checkReplacement(
   isCancellation: boolean,
   rivals: readonly TrackedTransaction[],
 ): void {
-  // Skip transactions that were refused or replaced, so that the transaction that won the nonce counts as its
-  // holder. After a chain reorganisation, that winner is back in the mempool, and a retry of a loser must not
-  // replace it.
+  // A transaction that was refused or replaced does not count as the holder of the nonce. For example, A and
+  // B have the same nonce, and A is mined. A chain reorganisation then puts A back into the mempool. A must
+  // still count as the holder, so that a retry of B cannot replace it.
   const hasLost = ({ state }: TransactionHead): boolean => state === 'refused' || state === 'replaced';
   const holders = rivals.filter((each) => holdsNonce(each) && !each.head.stopped && !hasLost(each.head));
   const holder = holders.at(-1);
@@ -95,11 +97,11 @@ export function checkReplacement(
 }
 
 /**
- * Waits briefly until the account's oldest unfinished transaction has a result. Called before a new
- * transaction chooses its nonce.
+ * Waits briefly until the account's oldest unfinished transaction has a result, such as a signature or a
+ * refusal. Call this function before choosing the nonce of a new transaction.
  *
- * Otherwise two transactions could get the nonces 5 and 6, and the automatic rules could deny the first and
- * sign the second. The signed transaction would then be stuck behind the unused nonce 5.
+ * Without the wait, two transactions could get the nonces 5 and 6. If the approval rules then refused the
+ * first and allowed the second, the second would be stuck behind the unused nonce 5.
  */
 export async function giveHeadStart(
   all: readonly TrackedTransaction[],
