@@ -13,8 +13,8 @@ export const allowsPath = (client: Client, path: Path): boolean =>
 
 /**
  * Whether the client may use every key derived from `path`. The index -1 stands for any index: the client's
- * patterns, such as `7/*`, cannot contain -1, so only a `*` matches it. Deeper levels need no test of their
- * own, because a `*` at the end of a pattern matches all of them.
+ * patterns, such as `7/*`, cannot contain -1, so only a `*` matches it. Two levels below `path` are tested.
+ * That is enough, because a `*` at the end of a pattern also matches all deeper levels.
  */
 const allowsAllBelow = (client: Client, path: Path): boolean =>
   path.length < MAX_PATH_LENGTH && allowsPath(client, [...path, -1]) && allowsPath(client, [...path, -1, -1]);
