@@ -1,17 +1,19 @@
 /**
- * A lock for each key, which operations take either shared or exclusively. A refresh needs the key
- * exclusively, because it erases data that other operations use.
+ * A read-write lock for each key. Operations such as signing take the *shared* lock, and can run at the same
+ * time. A refresh takes the *exclusive* lock, because it erases data that other operations use.
  *
- * Each holder of a key has its own lock. If these locks were taken independently, they could deadlock: a
- * refresh could hold alice's lock and wait for bob's, while a signature holds bob's lock and waits for
- * alice's. So an operation that needs the key exclusively first asks all participants to reserve the key. A
- * party that has reserved the key starts no new operation on it, but still takes part in operations that
- * others have started. The party reports to the initiator when its own operations have finished. Once all
- * parties have reported, none of them is waiting for another.
+ * Each holder of a key has its own lock, so a deadlock is possible: a refresh could have alice's lock and
+ * wait for bob's, while a signature has bob's lock and waits for alice's. To prevent this, an operation
+ * *reserves* the key at all participants before it takes any exclusive lock:
  *
- * A peer could block a key for everybody by reserving it and doing nothing, or by beginning an operation and
- * never continuing. So each peer has a time budget for each key, which limits how long the peer may keep that
- * key reserved. All requests of the peer draw on the same budget.
+ * - A party that has reserved the key starts no new operation on it. It still takes part in operations that
+ *   other parties have started.
+ * - The party tells the initiator when the operations that it has started are finished.
+ * - Once all participants have done so, none of them is waiting for another, and the exclusive locks can be
+ *   taken.
+ *
+ * A peer could block a key for everybody by reserving it and then never finishing. So each peer has a *time
+ * budget* for each key, which limits how long the peer's requests together may keep that key reserved.
  */
 
 import type { Clock } from '../../core/clock.js';
@@ -51,8 +53,8 @@ export interface KeyLockOptions {
   readonly self: PartyName;
   readonly clock: Clock;
   /**
-   * The size of a peer's time budget for one key. The peer can reserve the key only if at least half of this
-   * budget is left.
+   * The size of a peer's time budget for one key, in milliseconds. The peer can reserve the key only if at
+   * least half of this budget is left.
    */
   readonly maxMillis: number;
 }
@@ -148,9 +150,10 @@ export class KeyLock {
 
   /**
    * Takes the exclusive lock for the request that has reserved the key, as soon as no other operation uses
-   * the key. Operations that peers begin during this wait are refused. The wait cannot deadlock: all
-   * participants of this request have reserved the key, so the operations that they started on it have
-   * finished.
+   * the key. Operations that peers begin during this wait are refused.
+   *
+   * The wait cannot deadlock. By this time, every participant of the request has reserved the key, and has
+   * finished the operations that it had started on the key.
    */
   async exclusive(id: string, signal: AbortSignal): Promise<Disposable> {
     if (this.#reservation?.id !== id || this.#isExclusive)

@@ -1,11 +1,13 @@
 /**
- * The part of an open request's state that is the same at the initiator and at the other participants. This
- * file also defines session groups: requests that are executed together in one session (one run of the
- * protocol).
+ * The state of an *open* request, which is a request that has not reached its final state. This file has the
+ * part of the state that is the same at the initiator and at the other participants.
  *
- * Each try to execute a request is an attempt. Every attempt must pass the gate: the final check, after which
- * this party is committed to the operation. For a signature, passing the gate "releases" this party's partial
- * signature, which may then be sent to other parties.
+ * - An *attempt* is one try to execute a request. It runs in a *session*, which is one run of the protocol.
+ * - A *session group* is a set of requests that are executed together in one session.
+ * - The *gate* is the final check in an attempt. After passing it, this party is *committed* to the
+ *   operation.
+ * - In signing, passing the gate *releases* this party's partial signature, which may then be sent to other
+ *   parties.
  *
  * Only the methods of a request change its state. They keep these invariants:
  *
@@ -36,9 +38,11 @@ import {
 } from './states.js';
 
 /**
- * The state of the copy of this party's partial signature on disk. Only durable requests have such a copy.
- * Before the gate, the copy is `stored`. At the gate it is marked as `released`, and from then on it can be
- * sent again.
+ * Whether this party's partial signature is saved on disk. It is saved only for durable requests.
+ *
+ * - `none`: it is not saved.
+ * - `stored`: it is saved, but the gate is not passed yet.
+ * - `released`: it is saved and the gate is passed. It can be sent again, for example after a restart.
  */
 export type PartialSignatureState = 'none' | 'stored' | 'released';
 
@@ -100,7 +104,10 @@ export class OpenRequest {
     return this.#groupSize;
   }
 
-  /** The parties that still wait for approvers, although other parties have approved the request. */
+  /**
+   * The parties at which the request still waits for approvers. The list stays empty as long as no party has
+   * approved the request.
+   */
   get approvalsWantedBy(): readonly PartyName[] {
     return this.#approvalsWantedBy;
   }
@@ -123,9 +130,9 @@ export class OpenRequest {
   }
 
   /**
-   * Whether this party has passed the gate. A partial signature counts as released as soon as its copy on
-   * disk is marked as `released`, even if it has not been sent yet. The reason is that the copy can be sent
-   * after a restart.
+   * Whether this party has passed the gate. A partial signature counts as released once it is marked as
+   * `released` on disk. That holds even if it has not been sent yet, because it could still be sent after a
+   * restart.
    */
   get commitState(): CommitState {
     if (this.#step === 'released' || (this.#partialSignature === 'released' && !this.hasEnded))
@@ -179,7 +186,7 @@ export class OpenRequest {
    * cases:
    *
    * - The request has ended.
-   * - Its partial signature was released but is not stored, and so cannot be sent again.
+   * - Its partial signature was released but is not saved on disk, and so cannot be sent again.
    */
   leaveGroup(): void {
     this.#group = undefined;
@@ -202,9 +209,9 @@ export class OpenRequest {
   }
 
   /**
-   * Ends a request that is part of a batch operation (an operation on many keys), because the batch operation
-   * has ended. A running attempt normally may finish. It is aborted if the batch operation was rejected and
-   * this request has not passed the gate.
+   * Ends this request because the batch operation that it belongs to has ended. A batch operation has one
+   * request for each of many keys. If this request has a running attempt, that attempt may normally finish.
+   * The attempt is aborted only if the batch operation was rejected and this request has not passed the gate.
    */
   endWithBatchOperation(ending: EndReason): void {
     if (ending.state === 'rejected' && this.commitState === 'uncommitted') this.end(ending);
@@ -237,8 +244,9 @@ export class OpenRequest {
 }
 
 /**
- * Returns when a request expires at this party, in milliseconds since 1970. A creation time in the future is
- * treated as the current time, so that an initiator cannot extend the lifetime of its request.
+ * Returns when a request expires at this party, in milliseconds since 1970. `made` is the creation time that
+ * the initiator states. If that time is in the future, the current time is used instead, so that an initiator
+ * cannot extend the lifetime of its request.
  */
 export const expiryOf = (
   { made }: Pick<ReceivedRequest, 'made'>,
@@ -246,9 +254,9 @@ export const expiryOf = (
 ): number => Math.min(made, clock.now().getTime()) + settings.requestTimeoutMillis;
 
 /**
- * Calls `act` at `time`, in milliseconds since 1970. This party's clock may be wrong, so the call is delayed
- * until the clocks of its peers confirm that `time` has come. In any case, the call happens within `lifetime`
- * milliseconds.
+ * Calls `act` at `time`, in milliseconds since 1970. This party's clock may be wrong, so the call also waits
+ * until the confirmed time has reached `time`. The confirmed time (`agreed` in core/clock.ts) is checked
+ * against the clocks of peers. In any case, `act` is called within `lifetime` milliseconds.
  */
 export function callAtTime(clock: Clock, time: number, lifetime: number, act: () => void): Disposable {
   const last = clock.millis() + lifetime;
@@ -266,8 +274,8 @@ export function callAtTime(clock: Clock, time: number, lifetime: number, act: ()
 }
 
 /**
- * Whether `time` has passed according to this party's clock, but the clocks of its peers have not confirmed
- * that since the daemon started.
+ * Whether `time` has passed according to this party's clock, but not according to the confirmed time (see
+ * {@link callAtTime}).
  */
 export const isPastInDoubt = (clock: Clock, time: number): boolean =>
   time <= clock.now().getTime() && boundsOf(clock).agreed < time;
@@ -298,9 +306,9 @@ export class SessionGroup implements Disposable {
   }
 
   /**
-   * Called when one of the requests has ended. The session is aborted, so that the other requests can run
-   * again without the ended one. But if partial signatures have already been released, the session continues
-   * as long as any of its requests is open.
+   * Called when one request of the group has ended. Aborts the session, so that the other requests can run
+   * again without the ended request. But if partial signatures have already been released, the session is
+   * aborted only when all of its requests have ended.
    */
   left(reason: MpcError): void {
     if (this.#requests.every(({ signal }) => signal.aborted)) this.abort(reason);

@@ -13,7 +13,10 @@ import type { AttemptMode, InitiatorContext, OwnRequest } from './own-request.js
 import { runOperation } from './run-operation.js';
 
 interface AttemptOptions {
-  /** Called when the session has created presignatures itself, because it did not use prepared ones. */
+  /**
+   * Called when the session has created its own presignatures. A session does that if it has no presignatures
+   * that were prepared in advance.
+   */
   readonly presigned?: () => void;
   /** Set if the attempt begins before the peers have approved the request, in order to save a round trip. */
   readonly headStart?: HeadStart;
@@ -36,9 +39,10 @@ export async function beginAttempt(
   const isAgain = mode === 'again';
   using running = headStart ? undefined : new SessionGroup(group, 'running', context.signal);
   const { signal } = headStart ?? running!;
-  // The constructor checks in advance that the rules allow the requests. Do this before sending `begin`. If
-  // the checks failed only afterwards, the peers would be left waiting in a session, with the requests'
-  // amounts reserved against their spending limits.
+  // `AttemptGate` checks the approval rules just before this party commits to the operation, and its
+  // constructor checks them once in advance. So construct it before sending the `begin` message. If the check
+  // failed only afterwards, the peers would be left waiting in a session, with the requests' amounts reserved
+  // against their spending limits.
   using gate = new AttemptGate(context, requests, { owners: group, isAgain, signal });
   const kind =
     mode === 'prepared'

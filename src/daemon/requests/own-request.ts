@@ -1,15 +1,16 @@
 /**
- * The state of an open request at its initiator, and the interface of the caller that waits for the result.
- * Each try to execute the request is an attempt. An attempt runs in a session (one run of the protocol),
- * which several requests may share.
+ * The state of an open (unfinished) request at its initiator, and the interface of the caller that waits for
+ * the result. Each try to execute the request is an *attempt*. An attempt runs in a *session* (one run of the
+ * protocol), which can execute several requests together.
  *
  * These invariants hold in addition to those in open-request.ts:
  *
  * - A quorum is chosen only while no attempt is running, and only if all of its parties have approved.
  * - An interrupted ("cut off") attempt is either finished by the same signers, or abandoned. It can be
  *   abandoned only if this party has neither sent nor used its partial signature.
- * - Attempts get increasing numbers. So do the reservations of the key, which an operation needs in order to
- *   use the key exclusively.
+ * - Attempts get increasing numbers.
+ * - An operation that needs its key exclusively first *reserves* the key at all participants. These
+ *   reservations get increasing numbers too.
  * - No timer or listener outlives the request.
  */
 
@@ -35,7 +36,7 @@ export type RequestEnd =
   | {
       readonly state: Exclude<EndState, 'done'>;
       readonly error: MpcError;
-      /** True if the rules or settings of a party refused the request, and no approver rejected it. */
+      /** True if the refusal came from a party's rules or settings, and not from an approver. */
       readonly isByRules: boolean;
     };
 
@@ -80,15 +81,15 @@ export type InitiatorContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlier
 export type SessionQueue = RequestQueue<OwnRequest, OperationOutcome>;
 
 /**
- * The timers of a request. Each name says what the timer waits for:
+ * The timers of a request. Each timer limits a wait:
  *
- * - `expiry`: the request's expiry.
- * - `recall`: the holders' answers to `recall`. This message asks them, after a restart, whether the request
- *   has already ended.
- * - `proposed`: the approvals of the proposed quorum.
- * - `absent`: disconnected parties to reconnect.
- * - `approvals`: answers of peers that may still be in transit. After this timer, the consoles are asked to
- *   collect the missing approvals.
+ * - `expiry`: the wait until the request expires.
+ * - `recall`: the wait for the holders' answers to the message `recall`. After a restart, that message asks
+ *   them whether the request has already ended.
+ * - `proposed`: the wait for the parties of the proposed quorum to approve.
+ * - `absent`: the wait for disconnected parties to reconnect.
+ * - `approvals`: a short wait for answers of peers that may still be in transit. When it is over, the
+ *   consoles are told to ask approvers for the missing approvals.
  */
 type RequestTimer = 'expiry' | 'recall' | 'proposed' | 'absent' | 'approvals';
 
@@ -116,7 +117,9 @@ export class OwnRequest extends OpenRequest implements Disposable {
     readonly caller: RequestCaller,
     /** When this daemon opened the request, in milliseconds of the monotonic clock. */
     readonly madeAt: number,
-    /** While this is not disposed, the daemon accepts the decisions of approvers on this request. */
+    /**
+     * A handle that makes the daemon accept the decisions of approvers on this request, until it is disposed.
+     */
     private readonly decisions: Disposable,
     readonly self: PartyName,
   ) {
@@ -125,20 +128,26 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.#mode = quorumTracker.proposal.operation.exclusive ? 'exclusive' : 'prepared';
   }
 
-  /** The request with a quorum whose parties have all approved it. The next attempt runs with that quorum. */
+  /**
+   * A copy of the request that names the chosen quorum, which the next attempt will use. Undefined until all
+   * parties of some quorum have approved.
+   */
   get chosen(): ValidRequest | undefined {
     return this.#chosen;
   }
 
   /**
-   * If an attempt was interrupted, the request with that attempt's quorum. The same signers finish the
-   * attempt with the partial signatures that they have stored.
+   * If an attempt was interrupted, a copy of the request that names that attempt's quorum. The same signers
+   * finish the attempt with the partial signatures that they have stored.
    */
   get cutOff(): ValidRequest | undefined {
     return this.#cutOff;
   }
 
-  /** The first attempt, if it began before the peers had answered. */
+  /**
+   * The first attempt, if it began before the peers had approved the request. Such a head start saves a round
+   * trip.
+   */
   get headStart(): HeadStart | undefined {
     return this.#headStart;
   }
@@ -149,7 +158,8 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * The number of attempts that were interrupted for a reason other than a disconnected, slow or busy party.
+   * The number of attempts that were interrupted after a partial signature was stored. An attempt is not
+   * counted if the cause was a disconnected, slow or busy party, or if its session also had other requests.
    */
   get breaks(): number {
     return this.#breaks;
@@ -171,15 +181,15 @@ export class OwnRequest extends OpenRequest implements Disposable {
 
   /**
    * The peers to which the request has been sent. A peer is removed if it restarts or is unreachable for too
-   * long, because it then loses its state.
+   * long, because the request must then be sent to it again.
    */
   get notified(): ReadonlySet<PartyName> {
     return this.#notified;
   }
 
   /**
-   * Only for a request that is resumed after a restart. The holders that have not yet answered whether the
-   * request has already ended there.
+   * The holders that have not answered the message `recall` yet. Set only for a request that is resumed after
+   * a restart.
    */
   get unrecalled(): ReadonlySet<PartyName> | undefined {
     return this.#unrecalled;
@@ -187,7 +197,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
 
   /**
    * True if the request ended because a party's rules or settings refused it. The same request might be
-   * allowed after these have changed.
+   * allowed after a change of those rules or settings.
    */
   get isRefusedByRules(): boolean {
     return this.#isRefusedByRules;
@@ -208,9 +218,12 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * The version of the request that reviews.ts evaluates again after a change. If the key's holders have
-   * changed, this is the version for the former holders, so that reviews.ts notices the difference. If there
-   * is an interrupted attempt, this is always the same as {@link request}.
+   * The copy of the request that reviews.ts checks again, for example after the key has changed. This is
+   * usually {@link request}.
+   *
+   * But the key's holders may have changed, and `request` may already name the new holders. This getter then
+   * returns the copy for the former holders, so that reviews.ts notices the change. That exception does not
+   * apply while there is an interrupted attempt.
    */
   get toReview(): ValidRequest {
     return (this.#cutOff === undefined ? this.quorumTracker.forFormerHolders : undefined) ?? this.request;
@@ -303,7 +316,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
     }
   }
 
-  /** Sets {@link isAgain} for the next session. */
+  /** Sets {@link isAgain} for the next session: it is true if there is an interrupted attempt to finish. */
   planSession(): void {
     this.#isAgain = this.#cutOff !== undefined;
   }
@@ -351,8 +364,8 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Records that `peer` has answered the reservation with the number `turn`. Returns whether this answer was
-   * expected.
+   * Records that `peer` has answered the message that asks it to reserve the key. `turn` is the number of
+   * that reservation. Returns whether this answer was expected.
    */
   reservedAt(peer: PartyName, turn: number): boolean {
     return this.step === 'reserving' && turn === this.#turn && this.#awaited?.delete(peer) === true;
@@ -392,9 +405,9 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Ends the request. But if the request expires while the holders' answers to `recall` are outstanding, it
-   * ends only after that wait. The reason is that this party's state folder may be an old copy, and a holder
-   * may know that the request has been signed.
+   * Ends the request. But if the request expires while it waits for answers to `recall`, it ends only after
+   * that wait. This party may have restarted from an old copy of its state folder, and a holder may know that
+   * the request was signed. The request must then not be reported as expired.
    */
   override end(ending: EndReason): void {
     if (ending.state === 'expired' && this.isRecalling) this.endLater(ending);

@@ -1,13 +1,13 @@
 /**
  * Handles the requests of other parties. This party decides by its own settings whether it takes part. Once
- * enough parties have approved, the initiator begins an attempt, which is one try to execute the request.
+ * enough parties have approved, the initiator begins an attempt to execute the request.
  *
- * Every attempt must pass the gate: the final check, after which this party is committed to the operation.
- * For a signature, passing the gate "releases" this party's partial signature, which may then be sent to
- * other parties.
- *
- * A peer is "lost" when it has restarted or has been unreachable for too long. Its durable requests then stay
- * open here, and its other requests end.
+ * - A request is *open* from its arrival until it reaches its final state.
+ * - The *gate* is the final check in an attempt. After passing it, this party is committed to the operation.
+ * - In signing, passing the gate *releases* this party's partial signature, which may then be sent to other
+ *   parties.
+ * - A peer is *lost* when it has restarted or has been unreachable for too long. Its durable requests then
+ *   stay open here, and its other requests end.
  */
 
 import type { PasskeyApproval } from '../../approvals/assertion.js';
@@ -101,7 +101,8 @@ export class Participant implements Disposable {
    *
    * - The request is new.
    * - The initiator proposes another quorum for the request.
-   * - The initiator repeats the request, because it has lost this party or this party has lost it.
+   * - The initiator repeats the request, because one of the two parties has restarted or was unreachable for
+   *   too long.
    */
   async request(
     from: PartyName,
@@ -147,8 +148,10 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Handles a `reserve` message (see {@link PeerAttempts.reserve}). A daemon that is stopping does not answer
-   * a new reservation. It could only refuse, and a refusal would end even a durable request.
+   * Handles a `reserve` message, which begins or ends the reservation of a key for exclusive use (see
+   * {@link PeerAttempts.reserve}). While this daemon is stopping, it ignores a message that begins a
+   * reservation. It could only refuse, and a refusal would end the request at the initiator, even a durable
+   * request.
    */
   async reserve(from: PartyName, id: string, message: ControlBody<'reserve'>): Promise<void> {
     if (!(this.#isStopping && message.on)) await this.attempts.reserve(from, id, message);
@@ -228,7 +231,7 @@ export class Participant implements Disposable {
     this.#decide(open, decision);
   }
 
-  /** Handles the initiator's report of which parties still lack approvals for the request `id`. */
+  /** Handles the initiator's report that the request `id` still waits for approvers at `parties`. */
   approvalsWanted(from: PartyName, id: string, parties: readonly PartyName[]): void {
     const open = this.#requests.of(from, id);
     if (open && this.#context.policyApprovals.decides(open.request.operation.name))
@@ -241,8 +244,8 @@ export class Participant implements Disposable {
    */
   reviewed(id: string): ReviewableRequest | undefined {
     const open = this.find(id);
-    // Wake `#decodeUnderCurrentPolicy`, which may be waiting until this party has received a missed change of
-    // the approval policy.
+    // Wake `#decodeUnderCurrentPolicy`. It may be waiting for a change of the approval policy that this party
+    // had missed, and that change may just have arrived.
     open?.condition.changed();
     if (
       open?.valid === undefined ||
@@ -270,8 +273,8 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Stops accepting requests. Requests that are not durable end with `error`, unless their running attempt
-   * succeeds.
+   * Stops accepting requests. Requests that are not durable end with `error`. But a request with a running
+   * attempt may finish that attempt, and ends as done if the attempt succeeds.
    */
   stop(error: MpcError): void {
     this.#isStopping = true;
@@ -297,8 +300,8 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Sends a newly connected peer the ids of its durable requests that are open here. The peer may have ended
-   * some of them while it was disconnected.
+   * Called when `peer` has connected. Tells the peer which of its durable requests are still open here. The
+   * peer may have ended some of them while it was disconnected, and can then report that.
    */
   linkUp(peer: PartyName): void {
     const open = this.list().filter(({ request, isDurable }) => isDurable && request.from === peer);
@@ -322,17 +325,18 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Opens a request that is new to this daemon, or refuses it. These refusals are not written to the audit
-   * log, because a peer could otherwise fill the log.
+   * Opens a request that is new to this daemon, or refuses it, for example because it is too old. These
+   * refusals are not written to the audit log, because a peer could otherwise fill the log.
    */
   #open(asked: ReceivedRequest, isToAll: boolean): PeerRequest | undefined {
     const { audit, clock } = this.#context;
     const { id, from, made } = asked;
     if (this.#reportIfEnded(from, id)) return undefined;
     const logged = this.dormant.find(id);
-    // The audit log remembers only a limited number of past requests. A request that is older than those may
-    // already have run, so it is refused. Requests within a batch operation are exempt, because the batch
-    // operation itself lets each of them run only once.
+    // The audit log remembers only a limited number of past requests. If a request is older than the
+    // remembered ones, this party cannot tell whether it has already run, and so refuses it. The requests of
+    // a batch operation (an operation on many keys) are exempt, because the batch operation lets each of them
+    // run only once.
     const isForgotten =
       logged === undefined && asked.facts.lot === undefined && made <= audit.begun(from).forgotten;
     const expiry = expiryOf(asked, this.#context);
@@ -372,8 +376,9 @@ export class Participant implements Disposable {
     const rejection = begun.rejections.get(id);
     if (rejection !== undefined)
       this.#context.statements.send(from, [{ type: 'rejection', id, approval: rejection }]);
-    // A rejected request can still be open: the rejection may have arrived after the gate, or the daemon may
-    // have restarted before the request could end. Do not report such a request as ended.
+    // A rejected request can still be open in the audit log. The rejection may have arrived after this party
+    // passed the gate, or the daemon may have restarted before the request could end. Do not report such a
+    // request as ended.
     if (end === 'rejected' && audit.unfinished().has(id)) return false;
     if (end === 'signing' && this.attempts.reportReleasedPartial(from, id)) return false;
     post(from, 'withdrawn', {
@@ -389,7 +394,8 @@ export class Participant implements Disposable {
     // Send the initiator the approvals that approvers have given for this request. They may have approved it
     // here while the initiator was disconnected.
     this.#context.statements.sendApprovals(asked.from, asked.id);
-    // Clear the list of parties that lack approvals. The initiator sends the current list after the request.
+    // Clear the list of parties at which the request waits for approvers. The initiator sends an up-to-date
+    // list after its `request` message.
     open.wantApprovals([]);
     if (open.propose(asked)) this.#takeNext(open);
     else if (open.isApproved) this.#answer(open);
@@ -421,21 +427,22 @@ export class Participant implements Disposable {
       signal.throwIfAborted();
       open.decoded(valid);
       recordFacts(this.#context, valid);
-      // If the partial signature is already released, the request needs no new decision. It is safe to
-      // approve it for any quorum, because the stored partial signature can be sent again only to the quorum
-      // for which it was created.
+      // If the partial signature is already released, the request needs no new decision. Approve it for
+      // whichever quorum the initiator proposes. That is safe, because the stored partial signature can be
+      // sent again only to the quorum for which it was created.
       if (open.commitState === 'partial-released') return this.#approved(open, true);
       if (this.#rejectsAsSuccessor(open)) return;
       if (this.#keepsApproval(open)) return this.#approved(open, false);
-      // The approval policy decides on every request that it covers. The operator or the approval hook is
-      // asked only if the proposed quorum includes this party.
+      // If the approval policy decides on this operation, always ask for a decision. If the operator or the
+      // approval hook decides, ask only if the proposed quorum includes this party.
       if (policyApprovals.decides(valid.operation.name) || valid.participants.parties.includes(self)) {
         const deciding =
           this.#requests.batchOperations.decisionOn(valid) ??
           this.#options.approval(approvalRequest(valid), signal);
         this.#reportIfWaiting(open);
-        // A `begin` message may have arrived together with the request, and be waiting for this decision.
-        // Wake its handler, so that the handler stops waiting if the decision needs an approver.
+        // The initiator may have sent `begin` together with the request. The handler of that message is then
+        // waiting for this decision. Wake the handler, so that it gives up at once if the decision needs an
+        // approver.
         open.condition.changed();
         decision = await deciding;
       }
@@ -453,8 +460,9 @@ export class Participant implements Disposable {
   }
 
   /**
-   * A request can have predecessors, which are earlier requests for the same payment. If an approver or this
-   * party's operator has rejected a predecessor, this method ends the request too. Returns whether it did so.
+   * Ends the request as rejected if an approver or this party's operator has rejected one of its
+   * predecessors. A predecessor is an earlier request for the same payment. Returns whether the request was
+   * ended.
    */
   #rejectsAsSuccessor(open: PeerRequest): boolean {
     const { audit, statements } = this.#context;
@@ -475,8 +483,8 @@ export class Participant implements Disposable {
 
   /**
    * Decodes the request under the current approval policy. Decoding can fail because this party has missed a
-   * change of that policy. If that is possible, this method waits until this party has caught up, and then
-   * tries again.
+   * change of that policy. So if decoding fails while this party's policy is behind the initiator's, this
+   * method waits for the missed change, and then tries again.
    */
   async #decodeUnderCurrentPolicy(open: PeerRequest): Promise<ValidRequest> {
     const { policyApprovals } = this.#context;
@@ -517,15 +525,17 @@ export class Participant implements Disposable {
    * Returns true if the operator approved this request for the same quorum before a restart, so that the
    * approval still applies.
    *
-   * Otherwise this party must decide again. If the audit log has an earlier approval or another quorum, this
-   * method then writes a `proposed` record, which lets the log accept a new decision.
+   * Otherwise this party must decide again, and the audit log must be able to accept the new decision. So if
+   * the log shows an earlier approval or another quorum, this method writes a `proposed` record, which resets
+   * the logged decision.
    */
   #keepsApproval({ request: { id, made, facts, operation } }: PeerRequest): boolean {
     const { audit, record, clock, policyApprovals } = this.#context;
     const logged = audit.unfinished().get(id)!;
     const isSame = logged.request.quorum?.join() === facts.quorum?.join();
     // Do not keep the approval if the request's creation time (`made`) is in the future. The lifetime of such
-    // a request starts again at each restart, so the approval might never expire.
+    // a request is counted from when it is opened here, and so starts again at each restart. The approval
+    // might then never expire.
     if (
       isSame &&
       logged.by === 'user' &&
@@ -548,8 +558,8 @@ export class Participant implements Disposable {
       this.#refuse(open.request, refusalOf(decided));
       return;
     }
-    // After a restart, the audit log may already have an approval of this request. A `proposed` record resets
-    // that, so that the log accepts the new decision.
+    // After a restart, the audit log may already have an approval of this request. Write a `proposed` record
+    // to reset the logged approval, so that the log accepts the new decision.
     if (audit.unfinished().get(id)?.isApproved) record({ event: 'proposed', id });
     record({ event: 'decided', id, ...decisionForRecord(decided) });
     emit({ event: 'decision', party: self, id, ...decisionForRecord(decided) });

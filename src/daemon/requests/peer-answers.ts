@@ -30,9 +30,9 @@ export class PeerAnswers {
    */
   readonly #reconnectTimers = new Map<PartyName, Disposable>();
   /**
-   * The "quick" peers: those that approved the latest signing request immediately. If all peers of a new
-   * signing request are quick, the request can get a head start, which means that it begins before they have
-   * answered.
+   * The *quick* peers: those that immediately approved the last signing request that they answered. If all
+   * peers of a new signing request are quick, the request can get a *head start*: its signing begins before
+   * the peers have approved.
    */
   readonly #quickPeers = new Set<PartyName>();
 
@@ -70,7 +70,7 @@ export class PeerAnswers {
     this.#reconnectTimers.delete(peer);
     for (const own of this.#own.values()) {
       if (own.unrecalled?.has(peer)) this.#context.post(peer, 'recall', { id: own.id });
-      // The newly connected peer may be able to replace one that is still missing.
+      // The newly connected peer may be able to take the place of a peer that is still disconnected.
       for (const absent of own.peers)
         if (this.#isLongDisconnected(absent)) this.#chooser.replaceAbsentPeer(own, absent);
       this.#chooser.consider(own);
@@ -78,7 +78,9 @@ export class PeerAnswers {
     this.#announcer.linkUp(peer);
   }
 
-  /** Called when `peer` is lost. Its approvals are discarded, so it has to approve again. */
+  /**
+   * Called when `peer` is lost. Discards the peer's approvals, so the peer has to approve the requests again.
+   */
   lost(peer: PartyName, error: MpcError): void {
     this.#quickPeers.delete(peer);
     const asked = [...this.#own.values()].filter(({ quorumTracker }) => quorumTracker.asked.has(peer));
@@ -86,8 +88,8 @@ export class PeerAnswers {
       own.losePeer(peer);
       own.headStart?.callOff();
       if (own.peers.includes(peer)) own.group?.abort(error);
-      // A request that is part of a batch operation (an operation on many keys) cannot continue, because the
-      // peer has lost its approval of the batch operation.
+      // A request that is part of a batch operation (an operation on many keys) cannot continue. It depends
+      // on the peer's approval of the batch operation, and that approval is gone.
       if (own.request.facts.lot !== undefined) own.endAfterAttempt({ error, state: 'failed' });
     }
     this.#announcer.lost(
@@ -120,8 +122,8 @@ export class PeerAnswers {
     const own = this.#own.get(id);
     if (!awaitsAnswer(own, from)) return;
     const { approvals, asked } = own.quorumTracker;
-    // Ignore an approval that is for an earlier proposed quorum. The peer drops that approval itself when it
-    // receives the current proposal.
+    // Ignore an approval that is for a quorum that was proposed earlier. The peer will discard that approval
+    // too, when it receives the current proposal.
     if (approved && quorum !== undefined && quorum.join() !== asked.get(from)?.facts.quorum?.join()) return;
     const approval = quorum ?? 'any';
     if (approved && String(approvals.get(from)) === String(approval)) return;
@@ -205,17 +207,18 @@ export class PeerAnswers {
   }
 
   /**
-   * Handles the report that the request `id` is over at `from`. It then stops counting towards the number of
-   * requests that this party may have open at that peer.
+   * Handles the report that the request `id` is over at `from`. This party may have only a limited number of
+   * requests open at each peer, so the report makes room for another request.
    */
   ended(from: PartyName, id: string): void {
     this.#announcer.ended(from, id);
   }
 
   /**
-   * Sends `recall` to all holders after a restart. This message asks whether the resumed request has already
-   * ended there. The request does not begin until all holders have answered, or {@link ABSENT_MILLIS} have
-   * passed. A holder that connects later is still asked.
+   * Sends the message `recall` to the holders, for a durable request that this party has resumed after a
+   * restart. The message asks whether the request has already ended at that holder. The request does not
+   * begin until all holders have answered, or {@link ABSENT_MILLIS} have passed. A holder that connects later
+   * is still asked.
    */
   recall(own: OwnRequest): void {
     const { self, isUp, post, clock } = this.#context;
@@ -238,15 +241,16 @@ export class PeerAnswers {
   }
 
   /**
-   * Handles the message in which `from` lists the durable requests of this party that are still open there.
-   * If one of them has ended here, `from` has missed that, and is sent the final state.
+   * Handles the message in which `from` lists those durable requests of this party that are still open at
+   * `from`. If such a request has already ended here, `from` has missed its end, and is now sent the final
+   * state.
    */
   pending(from: PartyName, { ids }: ControlBody<'pending'>): void {
     const { self, audit, post, partials } = this.#context;
     for (const bytes of ids) {
       const id = toHex(bytes);
-      // A request that is still open needs no answer. This party sends the request to the peer again, at the
-      // latest when it resumes the request. When the request ends, every holder is told.
+      // A request that is still open here needs no answer. The peer will receive the request again, at the
+      // latest when this party resumes it. The peer will also be told when the request ends.
       if (audit.unfinished().has(id)) continue;
       const end = audit.begun(self).endOf(id);
       const state = end === undefined ? 'failed' : STATES[end];
@@ -319,10 +323,12 @@ const STATES: Readonly<Record<FinalEnd, EndState>> = {
 };
 
 /**
- * Evaluates the answer of `peer` to `recall`. The peer may report that the request was cancelled, signed or
- * done, although this party's state folder does not show that. In that case, returns the reason with which
- * the request must end. If the request continued, another holder that has missed the result could execute it
- * a second time. Returns undefined for any other answer.
+ * Evaluates the answer of `peer` to `recall`. Returns the reason for ending the request if the peer reports
+ * that the request was cancelled, is done, or may have been signed. Returns undefined for any other answer.
+ *
+ * This party's state folder does not show such an end, perhaps because it is an old copy. The request must
+ * still end. Otherwise it could be executed a second time, together with another holder that has missed the
+ * result.
  */
 function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalEnd): EndReason | undefined {
   const hint = oldCopyHint(request.from, peer);

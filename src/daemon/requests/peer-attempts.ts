@@ -45,9 +45,9 @@ export class PeerAttempts {
     const open = this.#requests.of(from, id);
     const reply = (answer: ControlBody<'reserved'>['answer']): void =>
       this.#context.post(from, 'reserved', { id: idBytes, turn, answer });
-    // Only a request that was approved here may block other operations. A batch operation (an operation on
-    // many keys) may never do so, for two reasons: it needs no key itself, and it can be approved although
-    // the approval hook has not seen it.
+    // A reservation blocks other operations on the key, so only a request that was approved here may make
+    // one. A batch operation (an operation on many keys) may not, even if it is approved. It needs no key
+    // itself, and it may have been approved without the approval hook seeing it.
     if (!open?.isApproved || isBatchOperation(open.request.operation.name)) {
       if (on) reply('unknown');
       return;
@@ -93,8 +93,8 @@ export class PeerAttempts {
 
   /**
    * Waits briefly for this party's decision on a request. This is needed if the initiator sent `begin`
-   * together with the request, without waiting for approvals. No lock or reservation is held during the wait.
-   * Afterwards, {@link run} checks the approval as it does for any other `begin`.
+   * together with the request, without waiting for approvals. This party does not lock or reserve the key
+   * during the wait. Afterwards, {@link run} checks the approval as it does for any other `begin`.
    */
   async waitForDecision(from: PartyName, { requests }: ControlBody<'begin'>): Promise<void> {
     const { clock, policyApprovals, synced } = this.#context;
@@ -112,8 +112,8 @@ export class PeerAttempts {
       attempt <= open.attemptNumber ||
       policyApprovals.isWaiting(open.request.id);
     await open.condition.until(isOver, open.signal).catch(() => {});
-    // The session's first message shows the initiator that this party has approved. It must therefore not be
-    // sent before the approval's audit record is on disk, or before the `answer` message.
+    // The session's first message shows the initiator that this party has approved. So wait until the
+    // approval's audit record is on disk and the `answer` message has been sent, before the session begins.
     await synced();
   }
 
@@ -145,9 +145,9 @@ export class PeerAttempts {
     const lock = locks.of(facts.key);
     try {
       using _lock = exclusive ? await lock.exclusive(id, running.signal) : lock.join();
-      // The gate (the final check of the rules) may find that the requests cannot pass yet. In that case,
-      // send `failed` before the session is aborted. The initiator then learns that it can try again, before
-      // it sees the session fail.
+      // The gate (the final check of the approval rules) may find that the requests cannot run yet. It then
+      // calls `deferred` before it aborts the session. That order matters: the initiator must first learn
+      // from the `failed` message that it can try again, and only then see the session fail.
       const deferred = (error: MpcError): Promise<void> => {
         post(from, 'failed', { ...requests[0]!, ...failureForPeer(error) });
         return synced();
@@ -165,8 +165,9 @@ export class PeerAttempts {
         presignatures: this.#presignatures(valid, presignatures),
         signal: running.signal,
         // If the attempt began without waiting for approvals, another peer may never approve. So the
-        // operation should count as running only once the session has opened. Passing an `opened` callback
-        // has this effect, even if the callback does nothing.
+        // operation should be listed as running only after all parties have exchanged the session's first
+        // messages. `runOperation` waits for that moment if it gets an `opened` callback, even one that does
+        // nothing.
         opened: early && !exclusive ? () => undefined : undefined,
 
         done: (i) => group[i]!.close('done'),
@@ -174,9 +175,9 @@ export class PeerAttempts {
       for (const open of group) if (open.hasEnded) this.#requests.close(open, 'done');
     } catch (cause) {
       const error = asMpcError(cause);
-      // If a partial signature was released but is not stored, the attempt cannot be finished later. Record
-      // the unknown outcome immediately. Whatever the initiator reports later, this party's users must learn
-      // that somebody may have the signatures.
+      // If a partial signature was released but is not stored, the attempt cannot be finished later. So
+      // record immediately that the outcome is unknown, without waiting for the initiator's report. This
+      // party's users must learn that somebody may have the complete signatures.
       const unstored = group.filter((open) => open.partialSignature !== 'released');
       if (error.code === 'UNDECIDED') for (const open of unstored) this.#requests.fail(open, error);
       // If a partial signature is stored, throw the original error instead of the `UNDECIDED` error that
@@ -233,8 +234,9 @@ export class PeerAttempts {
   }
 
   /**
-   * The initiator has named the prepared presignatures that the attempt uses. This method takes this party's
-   * parts of them out of the pool. Throws if one is missing or does not fit the requests.
+   * Takes this party's parts of the presignatures `names` out of the pool, which holds the presignatures that
+   * were prepared in advance. The initiator has chosen `names` for this attempt. Throws if a presignature is
+   * missing, or is for another key or quorum.
    */
   #presignatures(requests: readonly ValidRequest[], names: readonly Uint8Array[]): Presignature[] {
     const [{ from, operation, content, participants }] = requests as [ValidRequest];

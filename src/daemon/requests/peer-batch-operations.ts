@@ -1,7 +1,8 @@
 /**
- * Tracks the batch operations of peers that this party has approved. A batch operation refreshes or reshares
- * many keys, and lists one request for each key. Its approval covers each listed request only once, and only
- * while the batch operation is open.
+ * Tracks the batch operations that peers have requested and this party has approved. A batch operation
+ * refreshes or reshares many keys. It has one *entry* for each key, with the id of the separate request for
+ * that key. The approval of the batch operation covers each of these requests only once, and only until the
+ * batch operation ends.
  */
 import { toHex } from '../../core/bytes.js';
 import { type BatchEntry, isSameEntry } from '../../party/operations/batch-entry.js';
@@ -22,7 +23,7 @@ interface CoveredRequest {
 }
 
 /**
- * Returns the key of a request in the map `#covered`. The key includes the initiator, so that one peer's
+ * Returns the map key for a request in `#covered`. The map key includes the initiator, so that one peer's
  * batch operation cannot interfere with the requests of other peers.
  */
 const mapKeyOf = (from: string, id: string): string => `${from} ${id}`;
@@ -58,10 +59,10 @@ export class PeerBatchOperations {
     const covered = this.#covered.size === 0 ? undefined : this.#covered.get(mapKeyOf(asked.from, asked.id));
     if (covered === undefined || covered.isUsed || this.#context.audit.unfinished().has(asked.id))
       return asked;
-    // Check that the request has the operation that its entry lists. A request in a batch is exempt from the
-    // age check, which refuses requests that are so old that the audit log may have forgotten them. An entry
-    // can list any request id, so a peer could otherwise use a batch to replay an old request, such as a
-    // signing request.
+    // Check that the request is the refresh or resharing that its entry describes. Otherwise a peer could
+    // replay an old signing request by putting its id into an entry. This party normally refuses requests
+    // that are so old that the audit log may have forgotten them, but it skips that check for the requests of
+    // a batch.
     if (asked.operation.name !== (covered.entry.resharing === null ? 'refresh' : 'reshare')) return asked;
     covered.isUsed = true;
     return inBatchOperation(asked, covered.batchOperation, covered.tree.proofOf(covered.place));

@@ -1,10 +1,11 @@
 /**
- * Limits the rate at which each peer's requests are decoded and written to the audit log. The aims are that
- * no client delays the other clients, and that no peer fills the audit log.
+ * Limits the rate at which each peer's requests are decoded and written to the audit log. This keeps one
+ * client from delaying the other clients, and keeps a peer from filling the audit log.
  *
  * The clients of a peer take turns, and the peer's operator counts as one client. A client whose requests
- * keep failing is slowed down. A dishonest peer could escape that by inventing new clients. So all clients of
- * a peer also share one allowance, which limits the number of requests that have not succeeded.
+ * keep failing is slowed down. A dishonest peer could avoid the slowdown by inventing new clients. So all
+ * clients of a peer also draw on one common *allowance*, which limits the number of requests that have not
+ * succeeded.
  */
 
 import { whenAborted } from '../../core/abort-signal.js';
@@ -17,14 +18,15 @@ import type { ReceivedRequest } from '../validate-request.js';
  * request uses one unit. A successful request gives back its own unit and one more. In addition, one unit is
  * given back every `FORGIVE_MILLIS`.
  *
- * A client may use at most as many units as remain free, so that some are always left for other clients.
+ * A client gets another unit only while it uses fewer units than are still free. So one client can take at
+ * most half of the allowance, and the rest is left for other clients.
  */
 export const ALLOWANCE = 50_000;
 export const FORGIVE_MILLIS = 4000;
 
 /**
- * After a client's n-th consecutive failure, the decoding of its next request is delayed by n times this
- * value.
+ * After a client's n-th consecutive failure, its next request waits n times this many milliseconds before it
+ * is decoded, but at most `MAX_FAILURE_MILLIS`.
  */
 const FAILURE_MILLIS = 20;
 const MAX_FAILURE_MILLIS = 10_000;
@@ -55,12 +57,12 @@ class RequesterPace {
   /** The requests that wait to be decoded, oldest first. */
   readonly #waiting: WaitingRequest[] = [];
   #isNewestNext = false;
-  /** How much of the peer's allowance this client uses. */
+  /** The number of units of the peer's allowance that this client uses. */
   used = 0;
   failures = 0;
   /**
-   * How many more failures of this client may be counted. Each decoded request raises this number by one, up
-   * to `MAX_FAILURES_AT_ONCE`.
+   * How many more failures of this client will count as consecutive failures. Each decoded request raises
+   * this number by one, up to `MAX_FAILURES_AT_ONCE`, and each counted failure lowers it.
    */
   countable = 0;
   readAt = Number.NEGATIVE_INFINITY;
@@ -265,8 +267,8 @@ export class PeerPacing {
   }
 
   /**
-   * Called when a request that this party has approved is done. Do not call this merely because the initiator
-   * reports success, since a peer could claim that at no cost.
+   * Called when a request that this party has approved is done. The initiator's report of success is not
+   * enough reason to call this, because a peer could send false reports to get its allowance back.
    */
   succeeded({ from, facts }: PacedRequest): void {
     this.#paces.get(from)?.succeeded(facts.client);

@@ -1,7 +1,7 @@
 /**
- * The state of a peer's open request at this party: the decoded messages, the proposal and this party's
- * approval. The proposal is the quorum that the initiator suggests for executing the request. Each try to
- * execute the request is an attempt.
+ * The state of a peer's open (unfinished) request at this party: the decoded messages, the proposal and this
+ * party's approval. The *proposal* is the quorum that the initiator suggests for executing the request. Each
+ * try to execute the request is an *attempt*.
  */
 import { invariant } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
@@ -19,8 +19,8 @@ export class PeerRequest extends OpenRequest implements Disposable {
   #valid: ValidRequest | undefined;
   #approval: ApprovalScope | undefined;
   /**
-   * A proposal that has arrived after the current one. It waits here until this party has decided on the
-   * current one.
+   * The next proposal, if the initiator has sent another one. It waits here until this party has decided on
+   * the current proposal.
    */
   #next: ReceivedRequest | undefined;
   #reportedEnd: ControlBody<'end'> | undefined;
@@ -33,7 +33,9 @@ export class PeerRequest extends OpenRequest implements Disposable {
     readonly since: Date,
     /** When the request expires at this party. This party's approval expires at the same time. */
     readonly until: Date,
-    /** While this is not disposed, the daemon accepts the decisions of approvers on this request. */
+    /**
+     * A handle that makes the daemon accept the decisions of approvers on this request, until it is disposed.
+     */
     private readonly decisions: Disposable,
     private readonly expiry: Disposable,
   ) {
@@ -73,9 +75,10 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Whether this party has yet to decide on the request. This is false for a holder that has nothing to
-   * decide: one that is outside the proposed quorum and uses no approval policy. Such a holder only shows the
-   * request to its users.
+   * Whether this party has yet to decide on the request.
+   *
+   * A holder has nothing to decide if it is outside the proposed quorum and uses no approval policy. Such a
+   * holder only shows the request to its users, and this getter is false once the request is decoded.
    */
   get isUndecided(): boolean {
     return this.step === 'received' || this.step === 'deciding';
@@ -122,8 +125,9 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Makes the proposal that {@link propose} has stored the current one. This happens only if that proposal
-   * needs a decision, and the request is waiting and not ending. Returns whether it happened.
+   * Switches to the proposal that {@link propose} has stored. Does nothing if that proposal needs no new
+   * decision, if the request is not in the step `waiting`, or if the request has been asked to end. Returns
+   * whether it has switched.
    */
   takeProposal(): boolean {
     if (!this.#needsNext || this.step !== 'waiting' || this.ending !== undefined) return false;

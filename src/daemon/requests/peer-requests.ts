@@ -1,6 +1,7 @@
 /**
- * The list of the open requests of peers. It enforces each peer's quota, which limits the number and total
- * size of that peer's open requests. It also writes the first and the last audit record of each request.
+ * The list of the open (unfinished) requests that peers have sent to this party. The list enforces each
+ * peer's quota, which limits the number and total size of that peer's open requests. It also writes the first
+ * and the last audit record of each request.
  */
 import { isBatchOperation } from '../../config/operations.js';
 import { Condition } from '../../core/condition.js';
@@ -91,13 +92,14 @@ export class PeerRequests {
   }
 
   /**
-   * Makes the request durable, so that it survives restarts. A request that is already ending is left as it
-   * is. Otherwise {@link settle} could leave it open in the audit log, and its final state would never be
-   * recorded.
+   * Makes the request durable, so that it survives restarts. A request that has already been asked to end is
+   * left as it is. If it became durable, {@link settle} could expect it to continue after a restart, and
+   * would never record its final state.
    */
   makeDurable(open: PeerRequest): void {
-    // A batch operation (an operation on many keys) and its requests are never durable at a participant. The
-    // requests must end when the batch operation ends, so they must not outlive it through a restart.
+    // A batch operation (an operation on many keys) and its requests are never durable at this party. The
+    // requests must end when the batch operation ends. If they were durable, they could survive a restart
+    // that ends the batch operation.
     if (isBatchOperation(open.request.operation.name) || open.request.facts.lot !== undefined) return;
     if (open.ending !== undefined) return;
     const { audit, record } = this.#context;
@@ -162,8 +164,8 @@ export class PeerRequests {
     if (!this.has(open)) return;
     const after =
       ending?.state === 'done' && commitState === 'committed' ? 'undecided' : stateAfter(error, ending);
-    // If this party has not committed to the operation, it has contributed nothing, such as a partial
-    // signature. The request has then simply failed here, and its outcome is not unknown.
+    // `undecided` means that the outcome is unknown. But if this party has not committed to the operation, it
+    // has contributed nothing, not even a partial signature. So record the request as `failed` here.
     const state = after === 'undecided' && commitState === 'uncommitted' ? 'failed' : after;
     const isFinal = state === 'undecided' || ending?.state !== undefined;
     this.close(open, state, failureRecord(request.id, error, isFinal ? state : undefined), error);
@@ -179,9 +181,9 @@ export class PeerRequests {
     const done = state === 'done';
     if (!open.hasEnded) open.close(state);
     if (event !== undefined) record(event);
-    // A success lets the initiator send more requests (see peer-pacing.ts), so the initiator's claim of
-    // success must not be enough. Count a success only if this party has approved the request, and the
-    // request is not a batch operation.
+    // A success lets the initiator send more requests (see peer-pacing.ts), so an initiator has a reason to
+    // claim successes falsely. Count a success only if this party has approved the request, and the request
+    // is not a batch operation.
     if (done && open.isApproved && !isBatchOperation(operation.name)) this.pacing.succeeded(open.request);
     else if (!done) this.pacing.failed(open.request);
     this.remove(open);
@@ -230,8 +232,8 @@ export class PeerRequests {
   }
 
   /**
-   * Whether it is plausible that the request was executed without this party. The initiator must have
-   * reported that other parties have executed the request, or have sent their partial signatures.
+   * Whether it is plausible that the request was executed without this party. That requires a report from the
+   * initiator, which says that a quorum without this party has executed the request, or may have executed it.
    */
   #wasNotNeeded({ request, valid }: PeerRequest, { state, parties }: ControlBody<'end'>): boolean {
     const { self } = this.#context;

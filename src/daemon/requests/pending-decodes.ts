@@ -5,8 +5,8 @@
 import type { Clock } from '../../core/clock.js';
 
 /**
- * The longest wait for pending decodes. A peer can send a request that is slow to decode, and that must not
- * keep the operator from seeing and rejecting it.
+ * The longest wait for pending decodes. Without this limit, a peer could send a request that is slow to
+ * decode, and so keep the operator from seeing and rejecting that request.
  */
 export const MAX_WAIT_MILLIS = 2000;
 

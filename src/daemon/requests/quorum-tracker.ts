@@ -1,7 +1,7 @@
 /**
- * Tracks, for one request of this party, which parties have been asked and how they have answered. Each party
- * is asked with a proposal: the request together with a suggested quorum. The request keeps its id whichever
- * quorum executes it.
+ * Tracks, for one request of this party, which parties have been asked to approve it and how they have
+ * answered. Each party is asked with a *proposal*: the request together with a suggested quorum. All
+ * proposals have the same request id.
  *
  * If a party approves under its approval policy, the approval is valid for every quorum. If its operator or
  * approval hook approves, the approval is valid only for the proposed quorum.
@@ -14,17 +14,19 @@ import { holdersOf, type ValidRequest, withDecoding, withParties } from '../vali
 /** The quorum for which a party has approved a request. */
 export type ApprovalScope = readonly PartyName[] | 'any';
 
-/** The reason why a party is excluded from a request. */
+/** The reason why a party is excluded from a request. An excluded party is not chosen for a quorum. */
 export interface PeerExclusion {
   readonly error: MpcError;
   /**
-   * What has ended the request at that party. Missing if the request is still open there, and only an attempt
-   * to execute it has failed.
+   * What has ended the request at the excluded party:
    *
    * - `rules`: the party's rules or settings refused the request.
    * - `others`: the request was refused for another reason, for example by the operator or an approver.
-   * - `time`: the request expired there.
-   * - `end`: the request had already ended there.
+   * - `time`: the request expired at that party.
+   * - `end`: the request had already ended at that party for another reason.
+   *
+   * Undefined if only an attempt to execute the request has failed, and the request has not ended at that
+   * party.
    */
   readonly by?: 'rules' | 'others' | 'time' | 'end' | undefined;
 }
@@ -61,10 +63,12 @@ export class QuorumTracker {
   }
 
   /**
-   * The request as it was decoded for the key's former holders. Undefined unless the holders have changed,
-   * and the current proposal is already for the new holders. That happens when a removed holder refuses and
-   * another quorum is proposed. reviews.ts needs the old version in order to notice the change of holders, so
-   * that all new holders get asked.
+   * The request as it was decoded for the key's former holders. Undefined unless the holders have changed and
+   * the current proposal already names the new holders. For example, a removed holder may have refused, so
+   * that another quorum was proposed.
+   *
+   * reviews.ts detects a change of holders by comparing a request with the stored key. It would find no
+   * change in the current proposal, and so the new holders would not all be asked.
    */
   get forFormerHolders(): ValidRequest | undefined {
     const [then, now] = [this.#decoded, this.#proposal].map(
@@ -126,8 +130,8 @@ export class QuorumTracker {
 
   exclude(peer: PartyName, withheld: PeerExclusion): void {
     this.forgetAnswer(peer);
-    // If the peer has already refused, keep that refusal. A refusal aborts the running attempt, and the
-    // resulting error would otherwise replace the refusal, although it is less informative.
+    // If the peer has already refused the request, keep that refusal as the reason. A refusal also aborts the
+    // running attempt. The error of that attempt is less informative, and must not replace the refusal.
     if (this.#withheld.get(peer)?.by === undefined) this.#withheld.set(peer, withheld);
   }
 
@@ -218,7 +222,8 @@ export class QuorumTracker {
   /**
    * Finds a quorum of parties that satisfy `isPresent` and are not excluded. If possible, the quorum includes
    * the party `first`. Returns the request with that quorum. Returns undefined if there are too few such
-   * parties, or if the user who made the request has specified the quorum.
+   * parties. Also returns undefined if the requester has named a fixed quorum, because there is then no
+   * choice.
    */
   findQuorum(isPresent: (peer: PartyName) => boolean, first?: PartyName): ValidRequest | undefined {
     const { operation, content } = this.#proposal;

@@ -11,9 +11,8 @@ import { MAX_REASON } from '../control-messages.js';
 import type { EndReason, EndState } from './states.js';
 
 /**
- * Returns the error for a request that timed out before the parties in `missing` approved it. `hint` is used
- * only if all of these parties are connected. A disconnected party cannot approve, so in that case the error
- * has a hint about the connection instead.
+ * Returns the error for a request that timed out before the parties in `missing` approved it. If all of these
+ * parties are connected, the error gets `hint`. Otherwise it gets a hint about the missing connection.
  */
 export function timedOut(
   what: string,
@@ -52,9 +51,9 @@ export function expired(
 }
 
 /**
- * Converts a storage failure into an `UNDECIDED` error for the caller of the request `id`. Despite the
- * failure, the request may have reached the disk, and may continue after a restart. Returns any other `cause`
- * unchanged.
+ * If `cause` is a storage failure, converts it into an `UNDECIDED` (outcome unknown) error for the caller of
+ * the request `id`. The outcome is unknown because the request may have reached the disk despite the failure,
+ * and may continue after a restart. Returns any other `cause` unchanged.
  */
 export const afterStorageFailure = (cause: unknown, id: string | undefined): unknown =>
   id !== undefined && cause instanceof MpcError && cause.code === 'FILE'
@@ -71,15 +70,16 @@ export const tooLong = (): MpcError =>
   });
 
 /**
- * Returns the hint for a request that was resumed after a restart, when `peer` knows more about the request
- * than its `initiator` does.
+ * Returns the hint for an `initiator` that has resumed a request after a restart, and then finds that `peer`
+ * knows more about the request than the initiator does.
  */
 export const oldCopyHint = (initiator: PartyName, peer: PartyName): string =>
   `see the audit log of ${peer}; the state folder of ${initiator} may be an old copy`;
 
 /**
- * Returns the reason for ending a resumed signing request with an unknown outcome. It applies when `peer` has
- * sent a partial signature in a signing attempt that the initiator does not remember.
+ * Returns the reason for ending a signing request with an unknown outcome, after the initiator has restarted.
+ * It applies if `peer` has sent a partial signature in a signing attempt that the initiator does not
+ * remember.
  */
 export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyName): EndReason => ({
   error: new MpcError('UNDECIDED', `${peer} says that the request may be signed already`, {

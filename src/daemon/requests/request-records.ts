@@ -24,9 +24,8 @@ export function recordRequested(
   const { id, made, content, operation, facts, lotProof: membershipProof } = request;
   // Use `store.list`, because `store.key` would throw for a damaged key.
   const [stored] = facts.key === undefined ? [] : store.list([fromHex(facts.key)!]);
-  // For a new key, take the name from the request itself. `nameAfter` does not return that name, because it
-  // returns only names that approval rules check, and no rule checks the name of a key that does not exist
-  // yet.
+  // For a new key, take the name from the request itself. `nameAfter` would not return it: that function
+  // returns only the names that approval rules check, and rules do not check the name of a new key.
   const after = content.operation === 'keygen' ? content.name : operation.nameAfter(content);
   const { keyName } = namesOf(stored?.terms, operation.name, after);
   const newName = after === null || after === keyName ? undefined : after;
@@ -71,9 +70,9 @@ export function recordFacts(
 }
 
 /**
- * Returns the `done` record of a request that took effect at this party without completing its own protocol
- * run here, for example because a peer relayed the change. Only a change of the approval policy or the
- * lifting of a freeze can take effect in this way.
+ * Returns the `done` record of a request whose change has taken effect at this party, although this party has
+ * not completed the protocol for it. For example, a peer may have relayed the change. This is possible only
+ * for a change of the approval policy, or for the lifting of a freeze.
  */
 export const effectRecord = (id: string, commitState: CommitState): AuditEventOf<'done'> => ({
   event: 'done',

@@ -1,11 +1,10 @@
 /**
- * Reviews open requests. A review computes the verdict on a request again: whether the approval policy allows
- * it, refuses it or needs approvers. The request is then updated accordingly. A review happens when an input
- * of the verdict has changed, such as the policy or the key.
+ * Reviews the open (unfinished) requests. A *review* computes the *verdict* on a request again: whether the
+ * approval policy allows it, refuses it or needs approvers. The request is then updated accordingly. A review
+ * happens when an input of the verdict has changed, such as the approval policy or the key.
  *
- * Thousands of requests may be waiting, so they are reviewed in slices, with pauses in between. Safety never
- * depends on a review, because gate.ts computes the verdict once more just before this party commits to an
- * operation.
+ * Thousands of requests may be waiting, so they are reviewed in slices, with pauses in between. A late review
+ * is harmless, because gate.ts computes the verdict once more just before this party commits to an operation.
  */
 import { asMpcError, type MpcError } from '../../core/errors.js';
 import { NotHolderError, refused } from '../../party/request-fields.js';
@@ -31,15 +30,15 @@ import { recordFacts } from './request-records.js';
  */
 const PERIOD_MILLIS = 60_000;
 /**
- * The size of a slice. After this much work, the review pauses for `PAUSE_MILLIS`, so that the daemon can do
- * other things. One unit of work is a message, a call that is nested in a message, or a key of an operation
- * on many keys.
+ * The size of a slice, in units of work. After this much work, the review pauses for `PAUSE_MILLIS`, so that
+ * the daemon can do other things. Each of these counts as one unit: a message, a contract call inside a
+ * message, and a key in a batch operation on many keys.
  */
 const SLICE = 32;
 const PAUSE_MILLIS = 10;
 /**
- * The delay between a change of a key and the review of the requests for that key. It is needed because the
- * holders finish the change at slightly different times.
+ * The delay between a change of a key and the review of the requests for that key. The holders finish the
+ * change at slightly different times, and the delay lets the slower holders catch up.
  */
 const KEY_CHANGE_DELAY_MILLIS = 1_000;
 
@@ -107,8 +106,9 @@ export class Reviews implements Disposable {
   }
 
   /**
-   * Queues all affected requests for review. The first slice runs immediately, unless a review is already in
-   * progress. Without that exception, a flood of changes would remove the pauses between the slices.
+   * Queues all affected requests for review, and reviews the first slice immediately. But if the review is in
+   * a pause between two slices, that pause is not cut short. Otherwise a flood of changes would remove all
+   * pauses.
    */
   reviewAll(isAffected: (request: ReceivedRequest) => boolean = () => true): void {
     for (const role of this.#roles)
@@ -165,8 +165,9 @@ export class Reviews implements Disposable {
       facts: { key },
     } = request;
     if (this.#decoding.has(id)) return;
-    // If a resharing has changed the key's holders and still has the key reserved, postpone the review. A new
-    // holder would refuse the request until the resharing has finished there.
+    // Postpone the review if the key's holders have changed and another request, such as the resharing, still
+    // has the key reserved for exclusive use. A new holder would refuse this request until it has finished
+    // its part of the resharing.
     if (hasOtherHolders(context, request) && locks.takenBy(key, id)) return this.keyChanged(key!);
     const { policy } = policyApprovals.file;
     if (
@@ -191,8 +192,8 @@ export class Reviews implements Disposable {
   }
 
   /**
-   * Shuts the daemon down after a bug. Other errors need no handling. If a key could not be read, the next
-   * periodic review tries again. If the audit log has failed, the daemon shuts down anyway.
+   * Shuts the daemon down if `cause` is a bug. Other errors need no handling here. If a key could not be
+   * read, the next periodic review tries again. If the audit log has failed, the daemon shuts down anyway.
    */
   #failed(cause: unknown): void {
     const error = asMpcError(cause);

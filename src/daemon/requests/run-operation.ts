@@ -33,12 +33,13 @@ export interface OperationAttempt {
   /** The presignatures to use. {@link runOperation} disposes them. */
   readonly presignatures?: readonly Presignature[] | undefined;
   readonly signal: AbortSignal;
-  /** Reports progress to the callers. Only set at the initiator. */
+  /** Reports progress to the users or clients that have submitted the requests. Only set at the initiator. */
   readonly tellCallers?: EventSink | undefined;
   /**
-   * Set for an attempt that begins before all parties have approved. It is called with the session's signal
-   * once the parties have exchanged the session's first messages, and these messages agree. The session
-   * awaits the result, and then checks the key again. Only from then on does the operation count as running.
+   * Set for an attempt that begins before all parties have approved. The callback is called with the
+   * session's signal, once the parties have exchanged the session's first messages and found that they agree.
+   * The session waits for the callback's promise, and then checks the key again. Only after that is the
+   * operation listed as running.
    */
   readonly opened?: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
   /** Called when the presignatures for the requests have been created. */
@@ -118,8 +119,8 @@ export async function runOperation(
       {
         keys,
         session: Object.assign({ progress }, session, opened && { withSession: whenOpened }),
-        // The session name must be unique. It is, because each attempt number is used at most once for a
-        // request.
+        // The session name must be unique. This name is unique because a request never uses an attempt number
+        // twice.
         name: `${id} ${number}`,
         shared: !exclusive,
         messages: requests.flatMap(({ messages }) => messages),

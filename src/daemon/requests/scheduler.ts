@@ -1,13 +1,14 @@
 /**
  * The scheduler decides when the approved requests of this party run. Each try to execute a request is an
- * attempt, and runs in a session (one run of the protocol among the participants).
+ * *attempt*, and runs in a *session* (one run of the protocol among the participants).
  *
- * - Signing requests for the same key and signers share a session. They use presignatures from the pool,
- *   which holds presignatures that were prepared in advance.
+ * - Signing requests for the same key and signers wait in one *queue*, and run together in one session. They
+ *   use presignatures from the *pool*, where presignatures are prepared in advance.
  * - An operation that needs its key exclusively first asks all participants to reserve the key.
- * - A failed attempt is retried as long as no partial signature has been released (sent or used).
+ * - A failed attempt may be replaced by a new one as long as no partial signature has been *released* (sent
+ *   or used).
  * - If the signers of a failed attempt have stored their partial signatures on disk, the next session uses
- *   these to finish the attempt.
+ *   them to finish that attempt.
  */
 import { pause } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
@@ -33,21 +34,23 @@ import { RequestQueue } from './request-queue.js';
 const MAX_RUNNING = 4;
 
 /**
- * The maximum number of concurrent sessions of one queue. It matters only if the parties are far apart (have
- * a high network latency), because only then does a queue start several sessions at once. One of the
- * `MAX_RUNNING` slots stays free, so that a request for another key can start immediately.
+ * The maximum number of concurrent sessions of one queue. It is below `MAX_RUNNING`, so that one busy queue
+ * leaves a slot free for a request for another key.
+ *
+ * A queue starts several sessions at once only if the parties are *far apart*, which means that their network
+ * latency is high.
  */
 const MAX_RUNNING_PER_QUEUE = MAX_RUNNING - 1;
 
 /**
- * How long a session waits for requests that were just created and are about to be approved. Waiting is
- * worthwhile because starting a session costs as much as several signatures.
+ * How long the start of a session may be delayed, so that new requests that are about to be approved can join
+ * it. Waiting is worthwhile because starting a session costs as much as several signatures.
  */
 const GATHERING_MILLIS = 50;
 
 /**
- * The maximum number of attempts that may fail because a peer was lost, which means that it restarted or was
- * unreachable for too long. Durable requests have no such limit.
+ * The maximum number of times that a request is retried because a peer was *lost*. A peer is lost if it has
+ * restarted or was unreachable for too long. Durable requests have no such limit.
  */
 const MAX_LOSSES = 3;
 
@@ -68,8 +71,8 @@ const BUSY_PAUSE_MAX_MILLIS = 5_000;
 
 export interface SchedulerListeners {
   /**
-   * Called before a request waits for its next attempt, because its peers may have changed their answers in
-   * the meantime.
+   * Called before a request waits for its next attempt. The peers may have changed their answers in the
+   * meantime, so the listener can check the request again.
    */
   readonly waits: (own: OwnRequest) => void;
   /**
@@ -102,7 +105,7 @@ export class Scheduler {
    */
   readonly #queues = new Map<string, SessionQueue>();
   readonly #condition = new Condition();
-  /** The latest head start. */
+  /** The latest head start: an attempt that began before the peers had approved its request. */
   #headStart: HeadStart | undefined;
   /** The number of requests in the latest signing session. */
   #lastSize = 1;
@@ -131,7 +134,8 @@ export class Scheduler {
 
   /**
    * Gives a new signing request a head start: its session begins before its peers have approved, which saves
-   * a round trip. Does nothing if the request could share a session with other requests instead.
+   * a round trip. Does nothing if the request could instead run in one session with other requests, or if the
+   * pool has too few presignatures for it.
    */
   tryHeadStart(own: OwnRequest): void {
     const { pool, pipelineDepth } = this.#context;
@@ -160,9 +164,12 @@ export class Scheduler {
       signal.throwIfAborted();
       await headStart.begun(beginAttempt(this.#context, [own], 'prepared', { headStart }));
     } catch {
-      // The error need not be thrown here. If the peers had already approved, the head start has become a
-      // normal attempt, and `#attempt` receives the same error. If they had not, the request gets a normal
-      // attempt later, which fails in the same way if the cause persists.
+      // The error need not be thrown here, because it is not lost:
+      //
+      // - If the peers had already approved, the head start has become a normal attempt, and `#attempt`
+      //   receives the same error.
+      // - Otherwise the request gets a normal attempt later. That attempt fails in the same way if the cause
+      //   persists.
       headStart.callOff();
       this.#listeners.wasSlow(own);
     }
@@ -180,8 +187,8 @@ export class Scheduler {
       try {
         return await this.#attempt(own);
       } catch (error) {
-        // A party never releases a second partial signature for a request. So a retry could only resend the
-        // released one, and that is impossible if it is not stored.
+        // A party never releases a second partial signature for a request. So a retry could only send the
+        // released partial signature again. If that is not stored on disk, no retry is possible.
         if (own.commitState === 'partial-released' && own.partialSignature !== 'released') throw error;
         if (own.ending !== undefined) throw own.ending.error;
         if (own.attempts >= MAX_ATTEMPTS) {
@@ -192,8 +199,8 @@ export class Scheduler {
         const again = this.#cutOffs.failed(own, asMpcError(error));
         if (again === 'later') await this.#pause(LOSS_PAUSE_MILLIS, pauses++, signal);
         if (again !== undefined) continue;
-        // If a peer of this attempt has been excluded from the request, retry, because another party may
-        // replace that peer.
+        // A peer of this attempt may have been excluded from the request, for example because it has refused.
+        // Then retry, because another party may take its place.
         if (own.peers.some((peer) => own.quorumTracker.withheld.has(peer))) continue;
         // A durable request keeps retrying while a disk hangs, even if it is this party's own disk.
         const isStalled = [own.self, ...own.peers].some((name) => this.#context.disks.isStalled(name));
@@ -205,8 +212,9 @@ export class Scheduler {
         )
           continue;
         if (own.groupSize > 1 && isRefusal(error)) {
-          // Another request in the session may have caused the refusal. Retry with half as many requests in
-          // each session, until the request that causes it runs alone.
+          // Another request in the same session may have caused the refusal. Retry in a session with half as
+          // many requests. If that happens repeatedly, the request that causes the refusal ends up alone in
+          // its session.
           own.halveGroup();
           continue;
         }
@@ -300,9 +308,9 @@ export class Scheduler {
     const session = maxParallelSessions > 1 ? await sessions.enter(signal) : undefined;
     const kind = operation.presignatures?.(content, participants);
     const ready = (): number => (kind !== undefined && mode === 'prepared' ? pool.level(kind) : 0);
-    // Normally, wait for the requests that were created just now, so that they can join the session. But if
-    // the parties are far apart, those requests are approved only a full round trip later. In that case, wait
-    // only for the requests that were created at about the same time as the oldest one in the queue.
+    // Normally, wait for all requests that were created just now, so that they can join the session. But if
+    // the parties are far apart, such requests are approved only after a slow round trip. So in that case,
+    // wait only for the requests that were created at about the same time as the oldest request in the queue.
     const areComing = (): boolean =>
       maxParallelSessions > 1
         ? this.#isGathering(madeAt) && signaturesIn(queue, MAX_BATCH_SIZE) < MAX_BATCH_SIZE
@@ -310,8 +318,8 @@ export class Scheduler {
     if (areComing()) await this.#gather(areComing);
     const isPoolEmpty = kind !== undefined && ready() === 0;
     if (isPoolEmpty && mode === 'prepared') pool.setRunDry(kind, true);
-    // If the pool is empty, the parties are far apart and a refill of the pool is running, wait for the
-    // refill. If the pool is still empty, the session must create its own presignatures. Only
+    // If the pool is empty and the parties are far apart, wait for a refill of the pool, if one is running.
+    // If the pool is empty after that, the session must create its own presignatures. Only
     // `maxParallelSessions` sessions may do that at a time, so the session waits for its `turn`.
     if (isPoolEmpty && mode === 'prepared' && maxParallelSessions > 1)
       await pool.refilled(
@@ -441,9 +449,11 @@ export class Scheduler {
   }
 
   /**
-   * Waits for a random time before a retry. The first pause is about `first` milliseconds, and the time grows
-   * with the number of `earlier` pauses. All pauses of a request add up to more than the time for which a
-   * stalled session can block a peer, so the request does not run out of attempts during such a block.
+   * Waits for a random time before a retry. The first pause is at most `first` milliseconds, and pauses get
+   * longer with the number of `earlier` pauses.
+   *
+   * A stalled session can block a peer for a limited time. The pauses of a request add up to more than that
+   * time, so that the request does not use up all its attempts while the peer is blocked.
    */
   #pause(first: number, earlier: number, signal: AbortSignal): Promise<void> {
     const longest = Math.min(first * 2 ** earlier, BUSY_PAUSE_MAX_MILLIS * Math.max(1, earlier / 10));
@@ -453,9 +463,13 @@ export class Scheduler {
 }
 
 /**
- * Selects the waiting requests for the next session. `ready` is the number of presignatures in the pool. If
- * they are enough for the first request, this selects as many requests as they cover. Otherwise the session
- * must create its own presignatures, and this selects requests for up to `MAX_ITEMS` signatures.
+ * Selects the waiting requests for the next session, oldest first. `ready` is the number of presignatures in
+ * the pool.
+ *
+ * - If the pool has enough for the first request, selects as many requests as the pool can serve.
+ * - Otherwise the session must create its own presignatures, so the pool is no limit.
+ *
+ * In both cases, the session has at most `MAX_ITEMS` signatures.
  */
 function groupOf(waiting: readonly OwnRequest[], ready: number): readonly OwnRequest[] {
   const [first] = waiting as readonly [OwnRequest];
@@ -496,9 +510,9 @@ const isLoss = (error: unknown): boolean => error instanceof MpcError && error.c
  */
 function nextMode(mode: AttemptMode, error: unknown, { operation }: ValidRequest): AttemptMode | undefined {
   if (!(error instanceof MpcError)) return undefined;
-  // Go back to the shared lock if the operation allows it. This request may have needed the exclusive lock
-  // only to create something, such as a pairwise setup. The operation that got the key first may have created
-  // that already.
+  // The key is busy. Retry with the shared lock, unless the operation always needs the exclusive lock. This
+  // request may have asked for the exclusive lock only to create something that is missing, such as a
+  // pairwise setup. The operation that is using the key may be creating the same thing.
   if (error instanceof BusyError) return operation.exclusive ? mode : 'shared';
   if (error.code === 'NOT_ALONE') return mode === 'exclusive' ? undefined : 'exclusive';
   // Retry without presignatures from the pool. The attempt may have failed because a peer has lost its part

@@ -3,9 +3,10 @@
  * finished later (docs/security/protocol.md §8, Stored partial signatures). They are stored in the journal,
  * the daemon's encrypted key-value store.
  *
- * For each request, the partial signatures of at most one attempt are stored. Just before this party
- * "releases" them, by sending or using them, it writes a `signing` record to the audit log. A later attempt
- * may replace them only as long as there is no such record.
+ * This party *releases* partial signatures when it sends them or uses them to compute a signature. Just
+ * before that, it writes a `signing` record to the audit log. For each request, the partial signatures of at
+ * most one attempt are stored. A later attempt may replace them only as long as the request has no `signing`
+ * record.
  */
 
 import { z } from 'zod';
@@ -37,9 +38,9 @@ export const entrySchema = z.strictObject({
   receivers: parties,
   items: z.array(storedPartialField({ digest: bytesField(32), presignature: bytesField(32) })),
   /**
-   * True if these are the partial signatures that the `signing` record refers to. This flag is needed because
-   * the journal may be an older copy than the audit log, and may then hold the partial signatures of an
-   * earlier attempt.
+   * True if these are the partial signatures that the `signing` record refers to. The record alone does not
+   * show that. If the journal was restored from an older copy than the audit log, it may hold the partial
+   * signatures of an earlier attempt.
    */
   isGiven: z.boolean(),
   /**
@@ -57,7 +58,8 @@ type StoredPartialsEntry = z.output<typeof entrySchema>;
 export const givenUpSchema = z.strictObject({
   /**
    * The names of the abandoned attempts (see {@link StoredAttempt.name}). A peer may have released its
-   * partial signature in one of them, and then cannot sign the request again.
+   * partial signature in one of these attempts. That peer cannot take part in another attempt for the
+   * request.
    */
   names: z.array(bytesField(32)),
   /** The quorum of the latest attempt that stored a partial signature. */
@@ -72,7 +74,7 @@ export interface StoredAttempt {
    */
   readonly name: Uint8Array;
   readonly quorum: readonly PartyName[];
-  /** The state of the request according to the audit log. */
+  /** Whether the partial signatures have been released, according to the audit log. */
   readonly commitState: CommitState;
 }
 
@@ -166,9 +168,9 @@ export class StoredPartials {
   }
 
   /**
-   * Returns the quorum of the latest attempt for this party's own request `id`. Returns undefined unless an
-   * earlier attempt was abandoned. The signers of the abandoned attempt are told this quorum, so that they
-   * learn that their partial signatures were not used.
+   * Returns the quorum of the latest attempt for this party's own request `id`, if that attempt has replaced
+   * an abandoned one. Otherwise returns undefined. The signers of the abandoned attempt are told this quorum,
+   * so that they learn that their partial signatures were not used.
    */
   lastQuorumOf(id: string): PartyName[] | undefined {
     const quorum = this.#givenUp.getIfIntact(id)?.quorum;
@@ -177,8 +179,12 @@ export class StoredPartials {
 
   /**
    * Returns the last audit record for a peer's request, after this party has released its partial signature.
-   * The request is recorded as done if this party has the signatures, or if the initiator reports that the
-   * quorum of the stored attempt has signed. Otherwise its outcome is recorded as unknown.
+   * The request is recorded as done in two cases:
+   *
+   * - This party has the complete signatures.
+   * - The initiator reports that the quorum of the stored attempt has signed.
+   *
+   * Otherwise the outcome is recorded as unknown.
    */
   endRecord(id: string, report: ControlBody<'end'> | undefined, error: MpcError): AuditEvent {
     const entry = this.#entryOf(id);
@@ -229,9 +235,9 @@ export class StoredPartials {
   }
 
   /**
-   * Returns the stored entry of an open request. An entry is treated as missing if it is damaged, or if there
-   * is a `signing` record that refers to other partial signatures. That is safe: nothing is sent again, and
-   * the audit log still forbids a second partial signature.
+   * Returns the stored entry of a request that is unfinished in the audit log. The entry is treated as
+   * missing if it is damaged, or if the `signing` record refers to other partial signatures. Treating it as
+   * missing is safe: nothing is sent again, and the audit log still forbids a second partial signature.
    */
   #entryOf(id: string): StoredPartialsEntry | undefined {
     const entry = this.#isOpen(id) ? this.#entries.getIfIntact(id) : undefined;

@@ -41,8 +41,9 @@ export class ApproverFreezes {
   }
 
   /**
-   * `audience` does not exclude the sender, here or in `unfreeze`. The sender gets its own statement back as
-   * a receipt, so that it can show at which parties the key is frozen.
+   * The rules for relaying a freeze. `audience` returns the parties to which the statement is relayed. Here
+   * and in `unfreeze`, these parties include the sender. The sender gets its own statement back as a receipt,
+   * and so can show its users at which parties the key is frozen.
    */
   readonly freeze: StatementRules<StatementOf<'freeze'>> = {
     subject: ({ freeze }) => freeze.key,
@@ -77,9 +78,10 @@ export class ApproverFreezes {
   }
 
   /**
-   * Verifies and applies a completed `unfreeze`. Its approvals count even if they have since expired, or
-   * their approvers have been suspended. That is safe because of the gate records. These are signatures with
-   * which a majority of the parties confirm that the approvals were valid at the time.
+   * Verifies and applies a completed `unfreeze`. Its approvals count even if they have since expired, or if
+   * their approvers have since been suspended. That is safe because a majority of the parties must confirm
+   * that the approvals were valid at the time. A party confirms that with a signature (its *gate record*), or
+   * by sending this statement itself.
    */
   #lift(statement: StatementOf<'unfreeze'>, sender: PartyName): boolean {
     const { identity, keys } = this.#context;
@@ -128,10 +130,12 @@ export class ApproverFreezes {
       checkFreeze(policy, freeze);
     } catch (error) {
       // The freeze cannot be verified, perhaps because its approver has since been removed from the approval
-      // policy. Accept it anyway in two cases. Either enough other holders have the freeze. Or this party is
-      // recovering the key from a backup, and a peer that its operator trusts (`--trust`) has the freeze.
-      // Normally one peer is not enough, because that peer could keep freezing the key with a removed
-      // passkey.
+      // policy. Accept the freeze anyway in two cases:
+      //
+      // - Enough other holders have it. The word of one holder is normally not enough, because that holder
+      //   could use a removed passkey to freeze the key again and again.
+      // - This party is recovering the key from a backup, and a peer that this party's operator trusts
+      //   (`--trust`) has the freeze.
       witnesses = parties.filter((peer) => freezes.isHeldBy(peer, freeze));
       const enough = Math.min(parties.length - 1, Math.floor(parties.length / 2) + 1);
       const recoveryState = recoveryStateOf(store);

@@ -39,7 +39,7 @@ export interface StatementsContext extends Recording {
   readonly random: Random;
 }
 
-/** Access to the requests that are open in the daemon. */
+/** Access to the requests that are open (unfinished) in the daemon. */
 export interface DecidedRequests {
   /** Returns the peers at which the request may be open. */
   readonly peersOf: (id: string) => readonly PartyName[];

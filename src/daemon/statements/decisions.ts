@@ -1,14 +1,14 @@
 /**
- * Verifies and stores the approvals and rejections that approvers give. Both are written to the audit log,
- * and are relayed to peers. If a decision from a peer causes a `FORBIDDEN` error here, the caller *defers*
- * it: it keeps the decision in memory and tries it again later.
+ * Verifies and stores the decisions of approvers: approvals and rejections. Both are written to the audit
+ * log, and are relayed to peers. If this class throws `FORBIDDEN` for a decision from a peer, the decision is
+ * *deferred*: the caller keeps it in memory and tries it again later.
  *
- * An approval is kept for as long as its request is open. A rejection is relayed for 31 days, even to holders
- * that never saw the request. Otherwise the initiator could send those holders the request with only its
- * approvals, and hide the rejection.
+ * An approval is kept for as long as its request is open (unfinished). A rejection is relayed for 31 days,
+ * even to holders that never saw the request. Otherwise the initiator could send such a holder the request
+ * and its approvals, and leave out the rejection.
  *
- * An API client's Ethereum transaction can be moved to another nonce, which takes a new request. The old
- * request is then a *predecessor* of the new one, and the new request is its *successor*. A rejection of a
+ * An API client's Ethereum transaction can be given another nonce, and must then be signed in a new request.
+ * The old request is a *predecessor* of the new one, and the new request is its *successor*. A rejection of a
  * request also stops its successors.
  */
 
@@ -35,23 +35,25 @@ import type { Prohibitions } from './prohibitions.js';
 import { identitySchema, type StatementOf, type StatementRules } from './statement.js';
 
 /**
- * The maximum validity of an approval. A rejection is relayed for the same time, because by then the
- * approvals of its request have expired.
+ * The longest time for which an approval may be valid. A rejection is relayed for the same time. After that
+ * time, all approvals that were given before the rejection have expired.
  */
 const MAX_VALIDITY_MILLIS = 31 * 24 * 3_600_000;
 
 /**
  * How far in the future a rejected request may be dated.
  *
- * The audit log remembers a limited number of each initiator's requests: those with the latest dates. This
- * party refuses any request that is older than the remembered ones. So without this limit, a flood of
- * rejections with future dates could make this party refuse current requests.
+ * The audit log remembers a limited number of each initiator's requests, and keeps those with the latest
+ * dates. This party refuses any request that is older than the remembered ones. Without this limit, a flood
+ * of rejected requests with future dates could push all others out of that memory. This party would then
+ * refuse current requests as too old.
  */
 const AHEAD_MILLIS = 5 * 60_000;
 
 /**
- * The maximum number of one approver's rejections that this party accepts from peers. A rejection stops
- * counting against this limit once its request must have expired.
+ * The maximum number of one approver's rejections that this party stores in order to relay them. Rejections
+ * that are given at this party are stored even above the limit. An old rejection can be dropped to make room,
+ * once its request must have expired.
  */
 export const MAX_RELAYED = 1_024;
 
@@ -160,8 +162,8 @@ export class Decisions {
   }
 
   /**
-   * Starts writing the request's approvals to the audit log, including those already received. Called when
-   * the request itself is in the log, and only if the approval policy is responsible for deciding on it.
+   * Starts writing the request's approvals to the audit log, including those already received. Called once
+   * the request itself is in the log, and only if the approval policy decides on the request.
    */
   logged(id: string): void {
     const open = this.#open.get(id);
@@ -223,9 +225,12 @@ export class Decisions {
     const { person, decision, signature } = approval;
     const open = this.#open.get(id);
     if (open === undefined && sender === self) throw notOpenError();
-    // Ignore an approval in two cases. If the request is not open here, nothing is lost: the initiator sends
-    // the approvals again together with the request. If the audit log already has the request's result, the
-    // approval comes too late. That can happen while the session is closing.
+    // Ignore an approval in two cases:
+    //
+    // - The request is not open here. Nothing is lost, because the initiator sends the approvals again
+    //   together with the request.
+    // - The audit log already has the request's result, so the approval comes too late. The request can still
+    //   be open for a moment after its result was recorded.
     if (open === undefined || (open.isLogged && !audit.unfinished().has(id))) return false;
     open.given ??= new Map();
     const isKnown = [...open.given.values()].some((each) => each.approval.signature === signature);
@@ -241,9 +246,10 @@ export class Decisions {
       throw invalidApprovalError(why);
     }
     const earlier = open.given.get(`${person} ${console}`);
-    // The approver has already approved at this console. While that earlier approval is valid, a second one
-    // would only fill the audit log. If the second one comes from a peer, throw so that it is deferred. The
-    // earlier approval may have expired at that peer, and may be about to expire here too.
+    // The approver has already approved at this console, and that approval is still valid. Storing a second
+    // one would only fill the audit log. But if the second approval comes from a peer, throw so that it is
+    // deferred and not lost. The first approval may have expired at that peer, and may be about to expire
+    // here too.
     if (earlier !== undefined && !this.#whyInvalid(earlier.approval)) {
       if (sender === self) return false;
       throw invalidApprovalError('an earlier one still counts');
@@ -264,7 +270,8 @@ export class Decisions {
 
   /**
    * Verifies and stores a rejection. Unlike an approval, a rejection counts even if it has expired, or if it
-   * names another approval policy. It also counts if this party does not decide by the approval policy.
+   * was given under another version of the approval policy. It also counts at a party that does not use the
+   * approval policy to decide on requests.
    */
   #takeRejection(statement: StatementOf<'rejection'>, sender: PartyName): boolean {
     const { self, audit, emit } = this.#context;
@@ -277,8 +284,9 @@ export class Decisions {
     if (request !== undefined && requestId(request) !== id) return false;
     if (open === undefined && (logged ? logged.approvals.some(isRejection) : this.#hasEnded(statement)))
       return false;
-    // If the rejection names the policy that was in force when the request arrived, verify it under that
-    // policy. The approver may have been removed while the rejection was in transit.
+    // A rejection names the version of the approval policy under which it was given. If that version was in
+    // force when the request arrived, verify the rejection under it. The approver may have been removed from
+    // the current policy while the rejection was in transit.
     const policy = open?.policy?.hash === approval.policy ? open.policy : policyOf(this.#context);
     const console = checkRejection(policy, id, approval);
     if (open?.rejection !== undefined) return false;
@@ -323,8 +331,8 @@ export class Decisions {
     const [end, made] = [begun.endOf(id), creationTimeOf(request.nonce)];
     if (end === undefined && made > begun.forgotten) return false;
     if (end === 'done' || end === 'signing' || this.#storedRejection(request.from, id)) return true;
-    // The request itself is over, but a successor may still arrive. That is possible only for an Ethereum
-    // transaction of an API client, and only until the original request would have expired.
+    // The request itself is over, but a successor may still arrive. Only an API client's Ethereum transaction
+    // can have a successor, and only until the original request would have expired.
     const isMovable = request.client !== undefined && request.items?.[0]?.startsWith('ethereum ');
     const mayFollow = isMovable && boundsOf(clock).earliest < made + settings.requestTimeoutMillis;
     return !mayFollow && this.#successorsOf(id).length === 0;

@@ -33,8 +33,8 @@ export const prohibitionEntrySchema = z.strictObject({
   author: z.string(),
   subject: z.string(),
   /**
-   * `number` is the number of the latest prohibition. All prohibitions with numbers up to `lifted` have been
-   * lifted.
+   * `number` is the number of the author's latest prohibition. The next field, `lifted`, is the highest
+   * number that has been lifted. All prohibitions with lower numbers are lifted too.
    */
   number: z.int(),
   lifted: z.int(),
@@ -53,19 +53,20 @@ export const prohibitionEntrySchema = z.strictObject({
   overruled: z.int(),
   isIgnored: z.boolean(),
   /**
-   * Whether this party issued the prohibition with its current state folder. The party may have lost an
-   * earlier state folder, and peers may still send it liftings from that time. If this flag is set, such a
-   * lifting does not end the prohibition.
+   * Whether this party has issued the prohibition itself, using its current state folder. The party may have
+   * lost an earlier state folder, and peers may still send it the liftings that it signed before that loss.
+   * If this flag is set, such an old lifting does not end the prohibition.
    */
   isGivenHere: z.boolean(),
   /**
-   * The prohibitions that the party `author` has relayed for others, and whose signatures could not be
-   * verified. The oldest comes first. They count only because the relaying party vouches for them.
+   * The prohibitions of other authors that this entry's `author` has relayed to this party, and whose
+   * signatures could not be verified. The oldest comes first. They count only because the relaying party
+   * vouches for them.
    */
   relayed: z.array(relayedSchema).default([]),
   /**
-   * Whether this party has recovered the key from a backup. If so, it may have frozen the key before it lost
-   * its state folder, and have no record of that freeze.
+   * Only for a freeze: whether this party has recovered the key from a backup. If so, this party may have
+   * frozen the key before it lost its state folder, and may have no record of that freeze.
    */
   isRecovered: z.boolean().default(false),
   /** Version 0.4 stored this field. It has no effect. */
@@ -115,8 +116,8 @@ export const isProhibitionInForce = (entry: ProhibitionEntry): boolean =>
 
 /**
  * Whether the entry already accounts for the author's prohibition with this number. That is the case if the
- * prohibition is stored, lifted or overruled, or if a later one has replaced it. A relayed copy of that
- * prohibition then adds nothing.
+ * prohibition is stored, lifted or overruled, or if a later one has replaced it. A copy of that prohibition
+ * from a peer can then be ignored.
  */
 export const covers = (entry: ProhibitionEntry, number: number): boolean =>
   number <= Math.max(entry.number, entry.lifted, entry.overruled);

@@ -2,31 +2,31 @@
  * Handles prohibitions and their liftings. Both are *statements*: signed decisions that daemons relay to each
  * other. A party signs them with its TLS key.
  *
- * - A *prohibition* is the suspension of an approver, or an operator's freeze of a key.
- * - Its *subject* is that approver or key.
+ * - A *prohibition* is the suspension of an approver, or an operator's freeze of a key. Its *subject* is that
+ *   approver or key.
  * - Its *author* is the party that signed it. Each author gives rising numbers to its prohibitions of a
  *   subject.
- * - A *lifting* ends its author's prohibitions of a subject, up to a given number. An approval counts only if
- *   its passkey challenge includes the ids of the approver's latest liftings. So approvals from before a
- *   lifting stay invalid.
+ * - A *lifting* ends its author's prohibitions of a subject, up to a given number.
  * - An operator can *overrule* a peer's suspension. The suspension then has no effect at that operator's
  *   party.
  * - A statement that cannot be accepted yet is *deferred*: it is kept in memory and tried again later.
- * - A *former freeze* is a freeze that this party issued before it lost its state folder.
  *
- * For each author and subject, only the latest prohibition and the latest lifting are stored. As a result, no
- * author can fill the disk, and a replayed statement changes nothing. If two parties have received different
- * liftings, both end up with the latest one once they have exchanged them.
+ * An approval from before a suspension must stay invalid after the suspension is lifted. So an approval
+ * counts only if the challenge that the approver's passkey has signed includes the ids of the latest liftings
+ * for that approver.
+ *
+ * For each author and subject, only the latest prohibition and the latest lifting are stored. So no author
+ * can fill the disk, and a replayed statement changes nothing.
  *
  * A signature becomes *unverifiable* when the cluster gets a new certificate authority (CA), or when the
  * author leaves the cluster. A prohibition must survive both events. But anybody could invent an unverifiable
  * statement, so its effect is limited:
  *
- * - A suspension counts as if the peer that relays it had issued it. That peer could suspend the approver
- *   anyway.
- * - A freeze has no effect, with one exception. While this party is recovering, each peer may restore one
- *   former freeze for each key.
- * - A lifting has no effect, and is deferred.
+ * - An unverifiable suspension counts as if the peer that relays it had issued it. That peer could suspend
+ *   the approver anyway.
+ * - An unverifiable lifting ends no prohibition, and is deferred.
+ * - An unverifiable freeze has no effect, unless it may be a *former freeze*: one that this party issued
+ *   before it lost its state folder. See `#takeFormerFreeze`.
  */
 import { liftingsIn, MAX_LIFTINGS, type PasskeyApproval } from '../../approvals/assertion.js';
 import { approverField } from '../../approvals/enrolments.js';
@@ -75,7 +75,7 @@ export const MAX_UNKNOWN = { suspension: 256, 'operator-freeze': 10_000 } as con
 
 /**
  * Limits on the unverifiable suspensions that one peer may relay for one approver. `holding` is how many may
- * be in force at once. `stored` is how many are stored in total.
+ * be in force at once. `stored` is how many are stored in total, including those that have ended.
  */
 export const MAX_RELAYED = { holding: 4, stored: 64 } as const;
 
@@ -101,7 +101,10 @@ export class Prohibitions {
    * included, unless no policy is installed.
    */
   readonly suspended = new Set<string>();
-  /** Called when the operator of a peer freezes a key. This party's audit log does not record that event. */
+  /**
+   * Called when the operator of a peer freezes a key. This party's audit log has no record for a peer's
+   * freeze, so the event is reported through this callback.
+   */
   frozenByPeer: (key: string, peer: PartyName) => void = () => {};
   readonly #context: StatementsContext;
   readonly #listeners: ProhibitionListeners;
@@ -153,9 +156,10 @@ export class Prohibitions {
     const { self, policyApprovals, store, sync } = this.#context;
     policyApprovals.people.moveSuspensions((suspensions) => {
       for (const { person, by, times, state } of suspensions) {
-        // Version 0.3 counted how often a suspension was repeated (`times`). The author uses that count as
-        // the number of its signed suspension. A peer that has overruled the suspension stores the same count
-        // in `overruled`. So the suspension stays overruled when the signed one arrives.
+        // Version 0.3 stored no numbers, but counted how often a suspension was repeated (`times`). The
+        // author's party now uses that count as the number of its signed suspension. A party that has
+        // overruled the suspension stores the same count in `overruled`. The two numbers match, so the
+        // suspension stays overruled when its signed form arrives.
         const number = state === 'stands' ? Math.max(1, times) : 0;
         const own = by === self && number > 0;
         this.#store(this.#entry('suspension', person, by), {
@@ -190,8 +194,8 @@ export class Prohibitions {
     };
     return this.#all(of, subject).flatMap((entry) => {
       // Sign this party's statements again, in case its certificate has been replaced. But do so only for
-      // statements that this party really issued. Any other statement in its name may come from somebody who
-      // stole its TLS key.
+      // statements that this party has really issued. Any other statement that names this party as its author
+      // may come from somebody who has stolen this party's TLS key.
       if (entry.isGivenHere) entry.prohibition &&= signedAgain(entry.prohibition);
       if (
         entry.author === this.#context.self &&
@@ -200,8 +204,9 @@ export class Prohibitions {
       )
         entry.lifting = signedAgain(entry.lifting);
       const { prohibition, lifting } = entry;
-      // Relay an overruled prohibition only while its signature can be verified. The receivers would treat an
-      // unverifiable one as this party's own prohibition, although this party has overruled it.
+      // Relay an overruled prohibition only while its signature can be verified. Peers count an unverifiable
+      // suspension as issued by the party that relays it. They would then treat this party as the author of a
+      // suspension that it has overruled.
       const isRelayed =
         prohibition !== null && (isProhibitionInForce(entry) || this.#statusOf(prohibition) !== 'invalid');
       return [
@@ -256,8 +261,9 @@ export class Prohibitions {
   }
 
   /**
-   * Returns the lifting ids to include in a passkey challenge. The console may not know which approver will
-   * sign. So the list has the liftings of all approvers, up to `MAX_LIFTINGS`.
+   * Returns the lifting ids to include in a passkey challenge. When the console creates a challenge, it may
+   * not know which approver will sign it. So the list has the liftings of all approvers, up to
+   * `MAX_LIFTINGS`.
    */
   liftings(): readonly string[] {
     const everybody = this.#liftingIds([...policyOf(this.#context).people.keys()]);
@@ -302,9 +308,10 @@ export class Prohibitions {
       throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
         hint: 'list its approvers: ecdsa-mpc approvals show',
       });
-    // Peers may have relayed unverifiable suspensions in this party's name, from before it lost its state
-    // folder. Collect their numbers. The lifting must reach up to those numbers, or the suspensions would
-    // stay in force at the peers that once verified them.
+    // This party may have suspended the approver before it lost its state folder. Peers may have relayed such
+    // suspensions back to it, with signatures that it cannot verify. Collect their numbers, so that the
+    // lifting below covers them. Otherwise these suspensions would stay in force at the peers that had
+    // verified them earlier.
     const earlier = this.#all('suspension', person)
       .flatMap((entry) => this.#relayedInForce(entry))
       .flatMap(({ author, number }) => (author === self ? this.#capClaimedNumber(number) : []));
@@ -312,9 +319,9 @@ export class Prohibitions {
     for (const entry of this.#all('suspension', person)) {
       if (entry.author !== self && (isOn ? entry.isIgnored : isProhibitionInForce(entry)))
         this.#store(entry, { overruled: entry.number, isIgnored: false });
-      // Also overrule the relayed suspensions that are deferred because the peer reached
-      // `MAX_RELAYED.holding`. Overruling the others makes room, so a deferred one would otherwise take
-      // effect at its next try.
+      // Also overrule the suspensions that the peer has relayed, including the deferred ones. A relayed
+      // suspension is deferred when the peer has reached `MAX_RELAYED.holding`. Overruling only the stored
+      // suspensions would make room under that limit, and a deferred one would then take effect.
       if (!isOn) this.#overrule(entry, this.#deferredClaims(person, entry.author));
     }
     const own = this.#entry('suspension', person, self);
@@ -343,8 +350,9 @@ export class Prohibitions {
   }
 
   /**
-   * Signs a freeze or a lifting if this party's statements about the key do not match the file `freezes`.
-   * That file in the state folder is the source of truth for the freezes of this party's operator.
+   * Brings this party's signed statements about the key in line with the file `freezes`, by signing a freeze
+   * or a lifting if necessary. That file in the state folder decides whether this party's operator has frozen
+   * the key.
    */
   keyChanged(key: string): void {
     const { self, store } = this.#context;
@@ -396,9 +404,8 @@ export class Prohibitions {
   }
 
   /**
-   * Handles the case that the author has a new certificate: `statement` is signed under the author's current
-   * certificate, and a stored statement is signed under another one. Updates the stored entry as described
-   * below.
+   * Updates the stored entry if the author has a new certificate. That is the case if `statement` is signed
+   * under the author's current certificate, and a stored statement is signed under a different one.
    */
   #compareSignatures(statement: SignedStatement): void {
     const entry = this.#entry(prohibitionTypeOf(statement), statement.subject, statement.author);
@@ -411,9 +418,10 @@ export class Prohibitions {
     // certificate.
     if (statement.type === 'lifting' ? isRenewalOf(lifting) : isRenewalOf(prohibition))
       this.#store(entry, statement.type === 'lifting' ? { lifting: statement } : { prohibition: statement });
-    // The stored lifting has become unverifiable because of a new CA, so discard it. If the author has also
-    // lost its state folder, it cannot verify its own old lifting, and may continue with lower numbers. The
-    // old lifting would then wrongly end the author's new prohibitions.
+    // A new CA has made the stored lifting unverifiable, and the author is using numbers that this lifting
+    // covers. That can happen if the author has lost its state folder, because it cannot verify its old
+    // lifting to learn the number. Discard the old lifting. Otherwise it would wrongly end the author's new
+    // prohibitions.
     else if (
       lifting !== null &&
       statement.number <= lifting.number &&
@@ -461,8 +469,9 @@ export class Prohibitions {
     const holding = this.#relayedInForce(entry);
     if (holding.length >= MAX_RELAYED.holding)
       throw forbidden(`${sender} has relayed too many suspensions of ${subject}`);
-    // Relayed suspensions have their own rate limit. An honest sender also relays suspensions that a
-    // dishonest party has invented, and those must not use up the limit for the sender's own statements.
+    // Relayed suspensions have their own rate limit. An honest sender may relay many suspensions that a
+    // dishonest party has invented. Those must not use up the rate limit for the statements that the sender
+    // issues itself.
     this.#count(`relayed by ${sender}`, sender, holding.length > 0);
     const ended = entry.relayed.filter((each) => !holding.includes(each));
     const relayed = [...ended, ...holding, { author, number, isOverruled: false }];
@@ -478,8 +487,8 @@ export class Prohibitions {
    * believed only if all of these are true:
    *
    * - This party has recovered the key from a backup, or does not have the key yet.
-   * - This party has a new state folder, and the sender has not yet finished reporting what it knows about
-   *   the lost one.
+   * - This party has a new state folder, and is still waiting for the sender to finish its report on what
+   *   this party has missed.
    * - The sender has not claimed a former freeze of this key before.
    */
   #takeFormerFreeze({ author, subject, number }: Prohibition, sender: PartyName): boolean {
@@ -510,9 +519,9 @@ export class Prohibitions {
     const [listed] = claims.length === 0 ? [] : store.list([fromHex(key)!]);
     if (listed === undefined) return;
     const own = this.#entry('operator-freeze', key, self);
-    // Claims are also stored for keys that this party does not have yet. A peer could abuse that: it can
-    // learn the id of a new key before this party stores the key. But if the key was generated or imported
-    // with the current state folder, it cannot have a former freeze. So overrule the claims.
+    // A key that was generated or imported with the current state folder cannot have a former freeze, so
+    // overrule the claims that it has one. A dishonest peer can make such a claim: it learns the id of a new
+    // key before this party stores the key, and claims are accepted for keys that are not stored yet.
     if (
       !own.isRecovered &&
       listed.sharings.some(({ origin }) => origin === 'keygen' || origin === 'import')
@@ -541,8 +550,8 @@ export class Prohibitions {
   #freezeAgain(own: ProhibitionEntry, prohibition: Prohibition, peers: readonly PartyName[]): void {
     const { keys, clock } = this.#context;
     // Write the file `freezes` first (`keys.freezer.freeze`), and store the entry afterwards. In the other
-    // order, a crash could leave an entry without a freeze in the file. The next start would then sign a
-    // lifting (see `keyChanged`).
+    // order, a crash could leave a stored entry for a freeze that is not in the file. At the next start,
+    // `keyChanged` would take that as an unfreeze by the operator, and sign a lifting.
     this.#index(Object.assign(own, { number: prohibition.number, prohibition, isGivenHere: true }));
     keys.freezer.freeze(own.subject, clock.now(), peers);
     this.#store(own, {});
@@ -552,8 +561,9 @@ export class Prohibitions {
    * Verifies and stores a lifting.
    *
    * If the author's certificate has been replaced since it signed the lifting, the lifting ends no
-   * prohibition. But it still invalidates the approvals from before the lifting. The parties that received
-   * the lifting earlier treat those approvals as invalid too.
+   * prohibition. But it still invalidates the approvals from before the lifting. This keeps this party
+   * consistent with the parties that received the lifting earlier, and that already treat those approvals as
+   * invalid.
    */
   #takeLifting(lifting: Lifting, sender: PartyName): boolean {
     const { of, author, subject, number } = lifting;
@@ -562,9 +572,9 @@ export class Prohibitions {
     const isStored = !isLatest && !isLater(entry.lifting!, lifting);
     if (isStored && number <= entry.lifted) return false;
     const status = this.#statusOf(lifting);
-    // An unverifiable lifting is deferred even if it is older than the stored one. It may be the latest
-    // lifting that its sender knows. The sender then accepts only approvals that include its id, so passkey
-    // challenges must still contain that id.
+    // Defer an unverifiable lifting even if it is older than the stored one. It may be the latest lifting
+    // that the sender knows. The sender then accepts only approvals that include the id of that lifting.
+    // Deferring the lifting puts its id into this party's passkey challenges (see `#liftingIds`).
     const isDeferred = status === 'invalid' && !isStored;
     if (!isLatest && !isDeferred && (number <= entry.lifted || status !== 'current')) return false;
     this.#check(lifting, status, sender);
@@ -602,17 +612,18 @@ export class Prohibitions {
   #check(statement: SignedStatement, status: SignatureStatus, sender: PartyName): void {
     const { self, clock } = this.#context;
     const { type, author, subject, number } = statement;
-    // An honest party's numbers are close to the current time in seconds. A forged statement with the highest
-    // possible number would leave its author no higher number to use. So refuse any number above the current
-    // time in milliseconds.
+    // Refuse a number that is far too high. If a forged statement had the highest possible number, the real
+    // author could never issue a later statement. An honest party's numbers are close to the current time in
+    // seconds, so the current time in milliseconds is a generous limit.
     if (number > clock.now().getTime()) throw forbidden(`the number of the ${type} is too high`);
     if (status === 'invalid') throw forbidden(`the signature of ${author} on the ${type} cannot be checked`);
     const of = prohibitionTypeOf(statement);
     const mayComeLater = of === 'suspension' ? approverField.safeParse(subject).success : author === self;
     this.#checkSubject(this.#entry(of, subject, author), mayComeLater);
     // A thief with this party's former TLS key could suspend approvers in this party's name, again and again.
-    // The operator cannot stop that by ignoring the author, because the author is the operator's own party.
-    // So refuse such a statement if the operator ignores the peer that sends it.
+    // An operator normally stops unwanted suspensions by ignoring their author (`--ignore`), but cannot
+    // ignore their own party. So for such a statement, it is enough that the operator ignores the peer that
+    // sends it.
     if (status === 'replaced' && author === self && this.#isIgnored(subject, sender))
       throw forbidden(`the ${type} is signed under a replaced certificate of ${self}`);
   }
@@ -636,7 +647,8 @@ export class Prohibitions {
   /**
    * Counts a change against the rate limit of the entry's author. If the limit is exceeded and `mayDefer` is
    * true, throws `FORBIDDEN`, so that the statement is deferred. Callers set `mayDefer` only for a lifting,
-   * or for a prohibition that has no new effect. So the limit never delays a prohibition that matters.
+   * or for a prohibition that changes nothing here because an earlier one is in force or the author is
+   * ignored. So the limit never delays a prohibition that matters.
    */
   #rateLimit({ of, author, subject }: ProhibitionEntry, mayDefer: boolean): void {
     this.#count(of === 'suspension' ? author : `${author} ${subject}`, author, mayDefer);
@@ -651,9 +663,9 @@ export class Prohibitions {
   }
 
   /**
-   * Returns each party's latest lifting for the approver. A party that has left the cluster is left out, so
-   * its liftings invalidate no approval. Parties that joined later never receive those liftings, and so could
-   * not include them in their challenges.
+   * Returns each party's latest lifting for the approver. The liftings of parties that have left the cluster
+   * are omitted, so an approval need not include them. A party that joined later never receives those
+   * liftings, and could not put them into its passkey challenges.
    */
   #liftingsOf(person: string): Lifting[] {
     return this.#all('suspension', person).flatMap(({ author, lifting }) =>
@@ -662,12 +674,13 @@ export class Prohibitions {
   }
 
   /**
-   * Returns the ids of the liftings for these approvers. The verified liftings come first. The unverifiable
-   * ones follow, because they may be valid at the peers that sent them.
+   * Returns the ids of the liftings for these approvers. The verified liftings come first. The deferred
+   * liftings follow, such as unverifiable ones. They are included because they may be valid at the peers that
+   * sent them.
    *
-   * The unverifiable liftings are grouped by sender, and the sender with the fewest comes first. A challenge
-   * has limited room, so one peer could otherwise push out the liftings of other peers with a flood of
-   * invented ones.
+   * The deferred liftings are grouped by sender, and the sender with the fewest comes first. A passkey
+   * challenge has room for only a limited number of ids. With this order, a peer that sends many invented
+   * liftings cannot push out the liftings of other peers.
    */
   #liftingIds(people: readonly string[]): string[] {
     const bySender = new Map<PartyName, Lifting[]>();
@@ -728,8 +741,9 @@ export class Prohibitions {
   }
 
   /**
-   * Caps a number that a peer has claimed. This party must continue with a higher number, so a huge claim
-   * would otherwise leave it no valid number to use.
+   * Caps the number that a peer claims for one of this party's earlier prohibitions. This party's next
+   * statement must have a number that is at least as high. Without the cap, a huge claim would force this
+   * party to use a number that its peers refuse as too high.
    */
   #capClaimedNumber(number: number): number {
     return Math.min(number, 2 * this.#seconds);
