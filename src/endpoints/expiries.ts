@@ -1,6 +1,6 @@
 /**
- * Collects the expiry times of certificates for the metrics. The certificates with which the parties identify
- * themselves are not included. Times are in milliseconds since 1970.
+ * Collects the expiry times of certificates for the metrics. The TLS certificates of the parties themselves
+ * are not included. Times are in milliseconds since 1970.
  */
 import { X509Certificate } from 'node:crypto';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
@@ -38,8 +38,8 @@ function emptyOnError<T>(read: () => T[]): T[] {
 }
 
 /**
- * Returns the expiry times of the certificate files that the ssh-agent and the PKCS#11 token offer. If
- * several PKCS#11 certificates have the same subject, only the newest counts.
+ * Returns the expiry times of the certificates that the daemon's ssh-agent and PKCS#11 interface offer to
+ * applications. If several PKCS#11 certificates have the same subject, only the newest counts.
  */
 export function offeredExpiries({ sshAgent, pkcs11 }: Pick<Settings, 'sshAgent' | 'pkcs11'>): Expiries {
   const expiries: Expiries = {};

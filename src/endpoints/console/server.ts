@@ -61,7 +61,7 @@ const querySchema = z.strictObject({
   find: z.string().max(100).default(''),
 });
 
-/** The service commands that the page can call directly. Each needs an approver's passkey signature. */
+/** The commands of the daemon that the page can call directly. Each needs an approver's passkey signature. */
 const DECISIONS = ['give-approval', 'give-freeze'] as const;
 
 export interface ConsoleOptions {
@@ -159,6 +159,7 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
     answer(call, followInvitation(service, sessions, await inputIn(call))),
   );
   app.get('/sign-in', (call) => {
+    // If the approval policy gives another origin for this party's console, tell the page in `elsewhere`.
     const named = service.context.policyApprovals.file.policy?.consoles.get(service.context.self);
     return answer(call, { signIn: signIn !== undefined, elsewhere: named === origin ? undefined : named });
   });

@@ -92,7 +92,9 @@ class ExpiringTokens<T> {
 const hashOfToken = (token: string): string => createHash('sha256').update(token).digest('hex');
 
 export class ConsoleSessions {
-  /** The sign-in links, each with the session that it has opened. */
+  /**
+   * The sign-in links. Once a link has been used, `session` is the secret of the session that it has opened.
+   */
   readonly #links: ExpiringTokens<{ session?: string }>;
   readonly #sessions: ExpiringTokens<ConsoleSession>;
   readonly #invitations: ExpiringTokens<Invitation>;
@@ -161,7 +163,10 @@ export class ConsoleSessions {
     this.#sessions.remove(secret);
   }
 
-  /** Ends every approver's session for which `mayStay` returns false. */
+  /**
+   * Ends the sessions of the approvers for whom `mayStay` returns false. Sessions that were opened by sign-in
+   * links are not affected.
+   */
   keepOnly(mayStay: (holder: SignedInApprover) => boolean): void {
     this.#sessions.removeAll(({ holder }) => holder !== undefined && !mayStay(holder));
   }

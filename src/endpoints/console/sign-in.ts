@@ -2,8 +2,9 @@
  * Sign-in with a passkey. An approver enters a name, receives a challenge, and signs it.
  *
  * Anybody can request challenges, so the daemon does not store them. Instead, each challenge comes with a
- * ticket, which the browser sends back with the signature. The ticket holds its issue time and a MAC by this
- * daemon. The daemon stores only one timestamp for each approver, and only after a valid signature.
+ * ticket, which the browser sends back with the signature. The ticket holds its issue time, and a message
+ * authentication code (HMAC) that only this daemon can compute. To prevent the reuse of a ticket, the daemon
+ * stores one timestamp for each approver who has signed in.
  *
  * The responses look the same for every name, so a visitor without a session cannot tell which names exist.
  */
@@ -107,8 +108,8 @@ export class SignIn {
   }
 
   /**
-   * Verifies a freeze that is submitted without a session. As with a sign-in, the error does not reveal which
-   * names exist.
+   * Verifies the passkey signature of a freeze that an approver submits without a session. As with a sign-in,
+   * the error does not reveal which approver names exist.
    */
   checkFreeze(input: unknown): void {
     const { freeze } = parse(z.strictObject({ freeze: approverFreezeSchema }), input);
@@ -117,7 +118,7 @@ export class SignIn {
 
   /**
    * Verifies a signed challenge, marks its ticket as used, and returns the approver. Throws `FORBIDDEN` if
-   * the proof is not accepted, and `USAGE` if the call is malformed.
+   * the ticket or the signature is not accepted, and `USAGE` if `input` is malformed.
    */
   identify(input: unknown): SignedInApprover {
     const { ticket, ...assertion } = parse(proofSchema, input);
@@ -137,9 +138,9 @@ export class SignIn {
     const policy = this.#context.policy();
     if (policy === undefined) throw noSuchPasskey();
     try {
-      // Accept only a signature that was made on this console's origin. A passkey works at all consoles. So
-      // another party could otherwise show this console's challenge on its own console, let an approver sign
-      // it, and sign in here as that approver.
+      // Accept only a signature that was made at this console's origin. The same passkey works at the
+      // consoles of all parties. Without this check, bob could fetch a challenge from alice's console and let
+      // an approver sign it at bob's console. Bob could then sign in at alice's console as that approver.
       const consoles = new Map([[self, origin]]);
       checkAssertion({ ...policy, consoles }, assertion, challenge);
     } catch (error) {

@@ -22,9 +22,9 @@ export class StatePoller {
   }
 
   /**
-   * Returns the state as JSON, together with its change number, which is derived from a hash of the state.
-   * Waits until that number differs from `seen`, but at most for {@link WAIT_MILLIS}. Rejects if `signal` is
-   * aborted or if `check` throws.
+   * Waits until the state has changed, but at most for {@link WAIT_MILLIS}. Returns the state as JSON,
+   * together with the number `change`, which is derived from the state's hash. `seen` is the value of
+   * `change` that the window received last. Rejects if `signal` is aborted or if `check` throws.
    */
   async after(seen: number, view: RequestListView, signal: AbortSignal, check: () => void): Promise<string> {
     const { clock } = this.#service.context;

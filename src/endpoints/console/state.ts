@@ -26,19 +26,20 @@ import { progressOf, type RuleProgress } from './progress.js';
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
 
 export interface ShownRequest extends RequestDescription {
-  /** Whether any quorum may sign. If so, `quorum` is only the requester's proposal. */
+  /** Whether the request leaves open which quorum signs. If so, `quorum` is only a proposal. */
   readonly isAnyQuorum: boolean;
   /**
-   * Whether this party has committed to the request, for example by releasing its partial signature. A
-   * rejection is then too late.
+   * Whether this party has taken a step for the request that it cannot undo, such as sending its partial
+   * signature. A rejection is then too late.
    */
   readonly isCommitted: boolean;
-  /** The type of the first message. */
+  /** The message type of the request's first message. */
   readonly kind: string | undefined;
   /** The ranges in the first message's summary that have a special meaning, such as amounts. */
   readonly marks: readonly Mark[];
   /**
-   * True if the page must show escapes such as `\u{fc}` as they are, and not as letters. See `escapes.ts`.
+   * The page normally shows an escape such as `\u{fc}` as the letter that it stands for. This flag turns that
+   * off. It is set if a message itself contains `\u{`, so that the page shows what the requester typed.
    */
   readonly isSpelt: boolean;
   /** The risk flags of the messages, as sentences. */
@@ -53,10 +54,10 @@ export interface ShownRequest extends RequestDescription {
 
 export interface ConsoleState extends RequestListView {
   readonly status: Status;
-  /** The requests on this page, oldest first. */
+  /** The list of requests is split into pages. These are the requests on the current page, oldest first. */
   readonly requests: readonly ShownRequest[];
   readonly pages: number;
-  /** How many open requests are not on this page. */
+  /** How many requests are on the other pages. */
   readonly moreRequests: number;
   /** How many requests wait for a decision, on all pages. */
   readonly waiting: number;
@@ -68,7 +69,7 @@ export interface ConsoleState extends RequestListView {
   readonly waitingForMe: number;
   /** The approval policy, without its text. */
   readonly approvals: Omit<CommandResult<'approval-policy'>, 'text'>;
-  /** The newest records of the audit log, the oldest first. */
+  /** The most recent records of the audit log, in chronological order. */
   readonly records: readonly AuditRecord[];
   /** The description of each operation, by operation name. */
   readonly words: Readonly<Record<string, string>>;

@@ -2,11 +2,14 @@
  * Executes the commands that arrive on the control socket, the Unix socket through which the operator
  * controls the daemon.
  *
- * A signing request has a list of messages, `items`. Some callers expect a single message instead. For them,
- * this module accepts and adds fields such as `message` (see `party/one-message.ts`).
+ * A signing request has a list of messages, `items`. Programs that were written for version 0.1.0 know only a
+ * single `message`. For those programs, this module accepts `message` in a command, and adds it to results
+ * (see `party/one-message.ts`).
  *
- * Calls from API clients do not pass through this module, for two reasons. The permission checks for clients
- * read only `items`. And when a client lists requests, it does not get the whole messages.
+ * Calls from API clients do not pass through this module, for two reasons:
+ *
+ * - The permission checks for clients read only `items`, and would miss `message`.
+ * - This module adds whole messages to the list of requests, and clients do not get those.
  */
 
 import { quoted } from '../../core/untrusted.js';
@@ -37,7 +40,7 @@ export const isEmergency = (line: unknown): boolean =>
   ['freeze', 'suspend'].some((name) => fieldsOf(line).do === name);
 
 /**
- * Executes a command of the form `{ do: NAME, ...order }`. Throws `USAGE` if the command is unknown or
+ * Executes a command of the form `{ do: NAME, ...params }`. Throws `USAGE` if the command is unknown or
  * invalid. Errors of the command itself are passed on.
  */
 export async function handleCall(service: Service, line: unknown, user: User): Promise<object> {
@@ -61,8 +64,8 @@ async function operate<N extends OperationName>(
   const asked = await service.ask(name, params, { ...user, authorise: (whole) => whole });
   const { id } = asked;
   if (params.detach === true) return await service.detached(id);
-  // Send the request id in a `lasting` event, which names a durable request. If this call is a retry with the
-  // same idempotency key, no other event tells the caller the id.
+  // Tell the caller the id of its durable request, in the event `lasting`. If this call is a retry with the
+  // same idempotency key, no other event contains the id.
   if (params.idempotencyKey !== undefined) user.emit({ event: 'lasting', party: service.context.self, id });
   return await asked.outcome;
 }
@@ -100,7 +103,10 @@ async function signMessage(
   return another === undefined ? { ...result, signature: only && usualHex(only) } : result;
 }
 
-/** Returns open requests by id: only the request `id` if that is a string, otherwise all of them. */
+/**
+ * Returns the open requests (those that have not ended), by id. If `id` is a string, returns only that
+ * request.
+ */
 function openRequests({ daemon, context }: Service, id: unknown): ReadonlyMap<string, ReceivedRequest> {
   const listed =
     typeof id === 'string'
@@ -110,9 +116,9 @@ function openRequests({ daemon, context }: Service, id: unknown): ReadonlyMap<st
 }
 
 /**
- * Adds the messages to the descriptions of signing requests. All added messages together are limited to
- * `MAX_REQUEST_BYTES`. Otherwise peers could make the list arbitrarily large by sending many requests. If a
- * request's messages do not fit, its description gets `shortened: true` instead.
+ * Adds the messages to the descriptions of signing requests. The total size of the added messages is limited
+ * to `MAX_REQUEST_BYTES`. Otherwise peers could make the result arbitrarily large by sending many requests.
+ * If a request's messages do not fit, its description gets `shortened: true` instead.
  */
 function withMessages(
   open: ReadonlyMap<string, ReceivedRequest>,

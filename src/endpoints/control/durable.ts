@@ -26,9 +26,9 @@ export function waitForEnd(options: WaitForEndOptions, id: string): Promise<Requ
     const found = await runCommand(options, 'request-state', { id, wait: WAIT_MILLIS });
     return found.ended === undefined ? undefined : found;
   };
-  // `isLost` selects the errors after which polling continues. `UNREACHABLE` here always means that the
-  // daemon cannot be reached. It cannot be the request's own error, because `request-state` returns that
-  // error in its result and does not throw it.
+  // `isLost` selects the errors after which polling continues. A durable request can itself fail with
+  // `UNREACHABLE`, but `request-state` returns such an error in its result. So a thrown `UNREACHABLE` means
+  // that the daemon cannot be reached.
   return pollUntilEnded(id, ask, {
     signal,
     hint,
@@ -38,9 +38,7 @@ export function waitForEnd(options: WaitForEndOptions, id: string): Promise<Requ
   });
 }
 
-/**
- * Returns the result of a finished request for the operation `N`. If the request failed, throws its error.
- */
+/** Returns the result of a request that has ended. If the request failed, throws its error. */
 export async function resultOfEnded<N extends OperationName>({
   result,
   error,

@@ -15,8 +15,8 @@ import { ask, type ControlClientOptions } from './client.js';
 /** Optional fields that any operation accepts in addition to its own parameters. */
 export interface OperationCallOptions {
   /**
-   * Time limits in milliseconds. `timeout` is for the whole operation, and `connectTimeout` for all
-   * participants to be connected. The daemon withdraws the request when either limit is exceeded.
+   * Time limits in milliseconds. `timeout` is for the whole operation. `connectTimeout` is for waiting until
+   * all participating parties are connected. The daemon withdraws the request when either limit is exceeded.
    */
   readonly timeout?: number | undefined;
   readonly connectTimeout?: number | undefined;
@@ -25,8 +25,9 @@ export interface OperationCallOptions {
 }
 
 /**
- * Returns the schemas of an operation's parameters and result. The schemas come from the table of all
- * operations, whose import loads every protocol module. Signing is frequent, so it skips that import.
+ * Returns the schemas of an operation's parameters and result. They normally come from the table of all
+ * operations. Importing that table is slow, because it loads every protocol module. So the frequent operation
+ * `sign` does not use the table.
  */
 export async function schemasOf(name: OperationName): Promise<Record<'params' | 'result', z.ZodType>> {
   if (name === 'sign') return { params: signParams, result: signResult };

@@ -32,8 +32,8 @@ export interface ControlLimits {
   /** How long a client may take to send its request. */
   readonly requestMillis: number;
   /**
-   * The maximum number of clients served at once. Beyond this limit, the server still accepts the same number
-   * of connections again, so that it can send them a "too many clients" error.
+   * The maximum number of clients served at once. The server accepts more connections than this, so that it
+   * can send the extra clients a "too many clients" error.
    */
   readonly connections: number;
   /**
@@ -66,8 +66,8 @@ export const DEFAULT_LIMITS: ControlLimits = {
 };
 
 /**
- * The maximum number of requests that start in one turn of the event loop. During a burst, this lets peers
- * begin work on the first requests while this daemon is still reading the others.
+ * The maximum number of requests that start in one turn of the event loop. When many requests arrive at once,
+ * the peers can thus begin work on the first ones while this daemon is still reading the others.
  */
 const REQUESTS_PER_TURN = 8;
 
@@ -91,8 +91,8 @@ export type MayWaitPredicate = (request: unknown) => boolean;
 export type ControlHandler = (request: unknown, connection: ControlConnection) => Promise<object>;
 
 /**
- * Reports a problem for the daemon's log. `what` is always text written by ecdsa-mpc, never text from a
- * client.
+ * Writes a problem to the daemon's log. `what` is a text of ecdsa-mpc itself, and must not contain text from
+ * a client.
  */
 export type ProblemReporter = (what: string, error?: unknown) => void;
 
@@ -119,7 +119,7 @@ interface ControlServerContext extends Pick<ControlOptions, 'isEmergency'> {
   readonly mayWait: MayWaitPredicate;
   readonly notice: ProblemReporter;
   readonly limits: ControlLimits;
-  /** The current usage of the limits with the same names in {@link ControlLimits}. */
+  /** How much of each limit is in use. The field names are those of {@link ControlLimits}. */
   readonly served: { waiting: number; waitingBytes: number; connections: number };
   readonly turn: Semaphore;
 }

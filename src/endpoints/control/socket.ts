@@ -36,8 +36,9 @@ export const OTHER_PATH_HINT = 'name another path in the settings';
 const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_PATH_BYTES;
 
 /**
- * Checks that `path` is a safe location for a socket. Throws `FILE` if the path is too long, or if its folder
- * would not restrict the socket to this user and the members of `group`.
+ * Checks that `path` is a safe location for a socket. Throws `FILE` if the path is too long, or if the
+ * folder's permissions are too wide. Only this user and the members of the Unix group `group` may have
+ * access.
  */
 export function checkSocketPath(path: string, group?: string): void {
   if (!fits(path))

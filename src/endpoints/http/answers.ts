@@ -13,7 +13,7 @@ export const requestOf = (call: ApiCall, id: string): ClientRequest =>
   call.get('session').request(id) ?? fail(404, 'no open or recent request of this client has that id');
 
 /**
- * Responds with 200 and the result, or with 202 if the request is still open. If the request has failed,
+ * Responds with 200 and the result, or with 202 if the request has not ended yet. If the request has failed,
  * throws its error.
  */
 export async function answer(call: ApiCall, request: ClientRequest, millis?: number): Promise<Response> {
@@ -24,8 +24,9 @@ export async function answer(call: ApiCall, request: ClientRequest, millis?: num
     return call.json(transaction === undefined ? result : { ...result, transaction });
   } catch (error) {
     const { state } = request;
-    // If this error is the request's final result, set `ended`. That adds the request's id and state to the
-    // error response. Any other error says nothing about how the request ends.
+    // Set `ended` only if the request has ended with this error. `ended` adds the request's id and state to
+    // the error response. An error with a `requestId` is not final: it means that the request may still
+    // continue.
     if (state !== undefined && isEnd(state) && state !== 'done' && asMpcError(error).requestId === undefined)
       call.set('ended', { request: request.id, state });
     throw error;

@@ -1,11 +1,11 @@
 /**
- * Authenticates the client of an HTTP request. A client has two methods:
+ * Authenticates the client of an HTTP request. A client can prove its identity in two ways:
  *
  * - It sends its secret as a bearer token.
- * - It signs the request with its secret, using AWS Signature Version 4. All AWS clients do this.
+ * - It signs the HTTP request with its secret, using AWS Signature Version 4. All AWS clients do this.
  *
- * Without TLS, only a signature is accepted. A signature does not reveal the secret, and it protects the body
- * and the time of the request.
+ * Without TLS, only a signature is accepted, unless the setting `api.insecureSecrets` is on. A signature does
+ * not reveal the secret, and it protects the body and the time of the request.
  */
 import { createHash, createHmac } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -144,8 +144,8 @@ export async function checkSignature(
   const dateHeaderName = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
   const dateHeader = withoutRepetition(String(headers[dateHeaderName]));
   const signingDate = timeOf(dateHeader);
-  // If the request has `x-amz-target`, the signature must cover it. This header names the AWS KMS command.
-  // Otherwise, without TLS, an attacker on the network could turn a signed command into a different one.
+  // The header `x-amz-target` names the AWS KMS command. If the request has this header, the signature must
+  // cover it. Otherwise an attacker could change the command in a request that is sent without TLS.
   const needed = ['host', dateHeaderName, ...Object.keys(headers).filter((name) => name === 'x-amz-target')];
   if (signature === '' || signingDate === undefined || !needed.every((name) => signed.has(name)))
     throw new AuthenticationError(

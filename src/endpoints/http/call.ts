@@ -23,7 +23,7 @@ import { parse } from '../../service/parse.js';
 import type { RequestSignature } from './authenticate.js';
 
 /**
- * How many of the characters in `JSON_STRUCTURE_BYTES` a JSON body may contain. This limits the number of
+ * The maximum total number of the characters `[`, `{`, `:` and `,` in a JSON body. This limits the number of
  * fields, array entries and nesting levels. A body with many more could keep the daemon busy for seconds.
  */
 const MAX_JSON_STRUCTURE_BYTES = 2_000;
@@ -128,9 +128,9 @@ export function queryOf(call: ApiCall, names: readonly string[]): (string | unde
 }
 
 /**
- * Returns the value of the query parameter `name`. This is for routes that ignore unknown parameters, such as
- * those that clients add to bypass caches. It still rejects a parameter that looks like a misspelling of
- * `name`. It also rejects two different values for `name`.
+ * Returns the value of the query parameter `name`. Unlike {@link queryOf}, this function ignores unknown
+ * parameters, such as those that clients add to bypass caches. It still rejects a parameter that looks like a
+ * misspelling of `name`. It also rejects two different values for `name`.
  */
 export function queryValue(call: ApiCall, name: string): string | undefined {
   const { [name]: values = [], ...others } = call.req.queries();
@@ -145,7 +145,7 @@ export function queryValue(call: ApiCall, name: string): string | undefined {
  */
 export function waitOf(call: ApiCall): number {
   const text = queryValue(call, 'wait')?.trim() ?? '';
-  // Treat a value such as `undefined` or a negative time as zero, instead of rejecting it. Existing
+  // Treat a negative time, or a text such as "undefined", as zero instead of rejecting it. Existing
   // applications may poll with such values. If they got an error response, they could wrongly conclude that
   // their request has failed.
   if (text.startsWith('-') || !/[1-9]/.test(text)) return 0;

@@ -1,6 +1,6 @@
 /**
  * The JSON-RPC endpoint for Ethereum tools, at `POST /v1/ethereum/CHAIN`. While a call waits for approval,
- * its HTTP request stays open. A "node" is the Ethereum node that the settings configure for a chain.
+ * the daemon delays the HTTP response. A "node" is the Ethereum node that the settings configure for a chain.
  */
 
 import { setImmediate } from 'node:timers/promises';
@@ -22,10 +22,12 @@ import { type JsonRpcContext, resultOf } from './ethereum/methods.js';
 import { HttpNode } from './ethereum/node.js';
 
 /**
- * How long a call from the Foundry tools `cast` and `forge` may wait for approval before it gets a "retry"
- * error. The error must arrive before Foundry disconnects, which it does after 45 seconds. `cast` does not
- * retry after a disconnect. But after a "retry" error, both tools pause for as long as the error specifies
- * and then retry, up to eight times.
+ * How long a call from the Foundry tools `cast` and `forge` may wait for approval. After this time, the call
+ * gets an error that asks for a retry. Both tools then pause for as long as the error specifies, and retry up
+ * to eight times.
+ *
+ * The error must arrive within 45 seconds. Otherwise Foundry disconnects, and `cast` does not retry after a
+ * disconnect.
  */
 export const FOUNDRY_MILLIS = 40_000;
 const MAX_PAUSE_SECONDS = 300;
@@ -36,7 +38,7 @@ const NODE_RESPONSE_QUOTA: QuotaLimits = { count: Number.POSITIVE_INFINITY, byte
 export interface EthereumOptions {
   readonly context: ClientsContext;
   readonly nodes: readonly NodeAddress[];
-  /** The maximum number of open transactions that one client may have for one account. */
+  /** The maximum number of transactions without a result yet that one client may have for one account. */
   readonly most: number;
   /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;
@@ -86,8 +88,8 @@ export class EthereumEndpoint {
 
     const place = this.#nodeResponseQuota.take(session.client.accessKeyId, 0);
     using untilDisconnect = anyOf(context.service.context.signal);
-    // Free the reserved memory quota only when the HTTP response closes. The response stays in memory until
-    // the client has read it.
+    // Free the reservation in the memory quota (`place`) only when the HTTP response closes. The response
+    // stays in memory until the client has read it.
     whenClosed(httpRequest, () => {
       untilDisconnect.abort(new MpcError('INTERRUPTED', 'the client has hung up'));
       place[Symbol.dispose]();
@@ -119,9 +121,9 @@ export class EthereumEndpoint {
       (each) => each ?? [],
     );
     socket.setTimeout(timeout);
-    // The callbacks in `whenTold` record that the client has received a result. They must run only if the
-    // client is still connected. A busy daemon can read a call whose client has already disconnected, and
-    // notices the disconnect only when it polls the socket again. So let the event loop run first.
+    // The callbacks in `whenTold` record that the client has received a result. So they must not run if the
+    // client has disconnected. A busy daemon may not have noticed a disconnect yet. Let the event loop run
+    // first, so that Node.js polls the socket.
     if (whenTold.length > 0) for (const _ of [1, 2]) await setImmediate();
     if (!untilDisconnect.signal.aborted && socket.writable) for (const act of whenTold) act();
     return isBatch && answers.length > 0 ? `[${answers.join(',')}]` : (answers[0] ?? '');
@@ -148,9 +150,8 @@ export class EthereumEndpoint {
   }
 
   /**
-   * Returns how many seconds the Ethereum tool should pause before it retries. The pause grows with the age
-   * of the request. The tool retries only a few times, and these retries should cover a long wait for
-   * approval.
+   * Returns how many seconds the Ethereum tool should pause before it retries. The tool retries only a few
+   * times, and approval can take long. So the pause grows with the age of the signing request.
    */
   #pauseFor(request: string): number {
     const { daemon, context } = this.#options.context.service;
@@ -178,8 +179,8 @@ function whenClosed({ incoming: { socket }, outgoing }: HttpBindings, act: () =>
 const invalidUrl = (what: string, hint: string): MpcError => new MpcError('USAGE', what, { hint });
 
 /**
- * Parses the chain id and the query parameters. In the result, `millis` is how long a call may be held open.
- * If it is undefined, the call is held until the client disconnects.
+ * Parses the chain id and the query parameters. In the result, `millis` is how long a call may wait for
+ * approval. If it is undefined, the call may wait until the client disconnects.
  */
 function parseUrl({ chain, query, incoming: { headers } }: EthereumHttpRequest): {
   readonly chain: number;

@@ -25,7 +25,8 @@ export interface HttpOptions<E extends Env> {
   readonly setting: string;
   /**
    * Limits the number and the lifetime of unauthenticated connections. The server adds each new connection to
-   * it. When `app` has authenticated a connection, `app` must call `identified` to take the connection out.
+   * this pool. When `app` has authenticated a connection, `app` must remove it by calling
+   * `unauthenticated.identified`.
    */
   readonly unauthenticated?: UnauthenticatedConnections | undefined;
   /** How long an idle connection stays open for another request. Default: five seconds. */
@@ -70,7 +71,7 @@ export class HttpServer {
     const http = new HttpServer(server, unauthenticated);
     server.maxConnections = MAX_CONNECTIONS;
     // Disconnect clients that do not read their response. The timeout must exceed one minute, because the
-    // daemon may hold a call open for that long before it responds.
+    // daemon may wait that long for a result before it responds.
     server.timeout = 90_000;
     try {
       await new Promise<void>((resolve, reject) => {

@@ -20,9 +20,12 @@ export function jwksOf(answer: object): Jwks {
 }
 
 /**
- * Returns the key set that can be fetched without authentication. `published` is the setting
- * `api.publicJwks`, which lists the names of such keys. Returns undefined if `name` is not in that list, if
- * no key has this name, or if not all holders have confirmed the key yet.
+ * Returns the key set of the key `name`, for a caller that is not authenticated. `published` is the setting
+ * `api.publicJwks`, which names the keys that anybody may fetch. Returns undefined in these cases:
+ *
+ * - `name` is not in `published`.
+ * - No key has this name.
+ * - Not all holders have confirmed their shares of the key yet.
  */
 export function publishedJwks(
   store: PublicStore,

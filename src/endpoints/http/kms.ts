@@ -28,8 +28,8 @@ const HANDLERS: Readonly<Record<string, KmsHandler>> = {
 };
 
 /**
- * The default for the parameter `attempt`, which describes one HTTP request. It stands for a request that is
- * not a retry and needs no replay protection.
+ * The default for the parameter `attempt` of {@link answerKms}. It describes an HTTP request that is not a
+ * retry and needs no replay protection.
  */
 const SINGLE: KmsAttempt = {
   invocation: undefined,

@@ -40,10 +40,7 @@ const POSTED = {
   reject: ['rejectRequest', 'Reject a request on behalf of this party'],
 } as const satisfies Partial<Record<CommandName, readonly [operationId: string, summary: string]>>;
 
-/**
- * The parameter schemas of those commands that offer an API client fewer options than they offer the
- * operator.
- */
+/** The parameter schemas of the commands for which an API client has fewer options than the operator. */
 const PARAMS: Readonly<Record<string, z.ZodType>> = {
   backup: clientBackupParams,
   refresh: z.strictObject({ key: keyField, backup: clientBackupField }),

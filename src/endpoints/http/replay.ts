@@ -1,8 +1,7 @@
 /**
- * Replay protection: a signed HTTP request that changes or signs something is executed only once. "Signature"
- * in this file means the AWS signature with which a client authenticates an HTTP request. Such a signature is
- * valid for several minutes. Without TLS, an attacker on the network could send the request again during that
- * time.
+ * Replay protection for HTTP requests that a client authenticates with an AWS signature. "Signature" in this
+ * file always means that AWS signature. It is valid for several minutes. Without TLS, an attacker on the
+ * network could send the HTTP request again during that time, and have its command executed twice.
  *
  * Used signatures are kept in memory. There is one group for each client and timestamp, and timestamps are
  * whole seconds. The journal, which is the daemon's store on disk, records only that a group exists. So a
@@ -31,8 +30,9 @@ const JOURNAL_RETENTION_MILLIS = 2 * MAX_SKEW_MILLIS;
 /** The used signatures of one client that have the same timestamp, in whole seconds. */
 interface SignaturesOfSecond {
   /**
-   * Maps each signature to the id of the signing request that its HTTP request has created, or to undefined
-   * if it created none. While the signing request is being created, the value is a promise.
+   * The keys are the used signatures. If the HTTP request has asked the parties to sign a message, the value
+   * is the id of that signing request. While the signing request is being created, the value is a promise.
+   * Otherwise the value is undefined.
    */
   readonly uses: Map<string, Promise<void> | string | undefined>;
   /** Resolves when the journal entry for this second is on disk. */
@@ -93,8 +93,8 @@ export class ReplayGuard {
   }
 
   /**
-   * Records a signature as used. Throws {@link AuthenticationError} if the signed command may have been
-   * executed before.
+   * Records a signature as used. Throws {@link AuthenticationError} if the HTTP request with this signature
+   * may have been executed before.
    */
   use(client: string, signed: RequestSignature): void {
     const { clock } = this.#context;
@@ -109,8 +109,8 @@ export class ReplayGuard {
   }
 
   /**
-   * Returns the signing request that belongs to the signature. When the signature is first used, `ask`
-   * creates that request. When it is used again, `find` looks up the same request.
+   * Makes sure that an HTTP request creates only one signing request, and returns that signing request. When
+   * the AWS signature is first used, `ask` creates it. When the signature is used again, `find` looks it up.
    *
    * A second use is not an error, because some clients give identical calls within one second the same
    * signature. But if `find` finds nothing, the promise rejects with {@link AuthenticationError}.
@@ -186,8 +186,8 @@ export class ReplayGuard {
   }
 
   /**
-   * Records the use of a signature. If the memory limit is exceeded, takes the client with the most
-   * signatures and forgets its oldest group.
+   * Records the use of a signature. While too many signatures are in memory, forgets the oldest group of the
+   * client that has the most signatures.
    */
   #add(client: string, { uses }: SignaturesOfSecond, name: string, id: Promise<void> | undefined): void {
     const isNew = !uses.has(name);

@@ -82,7 +82,7 @@ export interface ApiLimits {
    * limit is reached, a new connection causes an older one to be closed: see `network/unauthenticated.ts`.
    *
    * Idle connections of authenticated clients are counted in a separate pool of the same size. So a flood of
-   * unauthenticated connections cannot cause them to be closed.
+   * unauthenticated connections cannot push out those clients.
    */
   readonly unauthenticated: number;
   /** How long a new connection may stay open before its first request is answered or authenticated. */
@@ -92,12 +92,15 @@ export interface ApiLimits {
    */
   readonly ofClient: number;
   /**
-   * The maximum number of concurrent requests of all clients. `bytes` limits the total size of their bodies.
-   * See `service/clients/quota.ts`.
+   * `count` is the maximum number of concurrent HTTP requests of all clients together. `bytes` limits the
+   * total size of their bodies. See `service/clients/quota.ts`.
    */
   readonly count: number;
   readonly bytes: number;
-  /** The maximum number of open JSON-RPC transactions that one client may have for one account. */
+  /**
+   * The maximum number of Ethereum transactions without a result yet that one client may have for one
+   * account.
+   */
   readonly transactions: number;
 }
 
@@ -211,9 +214,9 @@ function appOf(
     // Identify the client before reading the body, so that unknown senders cannot fill the memory.
     const isEthereum = call.req.path.startsWith(ETHEREUM);
     const client = (isEthereum ? clientBySecret : clientOf)(headers, clients, isSecure);
-    // A signed request counts against the client's quota only after its signature is verified. Otherwise
-    // anyone could use up the quota just by naming the client. A request that contains the secret has already
-    // been verified above.
+    // A request with an AWS signature counts against the client's quota only after the signature is verified.
+    // Otherwise anyone could use up the quota just by naming the client. A request that contains the client's
+    // secret counts at once, because the secret was verified above.
     const isAuthenticatedBySecret = isEthereum || isBearer(headers);
     using quotaSlot = isAuthenticatedBySecret ? requestQuota.take(client.accessKeyId, 0) : undefined;
     const body = await bodyOf(
@@ -275,8 +278,8 @@ function appOf(
     const params = parseBodyParams(call);
     checkNoOptionInQuery(call);
     const guard = replays.of(session, call.get('signed'));
-    // `guard.use` rejects a replayed call. A replayed `sign` instead gets the first call's request, through
-    // `guard.once` below.
+    // `guard.use` rejects a replayed HTTP call. A replayed `sign` is not rejected: `guard.once` below gives
+    // it the signing request of the first call.
     if (command !== 'sign' && !REPEATABLE.includes(command)) guard.use();
     if (!isOperation(command)) return call.json(await session.run(command, params));
     const asked = withIdempotencyKey(params, call.req.header(IDEMPOTENCY_HEADER));

@@ -1,6 +1,6 @@
 /**
  * Derives the events that approvers and operators should be notified of. The events have two receivers: the
- * webhook of a chat service, and the operator's script in the setting `notify`.
+ * webhook of a chat service, and the operator's script that the setting `notify` names.
  */
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';

@@ -28,8 +28,8 @@ export interface Notification {
   readonly operator?: PartyName | undefined;
   readonly reason?: string | undefined;
   /**
-   * Set only in a message that stands in for dropped notifications: the number of events that did not fit
-   * into the queue. Such a message has no other details.
+   * Set only in a message that reports dropped notifications. It is the number of events that did not fit
+   * into the delivery queue. Such a message has no other details.
    */
   readonly omitted?: number | undefined;
   /** A link to the console. Its origin always comes from the configuration, never from a request. */
@@ -37,8 +37,8 @@ export interface Notification {
 }
 
 /**
- * Matches the characters with which chat services form mentions, channel references, HTML entities, links,
- * URL schemes and code. A colon is not matched before a space, or between digits as in `12:30`.
+ * Matches the characters that chat services treat as markup: for mentions, channel references, HTML entities,
+ * links, URL schemes and code. A colon is not matched before a space, or between digits as in `12:30`.
  */
 const MARKUP = /[<>&@#~[\]`]|(?<!\d):(?! )|:(?![ \d])/g;
 /** Matches a dot inside a word. This includes the Unicode variants that count as a dot in a domain name. */

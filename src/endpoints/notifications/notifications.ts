@@ -1,7 +1,7 @@
 /**
- * Sends a daemon's events to two receivers: the webhook of a chat service, and the operator's script in the
- * setting `notify`. The daemon never waits for either receiver. If one fails, the daemon only reports the
- * failure.
+ * Sends a daemon's events to two receivers: the webhook of a chat service, and the operator's script that the
+ * setting `notify` names. The daemon never waits for either receiver. If one fails, the daemon only reports
+ * the failure.
  *
  * This folder implements notifications for approvers and operators. `events.ts` derives the events,
  * `message.ts` formats them, `queue.ts` retries undelivered messages, and `receiver.ts` posts them.
@@ -29,9 +29,9 @@ import { GIVE_UP_MILLIS, NotificationQueue, type QueuedNotification } from './qu
 import type { ChatWebhook } from './receiver.js';
 
 /**
- * The interval between checks of the backups. Two consecutive checks must agree before the backups count as
- * failing, or as working again. One check is not enough, because a busy daemon can wrongly conclude that the
- * backup folder is hanging.
+ * The interval between checks of the backups. The backups count as failing, or as working again, only when
+ * two consecutive checks agree. In a single check, a busy daemon can wrongly conclude that the disk with the
+ * backup folder does not respond.
  */
 const CHECK_MILLIS = 2_000;
 /**
@@ -44,8 +44,8 @@ const MAX_REJECTED = 10_000;
  * An entry in the journal, the daemon's store for state that must survive a restart. There are two kinds:
  *
  * - An undelivered message, stored under its id.
- * - `null`, which marks something as already reported. The entry's key names that thing: a waiting request,
- *   or `backup-failed`.
+ * - `null`, which means "already reported". It is stored under the key `backup-failed`, or under a key that
+ *   contains the id of a waiting request.
  */
 export const storedNotification = z
   .strictObject({ event: z.enum(EVENTS), at: z.number(), body: z.string() })
@@ -241,8 +241,8 @@ export class Notifications implements Disposable {
   }
 
   /**
-   * Runs `act`, and logs any error instead of throwing it. Otherwise a failed notification could make the
-   * reported request or freeze itself fail.
+   * Runs `act`, and logs any error instead of throwing it. Otherwise an error in a notification could break
+   * the action that it reports, such as a freeze.
    */
   #runAndLogErrors(act: () => void): void {
     try {
@@ -255,7 +255,7 @@ export class Notifications implements Disposable {
 
 /**
  * Returns the input of the `notify` script. The chat message is in the field `chatText`. It cannot be in
- * `text`, because scripts expect the text to sign there.
+ * `text`, because scripts expect that field to hold the message that is being signed.
  */
 const scriptFields = (notification: Notification): object => ({
   ...notification,

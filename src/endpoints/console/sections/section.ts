@@ -2,7 +2,7 @@
 import type { User } from '../../../service/parts.js';
 import type { Service } from '../../../service/service.js';
 
-/** A call from a window that has a session. */
+/** An HTTP call from a browser window that has a console session. */
 export interface ConsoleCall {
   readonly service: Service;
   /** The query of a GET, or the JSON body of a POST. It has not been validated. */

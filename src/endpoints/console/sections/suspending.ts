@@ -1,7 +1,7 @@
 /**
- * Lets an approver suspend another approver, or themselves, by signing with a passkey. This daemon verifies
- * the signature, and then issues the suspension in its party's name, just as its operator could. The peers do
- * not need the passkey signature, because they accept a suspension from any party.
+ * Lets an approver suspend another approver, or themselves, by signing a challenge with a passkey. This
+ * daemon verifies the signature. It then issues the suspension in its party's name, just as its operator
+ * could. The peers do not need the passkey signature, because they accept a suspension from any party.
  */
 import { z } from 'zod';
 import { checkAssertion } from '../../../approvals/assertion.js';
@@ -19,14 +19,15 @@ import type { ConsoleCall } from './section.js';
 
 const CHALLENGE_MILLIS = 5 * 60_000;
 /**
- * The maximum number of pending challenges for one approver. At the limit, a new challenge replaces the
- * oldest one. All sessions that were opened by sign-in links count together as one approver.
+ * The maximum number of unused challenges that are kept for one approver. At the limit, a new challenge
+ * replaces the oldest one. A session that a sign-in link has opened belongs to no approver. All such sessions
+ * share one limit.
  */
 export const MAX_CHALLENGES = 64;
 
 /**
- * The expiry time of each pending challenge, by nonce. Each approver has a separate map, so that nobody can
- * evict the challenges of others.
+ * The expiry time of each unused challenge, by nonce. Each approver has a separate map, so that one approver
+ * cannot evict the challenges of another.
  */
 const challengesOf = memoized((_: PublicContext, _person: string) => new Map<string, number>());
 

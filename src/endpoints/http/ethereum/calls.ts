@@ -128,7 +128,7 @@ export function errorAnswer(id: string, error: MpcError, more: object = {}): str
   const number =
     error instanceof JsonRpcError
       ? error.number
-      : // `goesOn` means that the request is still in progress, so the tool should repeat the call later.
+      : // `goesOn` means that the signing request is still in progress, so the tool should retry later.
         goesOn
         ? JSON_RPC_CODES.later
         : (JSON_RPC_CODE_OF[code] ?? JSON_RPC_CODES.failed);

@@ -44,7 +44,7 @@ export interface JsonRpcContext {
   readonly transactions: Transactions;
   readonly chain: number;
   readonly choice: AccountSelection;
-  /** The form in which `eth_signTransaction` returns its result. */
+  /** The form of the result of `eth_signTransaction`: a hex string, or an object `{ raw, tx }`. */
   readonly signed: 'hex' | 'object';
   readonly node: HttpNode | undefined;
   readonly caller: TransactionCaller;
@@ -138,8 +138,8 @@ export async function resultOf(
   const result = await node.callRaw(method, `[${params.join(',')}]`, callContext.reader);
   if (method !== 'eth_getTransactionCount' || block !== 'pending' || typeof subject !== 'string')
     return result;
-  // Tools use the pending count as their next nonce. Skip the nonces that the daemon has assigned or is
-  // sending, because the node may not know of them yet.
+  // The call is `eth_getTransactionCount` for the block `pending`. Tools use the result as their next nonce.
+  // The node may not know yet of nonces that the daemon has assigned or is sending, so skip those nonces.
   const [pending, ids] = [numberFrom(node, valueIn(result), method), keys.map(({ keyId }) => printId(keyId))];
   return JSON.stringify(hexOf(await transactions.nextNonce(node, subject, pending, ids)));
 }
@@ -159,8 +159,8 @@ async function listAccounts(_: unknown, { accounts, caller, choice }: JsonRpcCon
 }
 
 /**
- * Signs a message or typed data. If the client repeats the same call, the repetition waits for the result of
- * the first request and does not create another one. All API calls from clients work this way.
+ * Signs a message or typed data. If the client repeats the same call, `session.ask` returns the first call's
+ * signing request and does not create another one.
  */
 async function sign(
   kind: EthereumKind,

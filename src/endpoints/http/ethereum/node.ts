@@ -41,8 +41,8 @@ const TOO_MANY_CALLS = [429, -32007];
 const LIMIT_EXCEEDED = -32005;
 /**
  * The method that sends a transaction. `HttpNode` never retries it, and leaves retries to
- * `service/ethereum/outbox.ts`. That module must know about every attempt: it treats a refusal by the node as
- * definite only if no earlier attempt could have got through.
+ * `service/ethereum/outbox.ts`. That module must know about every attempt. When the node refuses a
+ * transaction, an earlier attempt may still have delivered it, and the refusal is then not final.
  */
 const SEND = 'eth_sendRawTransaction';
 const PAUSED = 'limits its calls, and has asked for a pause';
@@ -116,8 +116,8 @@ export class HttpNode implements SharedNode {
 
   /**
    * Throws if `method` sends a transaction while calls are paused because of the node's rate limit. Other
-   * calls wait for the pause to end. A transaction must not wait here. During the wait it could be cancelled,
-   * or its key could be frozen, and it would still be sent.
+   * calls wait for the pause to end. If a transaction waited too, it would be sent even if it was cancelled
+   * or its key was frozen during the wait.
    */
   #checkSendable(method: string): void {
     if (method === SEND && this.#limit.isPaused) throw this.#nodeError(PAUSED);
@@ -210,8 +210,8 @@ export class HttpNode implements SharedNode {
           response.on('error', fail);
           if (status === 429 || (status === 503 && retryAfter !== undefined))
             this.#limit.exceeded(retryAfter);
-          // Some nodes send JSON-RPC errors with status 400. Any other status except 200 is an HTTP failure,
-          // and not the node's response to the call.
+          // Some nodes send JSON-RPC errors with status 400, so read the body for both 200 and 400. Every
+          // other status is an HTTP failure.
           if (status !== 200 && status !== 400)
             return abort(this.#nodeError(`answers with status ${status}`));
           response.on('data', (chunk: Buffer) => {

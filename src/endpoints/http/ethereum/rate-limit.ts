@@ -2,8 +2,8 @@
  * Keeps the calls to one Ethereum node within the rate limit of the node's provider. All accounts on the
  * chain share that limit.
  *
- * Each account polls the node to follow its sent transactions. These polls are spread out over time, so that
- * most of the provider's quota remains for new payments. When the node reports too many calls, all calls
+ * For each account, the daemon polls the node to follow the sent transactions. The accounts take turns, so
+ * that most of the provider's quota remains for new payments. When the node reports too many calls, all calls
  * pause.
  */
 import { type Clock, pause } from '../../../core/clock.js';
@@ -76,8 +76,8 @@ export class NodeRateLimit {
   async turnToPoll(): Promise<void> {
     const turn = await this.#turn.enter(this.#signal);
     await this.resumed(this.#signal);
-    // Pass the turn to the next account after the delay for the polling calls. That wait fails only when the
-    // daemon stops, so the error can be ignored.
+    // Do not wait here: the caller polls in the meantime. The next account gets its turn after a delay of
+    // `POLL_MILLIS` for each call. The delay fails only when the daemon stops, so the error can be ignored.
     this.#waitOwed().then(turn[Symbol.dispose], () => {});
   }
 
@@ -85,6 +85,7 @@ export class NodeRateLimit {
     this.#owed += 1;
   }
 
+  /** Waits `POLL_MILLIS` once, and then once more for each call that {@link polled} has counted. */
   async #waitOwed(): Promise<void> {
     for (let calls = 1; calls > 0; [calls, this.#owed] = [this.#owed, 0])
       await pause(this.#clock, calls * POLL_MILLIS, this.#signal);

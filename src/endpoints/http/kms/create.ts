@@ -96,8 +96,8 @@ function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: Ke
  * Chooses the message types that a new key may sign. `CreateKey` has no parameter for them, so they are
  * derived from `kinds`, the message types that the client may sign.
  *
- * `limitsMade` is true if the operator has chosen the client's types with `--kinds`. The key signs raw
- * digests only if that choice includes the type `digest`.
+ * `limitsMade` is true if the operator has chosen `kinds` explicitly, with `--kinds`. Without such a choice,
+ * the key gets only the type `bytes`. So the key signs raw digests only if the operator has chosen `digest`.
  */
 function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): MessageTypeName[] {
   if (!limitsMade) return ['bytes'];
@@ -140,7 +140,8 @@ export async function CreateAlias(
       `${JSON.stringify(AliasName)} cannot be used: after alias/, take up to 40 lower-case letters, digits and hyphens, a letter first, and not only a to f`,
     );
   const key = keyNamed(session, TargetKeyId);
-  // Skip the replay check. A replayed request is harmless, because the name is then already taken.
+  // Skip the check for a replayed HTTP request. A replay is harmless here, because the first request has
+  // already taken the name.
   const unguarded: KmsAttempt = { ...attempt, checkFresh: async () => {} };
   const result = await answerOnce(session, unguarded, [name, uuidOf(key)], async () => {
     if (session.isNameTaken(name))

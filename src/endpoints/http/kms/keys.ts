@@ -22,8 +22,8 @@ interface KmsKeySpec {
 }
 
 /**
- * The AWS key spec (its name for a key type) and the signing algorithm for each curve. AWS has no key spec
- * for BIP-340, so this endpoint does not offer BIP-340 keys.
+ * For each curve, the signing algorithm and the "key spec", which is the AWS term for a key type. AWS has no
+ * key spec for BIP-340, so this endpoint does not offer BIP-340 keys.
  */
 export const KEY_SPECS: readonly KmsKeySpec[] = [
   { curve: 'P-256', name: 'ECC_NIST_P256', algorithm: 'ECDSA_SHA_256' },
@@ -88,8 +88,8 @@ export function checkEnabled(key: StoredKey): void {
 }
 
 /**
- * Throws if the key is frozen. AWS KMS returns the same error for a key in the state `Unavailable`. Such a
- * key is enabled, but temporarily cannot sign.
+ * Throws if the key is frozen. The error is the one that AWS KMS returns for its key state `Unavailable`, in
+ * which an enabled key temporarily cannot sign.
  */
 export function checkAvailable(session: ClientSession, key: StoredKey): void {
   const parties = session.frozenAt(key);

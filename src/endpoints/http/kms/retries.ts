@@ -3,12 +3,16 @@
  * waits, so clients retry. But `CreateKey` has no parameter that distinguishes a retry from a call for a
  * second key.
  *
- * An AWS SDK makes one or more HTTP attempts for each call, and sends the same "invocation id" header with
- * all of them. The daemon serves the call with a request to the parties. These rules decide which request an
- * attempt gets:
+ * This file uses three terms:
  *
- * - An attempt with the same invocation id as an earlier attempt is a retry. It gets the result of the same
- *   request.
+ * - A call is one use of the AWS SDK by an application.
+ * - An attempt is one HTTP request that the SDK sends for a call. All attempts of a call have the same
+ *   "invocation id" header.
+ * - A request is the operation that the daemon asks the parties to approve and run.
+ *
+ * These rules decide which request an attempt gets:
+ *
+ * - An attempt with the same invocation id as an earlier attempt is a retry. It gets the same request.
  * - A new call takes over an earlier request with the same parameters, if the earlier caller has left without
  *   a result.
  * - Any other call creates its own request. Two callers never get the same key.
@@ -38,13 +42,13 @@ export interface KmsAttempt {
    */
   readonly checkFresh: () => Promise<void>;
   /**
-   * Records the AWS signature of a retry as used. Otherwise an attacker could replay the retry later, when
-   * the call has been forgotten, and it would count as a new call.
+   * Records the AWS signature of a retry as used. Otherwise an attacker could replay the retry after the
+   * daemon has forgotten the call. The replay would then count as a new call.
    */
   readonly noteUse: () => void;
   /**
-   * Calls `ask` to create a signing request. If the same signed HTTP request has arrived before, returns the
-   * earlier signing request instead.
+   * Calls `ask` to create a signing request. If an HTTP request with the same AWS signature has arrived
+   * before, returns the earlier signing request instead.
    */
   readonly once: RequestReplayGuard['once'];
 }
@@ -84,7 +88,7 @@ export function attemptOf(
 
 const hashOf = (text: string): string => toHex(messageDigest(Buffer.from(text)));
 
-/** The maximum number of open or remembered calls per client. */
+/** The maximum number of calls that are remembered for one client, including the calls in progress. */
 const MAX_CALLS = 2_000;
 
 interface RememberedKmsCall {
@@ -153,8 +157,8 @@ function begin(
   const forget = (): void => void calls.delete(call);
   const forgetLater = (): void => void clock.after(REMEMBERED_MILLIS, forget);
   // Remember the call for a while even if its request fails. The request may have failed after the key was
-  // stored, and a retry must not create a second key. Forget the call immediately only if it was rejected
-  // before any party was asked.
+  // stored, and a retry must not create a second key. If `ask` itself fails, no party has been asked, so
+  // forget the call at once.
   call.request.then(({ outcome }) => outcome.then(forgetLater, forgetLater), forget);
   return call;
 }

@@ -20,8 +20,8 @@ const blob = base64Field.refine(({ length }) => length > 0, 'is empty, and must 
 
 const SIGN = {
   KeyId: keyIdMember,
-  // AWS KMS limits a message to 4 KiB, so its clients send a digest for anything larger. Here only the size
-  // of the HTTP body is limited, because approvers need to see the whole message rather than its digest.
+  // AWS KMS limits a message to 4 KiB, so its clients send a digest for anything larger. This daemon accepts
+  // any message that fits into the HTTP body, so that approvers can see the whole message.
   Message: blob,
   MessageType: z.enum(['RAW', 'DIGEST']).default('RAW'),
   SigningAlgorithm: z.string(),
@@ -39,7 +39,8 @@ export async function Sign(session: ClientSession, input: unknown, attempt: KmsA
   checkAvailable(session, key);
   const digest = digestOf(key, members);
   const isRaw = members.MessageType === 'RAW';
-  // For a digest, `announced` looks up the message that the client has registered at `POST /v1/messages`.
+  // A client that sends a digest may have registered the message before, at `POST /v1/messages`. `announced`
+  // looks up that message.
   const item = isRaw ? await session.identify(key, members.Message) : session.announced(key, digest);
   if (members.DryRun) {
     await session.checkSigning(key, item);
