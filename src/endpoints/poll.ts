@@ -14,9 +14,9 @@ export const MAX_UNREACHABLE_MILLIS = 5 * 60_000;
  */
 const PAUSES_MILLIS = [250, 500, 1000, 2000];
 /**
- * The minimum time between two polls. A daemon that is stopping does not hold a poll open, but responds
- * immediately that the request is still open. Without this minimum, the client would then poll in a busy
- * loop.
+ * The minimum time between two polls. A daemon normally delays its response until the request ends or some
+ * time has passed. But a daemon that is stopping responds at once. Without this minimum, the client would
+ * then poll in a busy loop.
  */
 const MIN_POLL_INTERVAL_MILLIS = 100;
 

@@ -67,8 +67,8 @@ export interface ServeOptions extends Omit<PartyOptions, 'connectTimeoutMillis'>
   /** Reads the cluster configuration and the settings again. */
   readonly read: () => ServeFiles;
   /**
-   * Called when the daemon is ready. The argument lets the process reload the daemon, and says how long a
-   * shutdown may take.
+   * Called when the daemon is ready. The process can then use `service` to reload the daemon, and to learn
+   * how long a shutdown may take.
    */
   readonly becomeService: (service: ServiceControl) => void;
 }
@@ -217,7 +217,7 @@ class DaemonServer implements ServiceControl {
     this.#schedule[Symbol.dispose]();
     daemon.stop();
     await daemon.settled(AbortSignal.timeout(this.#host.settings.stopTimeoutMillis)).catch(() => {});
-    // If a record could not be written during the shutdown, the daemon must exit with that error.
+    // If the daemon could not write a record to disk during the shutdown, it must exit with that error.
     context.signal.throwIfAborted();
   }
 

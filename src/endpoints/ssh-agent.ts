@@ -144,6 +144,7 @@ export class SshAgent {
   /** Lists the keys, followed by as many of their certificates as fit into the response. */
   #answerIdentities(): Uint8Array {
     const entries = this.#keys().map((key) => identityOf(blobOf(key), key));
+    // The response starts with 5 bytes: its type and the number of entries.
     let remainingBytes = MAX_BYTES - entries.reduce((sum, { length }) => sum + length, 5);
     for (const blob of this.#certificates.read()) {
       const key = this.#keyOf(blob);
@@ -203,8 +204,8 @@ export class SshAgent {
   }
 
   /**
-   * Returns the keys to offer. Keys that may only sign certificates come last, because they cannot sign a
-   * login. Some clients try the keys in order and give up at the first refusal.
+   * Returns the keys to offer. Keys that may only sign certificates, and not logins, come last. Some clients
+   * try the keys in order and give up at the first refusal.
    */
   #keys(): readonly StoredKey[] {
     const rank = ({ terms: attributes }: ListedKey): number => Number(!attributes.kinds.includes('ssh'));

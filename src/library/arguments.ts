@@ -37,11 +37,12 @@ const givenNames = (fields: unknown): string[] =>
     : [];
 
 /**
- * Validates the options of a signing call, and throws `USAGE` if they are invalid.
+ * Validates the options of a signing call, and throws `USAGE` if they are invalid. Unknown options are
+ * tolerated, because existing applications pass them. There are two exceptions:
  *
- * A call with `idempotencyKey` or `detach` must not have any unknown option. Other calls may have unknown
- * options, because existing applications pass them. But a name that looks like a misspelled option is always
- * refused. With a misspelled `idempotencyKey`, the caller would wrongly believe that a retry is safe.
+ * - A call with `idempotencyKey` or `detach` must not have any unknown option.
+ * - A name that looks like a misspelled option is refused. With a misspelled `idempotencyKey`, the caller
+ *   would wrongly believe that a retry is safe.
  */
 export function checkSignOptions(options: unknown, messages: readonly unknown[]): void {
   checkArgument(

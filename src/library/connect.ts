@@ -109,13 +109,13 @@ export interface DetachOptions extends Omit<SignOptions, 'detach'> {
 }
 
 /**
- * An internal helper type, which callers never need to specify.
+ * An internal helper type, which callers never need to specify. It lets an application's tests replace `sign`
+ * with a mock that returns only signatures.
  *
- * It lets an application mock `sign` with a function that returns only signatures. Normally such a mock would
- * not type-check, because the overload with `detach` returns a request id instead. So that overload takes its
- * option and result types from a type parameter, which TypeScript erases when it compares the mock with the
- * overloads. The other overload must declare the type parameter too, or the arguments of the mock would be
- * untyped.
+ * Normally such a mock would not type-check, because the overload with `detach` returns a request id instead.
+ * So that overload takes its option and result types from a type parameter. TypeScript ignores the type
+ * parameter when it compares the mock with the overloads. The overload without `detach` must declare the type
+ * parameter too. Otherwise the arguments of the mock would be untyped.
  */
 // biome-ignore lint/suspicious/noExplicitAny: a mock may read `detach`, or pass its options on as `SignOptions`
 interface SignOverload<Options = Omit<SignOptions, 'detach'> & { readonly detach?: any }, Result = unknown> {

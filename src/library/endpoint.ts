@@ -31,8 +31,8 @@ export interface Endpoint {
 export const WAIT_AGAIN = 'the request goes on: when the daemon is back, call `service.wait` with its id';
 
 /**
- * A request is open while it is `waiting` or `running`. All other states are final: see
- * docs/develop/requests.md.
+ * The state of a request. `waiting` and `running` mean that the request is open: it has not ended yet. All
+ * other states are final: see docs/develop/requests.md.
  */
 export type RequestState = (typeof REQUEST_STATES)[number];
 

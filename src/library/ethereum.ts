@@ -5,8 +5,8 @@ import type { Key, OrderOptions, Signature } from './connect.js';
 import { lacksMessageType } from './key-kinds.js';
 
 /**
- * The options of an Ethereum signer. A signer with an `idempotencyKey` is for a single payment: signing any
- * other message with it fails with `DISAGREEMENT`.
+ * The options of an Ethereum signer. A signer with an `idempotencyKey` is for a single payment. If you use
+ * that signer for any other message, the call fails with `DISAGREEMENT`.
  */
 export interface EthereumOptions extends OrderOptions {
   /**

@@ -35,14 +35,14 @@ import {
 const MAX_ANSWER_BYTES = 1024 * 1024;
 /**
  * How long the daemon may delay a response while it waits for approvals (long polling). After a response has
- * been lost, the SDK changes to `short`, because the cause may be a proxy that times out early.
+ * been lost, the SDK switches from `usual` to `short`, in case a proxy has timed out during the delay.
  */
 const WAIT_SECONDS = { usual: 30, short: 5 };
 /** A connection that receives no data for this long is treated as dead. */
 const IDLE_TIMEOUT_MILLIS = 90_000;
 /**
- * How long the SDK keeps polling a request that is not durable while no responses arrive, for example because
- * a proxy fails.
+ * How long the SDK keeps polling without getting a response, for example while a proxy is down. This limit
+ * applies only to requests that are not durable.
  */
 const PROXY_OUTAGE_MILLIS = 3_500;
 
@@ -299,7 +299,7 @@ function exchange(url: string, options: RequestOptions, body: string | undefined
     sent.on('timeout', () => sent.destroy(new Error(`silent for ${IDLE_TIMEOUT_MILLIS / 1000} seconds`)));
     sent.on('error', (error: NodeJS.ErrnoException) => {
       // A server may close a keep-alive connection just as it is being reused. Send the HTTP request again in
-      // that case. That is safe for every call of the SDK: for example, a repeated signing call joins the
+      // that case. The SDK's calls are safe to repeat. For example, a repeated `sign` call gets the signing
       // request that the first call has created.
       if (!isAnswered && sent.reusedSocket && error.code === 'ECONNRESET')
         resolve(exchange(url, options, body));

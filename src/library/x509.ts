@@ -10,9 +10,9 @@ import type { Key } from './connect.js';
 
 export interface CertificateKeys {
   /**
-   * The key pair. Pass it to a generator of `@peculiar/x509` as the field `keys`, or pass its `privateKey` as
-   * `signingKey`. The private key is only a placeholder, and works only with the provider in the field
-   * `crypto`.
+   * The key pair. Pass it to a generator of `@peculiar/x509` as the option `keys`, or pass its `privateKey`
+   * as the option `signingKey`. The private key is only a placeholder. It works only together with the
+   * provider {@link CertificateKeys.crypto}.
    */
   readonly keys: webcrypto.CryptoKeyPair;
   /**
@@ -48,8 +48,8 @@ export async function certificateKeysOf(key: Key): Promise<CertificateKeys> {
 const sign: webcrypto.SubtleCrypto['sign'] = async (algorithm, signingKey, data) => {
   const key = signers.get(signingKey);
   if (key === undefined) return await webcrypto.subtle.sign(algorithm, signingKey, data);
-  // The daemon always signs with SHA-256, so refuse any other hash algorithm here. The daemon could not
-  // detect the mismatch in a CSR, because the signed part of a CSR does not name the algorithm.
+  // The daemon signs these objects with SHA-256, so refuse any other hash algorithm. This check must be here:
+  // the signed part of a CSR does not name the algorithm, so the daemon could not detect a mismatch.
   const { hash = 'SHA-256' } = algorithm as Partial<webcrypto.EcdsaParams>;
   const name = typeof hash === 'string' ? hash : hash.name;
   if (name.toUpperCase() !== 'SHA-256')

@@ -68,8 +68,8 @@ function validityProblem(
   now: Date,
 ): ConnectionRefusal | undefined {
   // Require that the CA itself has issued the certificate. OpenSSL alone would also accept a certificate from
-  // an intermediate CA, if the peer sends the whole chain. The cluster may use a company-wide CA. Anybody who
-  // can get an intermediate CA certificate from it could then impersonate any party.
+  // an intermediate CA, if the peer sends the whole chain. That is dangerous if the cluster uses a
+  // company-wide CA: the owner of any intermediate CA in the company could impersonate any party.
   if (!authorities.some((each) => certificate.checkIssued(each) && certificate.verify(each.publicKey)))
     return 'other-authority';
   if (now.getTime() > Date.parse(certificate.validTo)) return 'expired';

@@ -109,8 +109,8 @@ export class Connection {
     this.#socket.end();
     this.#socket.resume();
     // This timer is deliberately not `unref`ed, so it keeps the process alive until the socket has closed. A
-    // broken socket may not keep the process alive by itself. A command that waits for `closed` would then
-    // exit before it prints its result.
+    // broken socket may not keep the process alive by itself. Without the timer, a CLI command that waits for
+    // `closed` could exit before it prints its result.
     this.#linger = setTimeout(() => this.#socket.destroy(), LINGER_MILLIS);
   }
 

@@ -1,5 +1,5 @@
 /**
- * The frames inside a TLS connection.
+ * The frames, which are the units of data that two parties send each other over a TLS connection:
  *
  *     length (4 bytes, of what follows) ‖ kind (1 byte) ‖ body
  *
@@ -82,8 +82,8 @@ export function encodeFrame(frame: Frame): Uint8Array[] {
 
 /**
  * Splits a byte stream into frames. The decoder holds at most one incomplete frame and the latest chunk. It
- * copies them into one buffer, so a peer cannot waste memory by sending many tiny chunks. The buffer is at
- * most twice as large as the most data that it has had to hold.
+ * copies them into one buffer, so a peer cannot waste memory by sending many tiny chunks. When the buffer
+ * must grow, its new size is twice the size of that data.
  */
 export class FrameDecoder {
   #buffer = Buffer.alloc(0);

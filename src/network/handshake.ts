@@ -71,7 +71,7 @@ export async function handshakeAsDialler(
     sendHello(cluster, connection, introduction);
     const hello = readHello(link, await connection.next());
     // While waiting for the answer, this side may have given up on the peer and reset the link. A reset
-    // changes the link's random id (`incarnation`). The hello that was sent above is then out of date, so the
+    // changes the link's random id (`incarnation`). The hello that was sent above then has the old id, so the
     // handshake must start again.
     if (!equalBytes(introduction.incarnation, link.introduction().incarnation)) {
       throw new HandshakeError('given up during the handshake');
@@ -128,9 +128,9 @@ function callerOf(
 /** Exchanges hellos with the party that has dialled. */
 async function exchangeHellos(cluster: HandshakeCluster, link: Link, connection: Connection): Promise<void> {
   const hello = await receiveHello(cluster, link, connection);
-  // In each pair of parties, only the one whose name sorts later may dial. Version 0.1.0 chose by the order
-  // in cluster.json instead. Such a peer does not get here, because `receiveHello` has already reported its
-  // version.
+  // In each pair of parties, only the one whose name sorts later may dial. A peer of version 0.1.0 follows
+  // another rule. But `receiveHello` has already thrown for such a peer, so the operator is told about the
+  // version and not about a malformed hello.
   if (link.peer < cluster.self) throw refused('malformed');
   const refusal = link.acceptHello(hello);
   if (refusal !== undefined) throw refused(refusal);

@@ -30,15 +30,18 @@ export const helloSchema = z.strictObject({
   version: z.literal(TRANSPORT_VERSION),
   from: name,
   /**
-   * A random id of the sender's state for this peer. A new id tells the receiver that the sender has
-   * forgotten their earlier messages. The id changes when the sender's process starts. It also changes each
-   * time that the sender gives up on the receiver, for example after a long silence.
+   * A random id of the sender's state for this peer. The id changes when the sender's process starts. It also
+   * changes each time that the sender gives up on the peer, for example after a long silence. A new id tells
+   * the peer that the sender has forgotten all earlier messages between the two.
    */
   incarnation,
   /**
-   * Where the receiver should continue sending. `incarnation` is the receiver's id, as the sender last saw
-   * it. `received` is the number of the last message that the sender got under that id. Null if the sender
-   * knows no id of the receiver.
+   * Where the peer should continue sending. For example, in a hello from alice to bob:
+   *
+   * - `incarnation` is bob's id, as alice last saw it.
+   * - `received` is the number of the last message that alice got from bob under that id.
+   *
+   * Null if alice knows no id of bob.
    */
   resume: z.strictObject({ incarnation, received: number }).nullable(),
 });

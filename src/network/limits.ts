@@ -60,8 +60,8 @@ export const DEFAULT_LIMITS: TransportLimits = {
   redialMillis: 100,
   redialMaxMillis: 2_000,
   closeMillis: 500,
-  // This is several times more than an honest party leaves unacknowledged. That is at most 16 MiB of
-  // requests, plus 2 MiB for each protocol session that is running.
+  // This is several times what an honest party leaves unacknowledged: at most 16 MiB of requests, plus 2 MiB
+  // for each run of a protocol that is in progress.
   queuedBytes: 64 * 1024 * 1024,
   // This is enough to transfer the largest protocol message at 300 kbit/s.
   unacknowledgedMillis: 60_000,

@@ -1,7 +1,7 @@
 /**
- * A link is the logical connection to one peer. It delivers every message exactly once and in order, even if
- * the underlying TLS connection has to be replaced. To do so, it numbers the messages, and keeps each one
- * until the peer has acknowledged it.
+ * A link is the logical connection to one peer. Unless the peer is lost, the link delivers every message
+ * exactly once and in order, even if the underlying TLS connection has to be replaced. It numbers the
+ * messages, and keeps each one until the peer has acknowledged it.
  *
  * The peer counts as *lost* if it has restarted, has shut down, or has been silent or unresponsive for too
  * long. The link then drops all unacknowledged messages, reports the loss, and starts the numbers at 1 again.
@@ -33,8 +33,8 @@ import {
 } from './refusal.js';
 
 /**
- * How many earlier incarnations of the peer are remembered. A hello with one of them is refused, so that an
- * old process of the peer cannot take the link back from the process that replaced it.
+ * How many earlier incarnations of the peer are remembered. A hello with one of them is refused. Otherwise,
+ * after the peer has been started again, its old process could take the link back from the new process.
  */
 const MAX_RETIRED_INCARNATIONS = 16;
 
@@ -64,14 +64,17 @@ export class Link {
   readonly #events: LinkEvents;
   readonly #outbox = new Outbox();
   #incarnation = randomBytes(INCARNATION_BYTES);
-  /** The peer's incarnation. Set from the peer's first hello until the peer is lost. */
+  /** The peer's incarnation. Undefined before the peer's first hello, and again after the peer is lost. */
   #peerIncarnation: Uint8Array | undefined;
   #retired: string[] = [];
   /** The number of the last message that was received from the incarnation in `#peerIncarnation`. */
   #received = 0;
   #connection: Connection | undefined;
   #connectionDetails: ConnectionDetails | undefined;
-  /** Set from the loss of the peer until its next connection. `send` rejects with this error. */
+  /**
+   * The error with which `send` rejects. It is set when the peer is lost, and cleared when the peer connects
+   * again.
+   */
   #lost: MpcError | undefined;
   #problem: string | undefined;
   #disagreement: MpcError | undefined;
@@ -134,8 +137,8 @@ export class Link {
   }
 
   /**
-   * Stores why a connection was refused that only claimed to come from the peer. The problem is not logged,
-   * because anybody on the network can cause it.
+   * Stores the reason why a connection in the peer's name was refused. The connection was not authenticated,
+   * so anybody on the network may have opened it. The problem is therefore not logged.
    */
   noteUnauthenticatedProblem(problem: string): void {
     if (!this.up) this.#problem = problem;
@@ -354,7 +357,10 @@ export class Link {
     connection.destroy(reason);
   }
 
-  /** Handles the peer's `bye`. The same process may not connect again, but a new process of the peer may. */
+  /**
+   * Handles the frame `bye`, with which the peer says that it is shutting down. The same process may not
+   * connect again, but a new process of the peer may.
+   */
   #handleBye(connection: Connection): void {
     if (this.#peerIncarnation !== undefined) this.#retire(this.#peerIncarnation);
     connection.destroy('the peer has left');
@@ -404,8 +410,8 @@ export class Link {
 
   /**
    * Declares the peer lost because it does not acknowledge messages. Unacknowledged messages stay in memory.
-   * So a peer that kept asking for answers and acknowledged none could otherwise use up this party's memory.
-   * It could also block every operation that waits for it.
+   * Without this step, a peer could use up this party's memory by asking for answers and acknowledging none.
+   * The peer could also block every operation that waits for it.
    */
   #giveUpUnresponsive(): void {
     if (this.#connection !== undefined) this.#refuse(this.#connection, 'unacknowledged');
@@ -439,9 +445,9 @@ export class Link {
   }
 
   /**
-   * Calls `#flush` in a microtask, so that messages which are sent together go into one write.
-   * `process.nextTick` would be too late. The caller would first go on to compute its next protocol round,
-   * while the peer is still waiting for these messages.
+   * Calls `#flush` in a microtask, so that messages which are sent together go into one write. A callback of
+   * `process.nextTick` would run too late: only after the caller's async code had computed its next protocol
+   * round. The peer would wait for these messages all that time.
    */
   #flushSoon(): void {
     if (this.#flushing || this.#connection === undefined) return;

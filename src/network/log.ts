@@ -8,10 +8,7 @@ import { Throttle } from './throttle.js';
  */
 export interface LogFields {
   readonly peer?: PartyName;
-  /**
-   * If a client has caused the line: the endpoint of the daemon that the client has used, such as the API or
-   * the console.
-   */
+  /** The daemon's endpoint, such as the API or the console, through which a client has caused this line. */
   readonly door?: string | undefined;
   readonly address?: string;
   readonly reason?: string;

@@ -61,8 +61,9 @@ export class Outbox {
   }
 
   /**
-   * Prepares for a new connection. `number` is the last message that the peer has received, and `take`
-   * returns all later messages again. Returns false if `number` is not a valid acknowledgement.
+   * Prepares for a new connection. `number` is the number of the last message that the peer has received.
+   * After this call, `take` starts again with the message after that one. Returns false if
+   * {@link acknowledge} refuses `number`.
    */
   resume(number: number): boolean {
     if (this.acknowledge(number) === undefined) return false;

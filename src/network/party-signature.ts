@@ -1,7 +1,7 @@
 /**
- * Creates and verifies party signatures. A party makes such a signature with its own TLS key, and not with a
- * shared key. The signature carries the party's certificate, so it can be verified even if another peer has
- * passed it on (docs/security/protocol.md §12).
+ * Creates and verifies party signatures. A party makes such a signature alone, with its own TLS key. No
+ * threshold key is involved. The signature carries the party's certificate, so it can be verified even if
+ * another peer has passed it on (docs/security/protocol.md §12).
  */
 import {
   constants,
@@ -32,8 +32,8 @@ export type SignatureStatus = 'current' | 'replaced' | 'invalid';
 
 export interface PartyIdentity {
   /**
-   * Signs `digest`. The hashed data must include a label that says what type of data it is, so that a
-   * signature for one purpose cannot be used for another.
+   * Signs `digest`. The data from which the caller computes `digest` must include a label for its purpose.
+   * Otherwise a signature for one purpose could be used for another.
    */
   readonly sign: (digest: Uint8Array) => PartySignature;
   /**
@@ -115,6 +115,8 @@ export function verifyPartySignature(
 ): SignatureStatus {
   const certificate = signingCertificate(signed, digest);
   if (certificate === undefined) return 'invalid';
+  // First check that the certificate was valid when it was issued. Ignore the fingerprints in the cluster
+  // file for that, because they may already name a newer certificate.
   const unpinned = parties.map(({ name }) => ({ name }));
   const atIssue = evaluateCertificate(certificate, [authority], unpinned, new Date(certificate.validFrom));
   if (atIssue.fault !== undefined || atIssue.names[0] !== signed.party) return 'invalid';

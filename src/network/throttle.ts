@@ -60,6 +60,7 @@ export class Throttle<T> {
   #end(name: string, { latest, held }: ThrottleWindow<T>): void {
     this.#windows.delete(name);
     if (latest === undefined) return;
+    // The item that is written below counts as the first item of a new window.
     this.#begin(name).written = 1;
     this.#write(latest, held);
   }

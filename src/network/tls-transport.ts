@@ -199,9 +199,11 @@ export class TlsTransport implements Network {
 
   /**
    * Queues a message of 1 to {@link MAX_MESSAGE_BYTES} bytes for `to`, and keeps it until the peer has
-   * acknowledged it. A short disconnection does not make this method fail. It rejects with `PEER_LEFT` if the
-   * peer has shut down or has been given up as unreachable, until the peer connects again. It rejects with
-   * `INTERRUPTED` after {@link close} has been called.
+   * acknowledged it. A short disconnection does not make this method fail. It rejects with:
+   *
+   * - `PEER_LEFT` if the peer has shut down or has been unreachable for too long, and has not connected
+   *   since.
+   * - `INTERRUPTED` after {@link close} has been called.
    */
   send(to: PartyName, bytes: Uint8Array): Promise<void> {
     invariant(bytes.length >= 1 && bytes.length <= MAX_MESSAGE_BYTES, `a message of ${bytes.length} bytes`);
@@ -241,8 +243,8 @@ export class TlsTransport implements Network {
    * this party is shutting down, and closes everything. Afterwards the transport does not keep the process
    * alive.
    *
-   * A party that has finished its work can pass a long time, so that a disconnected peer can come back and
-   * get its last messages. An interrupted party should pass a short time.
+   * If this party has finished its work, choose a large `withinMillis`, so that a disconnected peer can come
+   * back and get the last messages. If this party was interrupted, choose a small value.
    */
   close(withinMillis = this.#limits.closeMillis): Promise<void> {
     this.#closing ??= this.#close(withinMillis);

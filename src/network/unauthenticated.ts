@@ -3,8 +3,8 @@
  * limit, and the number of such connections is limited too.
  *
  * When there are too many, this code finds the IP address with the most connections, and drops the oldest
- * connection from that address. An attacker who opens many connections therefore pushes out its own, and a
- * client that authenticates quickly still gets through.
+ * connection from that address. An attacker who opens many connections therefore loses its own connections
+ * first. A client that authenticates quickly still gets through.
  */
 import type { Socket } from 'node:net';
 

@@ -18,8 +18,8 @@ export interface QueuedNotification {
   readonly at: number;
   readonly body: () => string;
   /**
-   * Called when the message has been delivered, has been given up after `GIVE_UP_MILLIS`, or has been dropped
-   * because the queue was full.
+   * Called when the message leaves the queue because it was delivered, or because it was still undelivered
+   * after `GIVE_UP_MILLIS`. Also called if the message is dropped because the queue is full.
    */
   readonly done: () => void;
 }
@@ -52,8 +52,8 @@ export class NotificationQueue {
 
   /**
    * Adds a message and returns whether it was queued. Once the queue has overflowed, every new message is
-   * dropped and only counted. This lasts until the summary is queued, which happens after the earlier
-   * messages have been attempted.
+   * dropped and only counted. That ends when the summary is queued. The summary is queued as soon as the
+   * queue has room and no other message is due.
    */
   add(message: QueuedNotification): boolean {
     if (this.size >= MAX_QUEUED || this.#omitted > 0) {

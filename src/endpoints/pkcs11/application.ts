@@ -131,6 +131,7 @@ export class Pkcs11Application {
   beginSigning(fields: Pkcs11FieldReader): Pkcs11Response {
     const session = this.#session(fields.ulong());
     const { mechanism, parameters, handle } = mechanismAndKey(fields);
+    // A null mechanism cancels the session's current signing operation.
     if (mechanism === NULL) {
       session.signing?.withdraw();
       session.signing = undefined;
@@ -189,8 +190,8 @@ export class Pkcs11Application {
   }
 
   /**
-   * Implements `C_Verify`, `C_VerifyUpdate` and `C_VerifyFinal`. The operation stays active only after a
-   * successful `C_VerifyUpdate`.
+   * Implements `C_Verify` (`whole`), `C_VerifyUpdate` (`part`) and `C_VerifyFinal` (`final`). Each call ends
+   * the verification, except for a `C_VerifyUpdate` that succeeds.
    */
   verify(fields: Pkcs11FieldReader, call: 'whole' | 'part' | 'final'): Pkcs11Response {
     const session = this.#session(fields.ulong());
@@ -248,10 +249,10 @@ export class Pkcs11Application {
 }
 
 /**
- * Reads a mechanism, its parameters and a key handle. The calls are encoded by the client library p11-kit.
- * Some of its releases encode "no parameters" as an empty field, and others as a null pointer. So this
- * function does not parse the parameters. It takes all bytes before the key handle, which is the last 8
- * bytes.
+ * Reads a mechanism (the PKCS#11 word for an algorithm), its parameters and a key handle. The application
+ * encodes its calls with the library p11-kit. Some releases of p11-kit encode "no parameters" as an empty
+ * field, and others as a null pointer. So this function does not parse the parameters. It returns all bytes
+ * between the mechanism and the key handle, which is the last 8 bytes.
  */
 function mechanismAndKey(fields: Pkcs11FieldReader): {
   mechanism: number;

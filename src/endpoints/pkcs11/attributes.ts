@@ -33,9 +33,8 @@ const NAMES = new Map<number, AttributeName>(
 );
 
 /**
- * The attributes whose values are numbers. The wire format does not encode the type of a value, so both
- * p11-kit and the daemon need such a table. Attributes that are in neither `NUMBERS` nor `BYTES` are
- * booleans.
+ * The attributes whose values are numbers. The wire format does not say which type a value has, so the type
+ * must be looked up by attribute. Attributes that are in neither `NUMBERS` nor `BYTES` are booleans.
  */
 const NUMBERS: readonly AttributeName[] = ['CLASS', 'CERTIFICATE_TYPE', 'CERTIFICATE_CATEGORY', 'KEY_TYPE'];
 const BYTES: readonly AttributeName[] = [
@@ -51,7 +50,7 @@ const BYTES: readonly AttributeName[] = [
 ];
 /**
  * The attributes whose values are themselves templates. Releases of p11-kit differ in how they encode a
- * request for such a value, so the daemon does not parse that request.
+ * request for such a value. So the daemon fails the whole call instead of parsing the rest of it.
  */
 const NESTED = [0x40000211, 0x40000212, 0x40000213];
 
@@ -96,8 +95,9 @@ function ofKey(naming: ObjectLabelAndId, certificate: TokenCertificate): ObjectA
 export const ofPrivateKey = (naming: ObjectLabelAndId, certificate: TokenCertificate): ObjectAttributes => ({
   ...ofKey(naming, certificate),
   CLASS: CKO.PRIVATE_KEY,
-  // The certificate authority step-ca logs in and then searches for keys with this attribute. The attribute
-  // normally hides an object until login, but here the key is also visible without a login.
+  // The certificate authority software step-ca searches for keys that have `PRIVATE` set. This attribute
+  // normally hides an object until the application has logged in. Here the key is also visible without a
+  // login.
   PRIVATE: true,
   SIGN: true,
   SIGN_RECOVER: false,

@@ -60,8 +60,9 @@ function slotList(_application: Pkcs11Application, fields: Pkcs11FieldReader): P
 }
 
 /**
- * Lists `CKM_ECDSA_SHA256` first. With this mechanism an application sends the whole message, which approvers
- * can read, rather than a digest. Some applications simply pick the first mechanism.
+ * Lists the signing algorithms, which PKCS#11 calls mechanisms. `CKM_ECDSA_SHA256` comes first, because some
+ * applications simply pick the first one. With that mechanism, an application sends the whole message rather
+ * than a digest, so approvers can read the message.
  */
 const mechanismList: CallHandler = ({ token }, fields) => [
   ulongs(token.hasKeyForDigests ? [CKM.ECDSA_SHA256, CKM.ECDSA] : [CKM.ECDSA_SHA256], fields.uint32()),
@@ -124,9 +125,9 @@ const CHANGES: Readonly<Record<number, string>> = {
 };
 
 /**
- * Returns the error for an unsupported function. Only the functions in `CHANGES` get a reason, which is
- * logged. The other refusals are not worth logging: applications routinely try those functions and carry on
- * without them.
+ * Returns the error for an unsupported function. If the function is in `CHANGES`, the error has a reason,
+ * which is logged. Other refusals are not logged, because applications routinely try optional functions and
+ * carry on without them.
  */
 const refusalOf = (call: number): Pkcs11Error =>
   CHANGES[call] === undefined

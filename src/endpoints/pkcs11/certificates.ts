@@ -97,9 +97,9 @@ const nameOf = (text: string): Uint8Array =>
 const integer = (...bytes: readonly number[]): Uint8Array => element(INTEGER, Uint8Array.from(bytes));
 
 /**
- * Builds a placeholder certificate that only carries a key and its name. It is needed because Java does not
- * list a key without a certificate. The certificate's signature is the dummy value r = 1, s = 1. So building
- * it needs no signing request, and no verifier trusts it.
+ * Builds a placeholder certificate that only carries a public key and its name. Java needs it, because Java
+ * does not list a key that has no certificate. The certificate's signature is the dummy value r = 1, s = 1.
+ * So the parties need not sign anything, and no verifier trusts the certificate.
  */
 export function placeholderCertificate(
   name: string,

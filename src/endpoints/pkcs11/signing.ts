@@ -45,7 +45,10 @@ export class SignOperation {
   readonly #isDigest: boolean;
   readonly #data = new CollectedBytes();
   readonly #withdrawn = new AbortController();
-  /** The state is `parts` after `C_SignUpdate`, and `asked` once the data has been submitted for signing. */
+  /**
+   * The state is `begun` after `C_SignInit`, `parts` after `C_SignUpdate`, and `asked` once the data has been
+   * submitted for signing.
+   */
   state: 'begun' | 'parts' | 'asked' = 'begun';
 
   /**
@@ -118,9 +121,9 @@ const CODES: { readonly [C in ErrorCode]?: number } = {
 };
 
 /**
- * Submits the signing requests of one application, and remembers recent failures. The reason is
- * `pkcs11-tool`: after `C_Sign` fails, it sends the same message again with `C_SignUpdate`. That must not
- * create a second request, because approvers would be asked about a message that they have just rejected.
+ * Submits the signing requests of one application, and remembers recent failures. After `C_Sign` has failed,
+ * the program `pkcs11-tool` sends the same message again with `C_SignUpdate`. That must not create a second
+ * request. Otherwise approvers would be asked about a message that they have just rejected.
  */
 export class Pkcs11SignRequests {
   readonly #sign: Pkcs11Signer;

@@ -28,7 +28,10 @@ import {
 import { placeholderCertificate, readCertificates, type TokenCertificate } from './certificates.js';
 import { CKR, Pkcs11Error } from './constants.js';
 
-/** A search returns the objects of at most this many keys. A search by label or id can still find any key. */
+/**
+ * A search returns the objects of at most this many keys. A key beyond this limit can still be found by its
+ * label or id.
+ */
 export const MAX_KEYS = 1024;
 
 /** The maximum length of a key's name or id. */

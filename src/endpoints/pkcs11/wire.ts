@@ -126,6 +126,7 @@ export class Pkcs11FieldReader {
 
   /** Reads a byte array, which has the type `ay` in p11-kit's protocol. */
   bytes(): Uint8Array {
+    // The first byte says whether the array's content is present. If it is not, only a length follows.
     if (this.byte() === 1) return this.sized();
     if (this.uint32() !== 0) throw malformed('has a length without its bytes');
     return new Uint8Array();

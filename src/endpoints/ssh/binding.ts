@@ -15,8 +15,9 @@ import type { SshCursor } from '../../content/ssh/wire.js';
 import { equalBytes } from '../../core/bytes.js';
 
 /**
- * A connection is bound to one session for each server that it is forwarded through. `MAX_SESSIONS` limits
- * their number, and `MAX_ID_BYTES` limits the size of a session id. Both limits are the same as in OpenSSH.
+ * With agent forwarding, one connection can be bound to several sessions: one for each server on the way.
+ * `MAX_SESSIONS` limits the number of these sessions, and `MAX_ID_BYTES` limits the size of a session id.
+ * Both limits are the same as in OpenSSH.
  */
 const MAX_SESSIONS = 16;
 const MAX_ID_BYTES = 128;
@@ -36,8 +37,8 @@ export class SessionBinding {
   #count = 0;
   #wasTried = false;
   /**
-   * Whether the connection may have been forwarded to a server. The client's word is accepted without proof,
-   * because this flag only takes permissions away: a forwarded connection gets no signatures.
+   * Whether the connection may have been forwarded to a server. A forwarded connection gets no signatures. So
+   * a client gains nothing by falsely reporting a forwarding, and its report needs no proof.
    */
   #mayBeForwarded = false;
 
@@ -69,9 +70,9 @@ export class SessionBinding {
    */
   objectionTo(data: Uint8Array): string | undefined {
     if (this.#mayBeForwarded) return 'a forwarded agent signs nothing';
-    // A "claim" is the server's host key and signature, which `messageFor` wraps around the data of a login.
-    // The parties sign only the login inside such a wrapper. So if the client sent a wrapper itself, the
-    // signature would not be for the bytes that it sent.
+    // `messageFor` may wrap a login in a "claim", which adds the server's host key and signature. The parties
+    // sign only the login inside a claim. If the client sent a claim itself, it would get a signature for the
+    // inner login, and not for the bytes that it sent.
     if (hasClaim(data)) return 'only the agent adds a claim to a login';
     if (this.#login === undefined)
       return this.#wasTried ? 'a connection whose session-bind was refused signs nothing' : undefined;
@@ -84,9 +85,9 @@ export class SessionBinding {
   }
 
   /**
-   * Returns the message to submit for signing `data`. Some logins do not contain the server's host key. Such
-   * a login is wrapped in a claim, which adds the host key and signature from `session-bind`. The parties can
-   * then see which server the login is for.
+   * Returns the message that the parties are asked to sign for `data`. This is normally `data` itself. But
+   * some logins do not contain the server's host key. Such a login is wrapped in a "claim", which adds the
+   * host key and signature from `session-bind`. The parties can then see which server the login is for.
    */
   messageFor(data: Uint8Array): Uint8Array {
     const login = loginOf(data);

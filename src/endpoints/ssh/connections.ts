@@ -2,8 +2,8 @@
  * Tracks and limits the connections of the ssh-agent and of the PKCS#11 endpoint.
  *
  * There is no idle timeout. `ssh` keeps its connection open while it talks to a server, and other
- * applications may keep theirs for days. So a connection is closed only when a limit is reached. The
- * connection to close is chosen so that no SSH login in progress is interrupted.
+ * applications may keep theirs for days. So a connection is closed only when a limit is reached. The choice
+ * of that connection avoids SSH logins that are in progress.
  */
 import type { Socket } from 'node:net';
 import type { Clock } from '../../core/clock.js';
@@ -61,8 +61,9 @@ export class SocketConnections {
   }
 
   /**
-   * Records how many bytes are buffered for a connection. As long as the total exceeds `MAX_HELD_BYTES`, the
-   * connection with the most bytes is closed. This spares SSH logins, which need only a few bytes.
+   * Records how many bytes are buffered for a connection. As long as the total exceeds `MAX_HELD_BYTES`,
+   * closes the connection with the most bytes. SSH logins need only a few bytes, so they are the last to be
+   * closed.
    */
   hold(socket: Socket, bytes: number): void {
     const use = this.#connections.get(socket);

@@ -7,9 +7,9 @@ const PAUSES: readonly number[] = Array.from({ length: 13 }, (_, step) =>
 
 export class RetrySchedule {
   /**
-   * Each map goes from message id to the time at which the message is due. The first map holds new messages.
-   * After it comes one map for each value in `PAUSES`, which holds the retries with that pause. All entries
-   * of a map have the same pause, so they become due in insertion order.
+   * A list of maps from message id to the time at which the message is due. The first map holds new messages.
+   * Each further map holds the retries that wait for one of the `PAUSES`. All entries of one map wait equally
+   * long, so its first entry is the next to become due.
    */
   readonly #steps = [0, ...PAUSES].map(() => new Map<string, number>());
 
@@ -26,10 +26,11 @@ export class RetrySchedule {
   }
 
   /**
-   * Schedules a retry. The pause grows with the message's `age`, in milliseconds. It is not based on a count
-   * of attempts, because a restart would reset that count.
+   * Schedules a retry. The pause grows with the message's `age`, which is in milliseconds. It is not based on
+   * the number of attempts, because a restart would reset that number.
    */
   repeat(id: string, age: number, now: number): void {
+    // Choose the longest pause that is at most `age` plus one second.
     const step = Math.min(Math.floor(Math.log2(1 + Math.max(0, age) / 1_000)), PAUSES.length - 1);
     this.#steps[1 + step]!.set(id, now + PAUSES[step]!);
   }

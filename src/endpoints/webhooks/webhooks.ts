@@ -1,10 +1,10 @@
 /**
  * Delivers the results of durable requests to the clients' webhooks. Delivery is retried until the receiver
- * accepts the result, or until the result expires. Each client has its own queue (a lane), so that a slow
- * receiver does not delay other clients.
+ * accepts the result or responds with status 410, or until the result expires. Each client has its own queue
+ * (a lane), so that a slow receiver does not delay other clients.
  *
- * The journal, the daemon's store on disk, records which results are undelivered. So a restart never makes a
- * receiver miss a result, although the receiver may get a result twice.
+ * The journal, the daemon's store on disk, records which results are undelivered. So delivery continues after
+ * a restart, although the receiver may then get a result twice.
  *
  * This folder implements that delivery. `start-webhooks.ts` connects it to the daemon's requests,
  * `backlog.ts` schedules retries, and `post.ts` sends one signed message.
@@ -27,8 +27,8 @@ const MAX_ATTEMPTS_PER_CLIENT = 4;
 const MAX_TOTAL_ATTEMPTS = 64;
 
 /**
- * After this many consecutive failures, each attempt is followed by a pause of `REST_MILLIS`. The daemon then
- * spends few resources on a receiver that is down.
+ * After more than this many consecutive failures, each attempt is followed by a pause of `REST_MILLIS`. The
+ * daemon then spends few resources on a receiver that is down.
  */
 const MAX_FAILURES = 16;
 const REST_MILLIS = 1_000;
