@@ -10,7 +10,7 @@ type Schema = z.core.$ZodType;
 type DecodedMap = Readonly<Record<string, unknown>>;
 
 /**
- * Returns the path of the first byte string in `value` that stands where `schema` expects a map.
+ * Returns the path of the first byte string in `value` that appears where `schema` expects a map.
  *
  * For a union without a discriminator, all options are checked, because zod would try them all. This
  * restricts such unions: if one option expects a map at some place, no other option may expect a byte string

@@ -7,7 +7,7 @@
  * - A resharing has moved the key to other holders. The party has approved that resharing, and has stored the
  *   public data of the new sharing.
  * - The party has approved the deletion of the key, and its peers agree that the waiting period is over.
- * - The party's operator orders the erasure.
+ * - The party's operator runs a command that erases the share.
  */
 import { invariant, type PartyName } from '../core/errors.js';
 import type { Confirmation } from '../protocol/key-share.js';
