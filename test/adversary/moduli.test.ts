@@ -100,7 +100,10 @@ function jobsFor({ factors, claimed }: BadModulus): Substitute[] {
   return [...proofs, instead(verifyPrm, () => true), instead(verifyModulus, () => true)];
 }
 
-/** Runs a set-up of alice with one cheat for each of `moduli`, named by its index. Returns alice's result. */
+/**
+ * Runs a pairwise setup of alice with one cheat for each of `moduli`, named by its index. Returns alice's
+ * result.
+ */
 async function setUpWith(
   moduli: readonly BadModulus[],
   jobs: readonly Substitute[] = [],

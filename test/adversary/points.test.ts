@@ -57,7 +57,7 @@ const PRESIGN: readonly PointLocation[] = ['R', 'pk', 'GammaU', 'GammaV'].map((p
   path: `direct.items.0.${path}`,
 }));
 
-/** Rounds with points. For a refresh those before its set-up, which has none. */
+/** The rounds that contain points. In a refresh, they come before the pairwise setup, which has none. */
 const REFRESH: PointLocation = { step: 'refresh', round: 'open', path: 'broadcast.F.0' };
 
 const keygen = (party: TestParty) => keygenAt(party, curve, policy);

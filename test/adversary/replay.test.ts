@@ -82,7 +82,7 @@ describe('proof of knowledge of a', () => {
   });
 });
 
-describe('proofs of the set-up', () => {
+describe('proofs of the pairwise setup', () => {
   type ContextChange = (ctx: ProofContext) => ProofContext;
   const here: ContextChange = (ctx) => ctx;
 
@@ -113,8 +113,8 @@ describe('proofs of the set-up', () => {
   const UNSEEN = { P: 0n, Q: 0n, A: 0n, B: 0n, T: 0n, sigma: 0n, z1: 0n, z2: 0n, w1: 0n, w2: 0n, v: 0n };
 
   /**
-   * Runs a set-up of alice with one cheat for each of `proofs` and one honest party. Returns how it ended for
-   * alice.
+   * Runs a pairwise setup of alice with one cheat for each of `proofs` and one honest party. Returns how it
+   * ended for alice.
    */
   async function setUpWith(proofs: readonly Record<string, ContextChange>[]) {
     const cheats = [...proofs, {}].map((_, index) => `cheat-${index}`);

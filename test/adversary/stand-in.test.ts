@@ -1,5 +1,5 @@
-// A stranger with the TLS key of one party, but without its share, takes that party's place. It must never
-// bring the others to erase shares or set-ups that work: every confirmation proves the share of its sender
+// An impostor with the TLS key of one party, but without its share, takes that party's place. It must never
+// make the others erase working shares or pairwise setups: every confirmation proves the share of its sender
 // (docs/security/protocol.md §9).
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
@@ -88,7 +88,7 @@ async function newKey(): Promise<{ readonly homes: Homes; readonly sharing: Shar
   return { homes, sharing: sharing! };
 }
 
-/** The number of set-ups of the key's oldest sharing at a party. */
+/** The number of pairwise setups of the key's oldest sharing at a party. */
 async function setupsAt(homes: Homes, self: PartyName): Promise<number> {
   using keystore = await homes.open(self);
   return keystore.keys()[0]!.sharings.at(-1)!.setups.length;
@@ -110,7 +110,7 @@ function assertCaught(outcomes: Parameters<typeof errorAt>[0]): void {
   assert.ok(errors.some(({ code }) => code === 'PROTOCOL'));
 }
 
-describe('a stranger in the place of charlie', () => {
+describe('an impostor in the place of charlie', () => {
   test('cannot take part in a refresh', async () => {
     const { homes, sharing } = await newKey();
     const stranger = new Stranger();
@@ -182,7 +182,7 @@ describe('a stranger in the place of charlie', () => {
     await assertSigns(homes, sharing!);
   });
 
-  test('cannot make the others erase their set-ups', async () => {
+  test('cannot make the others erase their pairwise setups', async () => {
     const { homes, sharing } = await newKey();
     const stranger = new Stranger();
     const request = { quorum: PARTIES, receivers: PARTIES, message: new Uint8Array(3) };
@@ -204,7 +204,7 @@ describe('a stranger in the place of charlie', () => {
       { intercept: stranger.intercept },
     );
     assertCaught(outcomes);
-    // The set-up from key generation, and the new one that was not confirmed.
+    // The pairwise setup from key generation, and the new one that was not confirmed.
     for (const name of HONEST) assert.equal(await setupsAt(homes, name), 2);
     await assertSigns(homes, sharing);
   });

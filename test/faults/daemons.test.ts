@@ -242,7 +242,7 @@ const KINDS: readonly Kind[] = [
 ];
 
 const textOf = ({ quorum, multiplication, isCut }: Kind): string =>
-  `${quorum} of four sign, ${multiplication}${isCut ? ', over lines that are cut' : ''}`;
+  `${quorum} of four sign, ${multiplication}${isCut ? ', over connections that are cut' : ''}`;
 
 async function endure(t: TestContext, kind: Kind): Promise<void> {
   const chance = new Chance(t);

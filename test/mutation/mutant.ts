@@ -1,4 +1,4 @@
-/** What a mutant is, where the lists of mutants stand, and how a mutant changes its file. */
+/** What a mutant is, where the lists of mutants are, and how a mutant changes its file. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { REPOSITORY } from '../support/processes/command.js';

@@ -1,7 +1,7 @@
 // A party starts expensive checks of a message when it arrives, while it waits for slower peers. This holds
-// for every round with expensive checks: in the set-ups and in presigning, with both multiplications. The
-// early start must not change who is named, which fault is reported first, and that a failed session leaves
-// no secrets.
+// for every round with expensive checks: in the pairwise setups and in presigning, with both multiplications.
+// The early start must not change who is blamed, which error is reported first, and that a failed session
+// leaves no secrets.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
@@ -158,7 +158,7 @@ for (const place of HEAVY) {
   });
 }
 
-test('ot: keys that a job gives when the set-up has failed already are wiped', async () => {
+test('ot: keys that a job returns after the pairwise setup has failed are wiped', async () => {
   const live = Secret.live;
   const ending = new AbortController();
   let late = 0;
@@ -318,9 +318,9 @@ for (const place of [HEAVY[3], HEAVY[7]]) {
   });
 }
 
-// Oblivious transfers: a failed check voids the set-up
+// Oblivious transfers: a failed check invalidates the pairwise setup
 
-/** Set-ups that a test may void, and the protocol on them. */
+/** Pairwise setups that a test may invalidate, and the protocol that uses them. */
 function freshOt() {
   const { setups } = otSetups(curve, parties);
   const states = new Map(
@@ -356,7 +356,7 @@ const badSecond = instead(otJobs.respond, async (_input, honest) => {
   );
 });
 
-test('ot: a first message that fails its check voids the set-up at once, whoever is late', async () => {
+test('ot: a first message that fails its check invalidates the setup at once, whichever peer is late', async () => {
   using ot = freshOt();
   const act = bobWith(ot.act, (party) => withJobs(party, [badFirst]));
   const meanwhile = () => assert.ok(ot.alice.voided.aborted);
@@ -365,7 +365,7 @@ test('ot: a first message that fails its check voids the set-up at once, whoever
   assert.deepEqual((ot.alice.voided.reason as MpcError).culprits, ['bob']);
 });
 
-test('ot: an answer that is ready while charlie is late is not sent once another session has voided the set-up', async () => {
+test('ot: an answer that waits for charlie is not sent once another session has invalidated the setup', async () => {
   using ot = freshOt();
   const live = Secret.live;
   const log: string[] = [];
@@ -413,11 +413,11 @@ test('ot: an answer that is ready while charlie is late is not sent once another
     assertBobNamed(outcome.error, /which invalidates the pairwise setup/);
   }
   assert.deepEqual(new Set(sent), new Set(['one commit', 'two commit']));
-  // Her set-up and charlie's, who finds the same fault, are wiped, and so is everything made with them.
+  // charlie finds the same error. Her setup and his are wiped, and so is everything created with them.
   assert.equal(Secret.live, live - 4);
 });
 
-test('ot: a second message that fails its check voids the set-up, once charlie’s is there', async () => {
+test('ot: a second message that fails its check invalidates the setup once charlie’s has arrived', async () => {
   using ot = freshOt();
   const act = bobWith(ot.act, (party) => withJobs(party, [badSecond]));
   const meanwhile = () => assert.ok(!ot.alice.voided.aborted);
@@ -426,7 +426,7 @@ test('ot: a second message that fails its check voids the set-up, once charlie�
   assert.ok(ot.alice.voided.aborted);
 });
 
-test('ot: a second message that fails its check is not judged when charlie’s view of the broadcasts differs', async () => {
+test('ot: a second message that fails its check is ignored if charlie’s view of the broadcasts differs', async () => {
   using ot = freshOt();
   const act = bobWith(ot.act, (party) => withJobs(party, [badSecond]));
   const late = { step: 'presign', round: 'open' };

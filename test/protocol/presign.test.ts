@@ -113,7 +113,7 @@ test('a fault in one presignature names its maker, and nothing is left of the ba
   assert.equal(Secret.live, secretsBefore);
 });
 
-/** A batch by `ot`, on a new set-up. Mallory multiplies what `inputsOf` makes of her inputs. */
+/** A batch by `ot`, on a new pairwise setup. Mallory multiplies what `inputsOf` makes of her inputs. */
 function batch(
   cheat: (party: TestParty) => TestParty,
   inputsOf = (inputs: readonly ScalarPair[]) => inputs,

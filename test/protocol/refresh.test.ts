@@ -1,4 +1,4 @@
-// The real set-up and refresh, with all their proofs or transfers, among three parties in memory.
+// The real pairwise setup and refresh, with all their proofs or transfers, among three parties in memory.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
@@ -37,7 +37,7 @@ const signsAt = async (
 };
 
 for (const name of ['paillier', 'ot'] as const) {
-  test(`set-up, signing, refresh and signing again by ${name}: new shares, the same key, nothing secret left`, async () => {
+  test(`setup, signing, refresh and signing again by ${name}: new shares, the same key, nothing secret left`, async () => {
     const secretsBefore = Secret.live;
     const cluster = new MemoryCluster(parties);
     const results = await Promise.all(

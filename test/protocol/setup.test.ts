@@ -1,4 +1,4 @@
-// The seeds of a pairwise set-up, and its confirmation.
+// The seeds of a pairwise setup, and its confirmation.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { concatBytes } from '#src/core/bytes.js';
@@ -43,7 +43,7 @@ test('a party is named that opens another seed than committed to', async () => {
   assertNamed(outcomes, /the check of zero seed commitment fails/);
 });
 
-test('the proofs that confirm a set-up are no confirmation of the sharing', async () => {
+test('the proofs that confirm a pairwise setup do not confirm the sharing', async () => {
   const recording = new Recording();
   const { sid } = valueAt(await setUp(recording.intercept), 'alice');
   const proofs = parties.map((from, at) => {

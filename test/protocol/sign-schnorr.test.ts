@@ -1,4 +1,4 @@
-// Sessions of FROST: nested policies, derived keys, who is named, and when the shares leave.
+// Sessions of FROST: nested policies, derived keys, who is blamed, and when partial signatures are sent.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ED25519_TORSION_SUBGROUP, ed25519 } from '@noble/curves/ed25519.js';
@@ -74,8 +74,8 @@ for (const { name, curve, made } of keys) {
   };
 
   /**
-   * A session of the usual quorum. `released` are the honest parties that were about to give out their
-   * shares.
+   * A session of the usual quorum. `released` are the honest parties that were about to send their partial
+   * signatures.
    */
   async function session(intercept: Intercept, receivers = ['alice']) {
     const [items, released] = [two(), new Set<PartyName>()];
@@ -133,7 +133,7 @@ for (const { name, curve, made } of keys) {
     assert.equal(new Set(points).size, 8);
   });
 
-  test(`${name}: a wrong share of any signature names its sender, and no signature is given out`, async () => {
+  test(`${name}: the sender of any wrong partial signature is blamed, and no signature is returned`, async () => {
     const { outcomes } = await session(wrongLast);
     const { code, culprits } = errorAt(outcomes, 'alice');
     assert.deepEqual([code, culprits], ['PROTOCOL', [CHEAT]]);
@@ -142,7 +142,7 @@ for (const { name, curve, made } of keys) {
     assert.deepEqual([forAll.code, forAll.culprits], ['UNDECIDED', [CHEAT]]);
   });
 
-  test(`${name}: a share of q or more, and a list of another length, name their sender`, async () => {
+  test(`${name}: the sender of a partial signature of q or more, or of a list of another length, is blamed`, async () => {
     const q = fromHex(curve.q.toString(16))!;
     for (const edit of [
       (z: Uint8Array[]) => z.with(0, q),
@@ -154,7 +154,7 @@ for (const { name, curve, made } of keys) {
     }
   });
 
-  test(`${name}: nonce points that do not decode name their sender, and no share leaves`, async () => {
+  test(`${name}: the sender of undecodable nonce points is blamed, and no partial signature is sent`, async () => {
     const outside = (point: Uint8Array): Uint8Array =>
       name === 'Ed25519'
         ? Uint8Array.of(
@@ -175,7 +175,7 @@ for (const { name, curve, made } of keys) {
     }
   });
 
-  test(`${name}: other nonce points for one signer name nobody, and no share leaves`, async () => {
+  test(`${name}: if one signer gets other nonce points, nobody is blamed and no partial signature is sent`, async () => {
     const { outcomes, released } = await session(withNonces((list) => list.toReversed(), ['bob']));
     assertNobodyNamed(outcomes, /nonces/);
     assert.equal(released.size, 0);
@@ -197,7 +197,7 @@ for (const { name, curve, made } of keys) {
     }
   });
 
-  /** A session in which all signers store their shares, and none leaves. */
+  /** A session in which all signers store their partial signatures, and none is sent. */
   async function cutOff(items: readonly SchnorrItem[]): Promise<ReadonlyMap<PartyName, StoredSchnorrItem[]>> {
     const stored = new Map<PartyName, StoredSchnorrItem[]>();
     const intercept: Intercept = (from, _to, bytes) => {

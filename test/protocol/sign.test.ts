@@ -138,7 +138,7 @@ async function signing(
   return { outcomes, partials: sent.filter((entry) => entry.endsWith('partial signature')) };
 }
 
-test('a party that sends two hellos gets no share of a signature', async () => {
+test('a party that sends two hellos gets no partial signature', async () => {
   const nonce = randomBytes(32);
   const { outcomes, partials } = await signing(
     (party, items) => signItemsAt(party, items, { gate: async () => {}, receivers: quorum }),
@@ -153,7 +153,7 @@ test('a party that sends two hellos gets no share of a signature', async () => {
     assert.match(errorAt(outcomes, party).code, /^(EQUIVOCATION|PEER_ABORTED)$/);
 });
 
-test('the caller records all items before any share leaves; if it cannot, nobody gets anything', async () => {
+test('the caller records all items before any partial signature is sent; if it cannot, none is sent', async () => {
   const called: PartyName[] = [];
   const { outcomes, partials } = await signing((party, items) =>
     signItemsAt(party, items, {
@@ -169,7 +169,7 @@ test('the caller records all items before any share leaves; if it cannot, nobody
   for (const party of ['bob', 'charlie']) assert.equal(errorAt(outcomes, party).code, 'FILE');
 });
 
-test('a session that fails while a party records its items leaves no doubt there: its share stays', async () => {
+test('a party whose session fails while it records its items sends nothing, and fails definitely', async () => {
   const told = new Set<PartyName>();
   const { outcomes, partials } = await signing(
     (party, items) =>
@@ -191,7 +191,7 @@ test('a session that fails while a party records its items leaves no doubt there
   assert.equal(errorAt(outcomes, 'bob').code, 'PEER_ABORTED');
 });
 
-test('undecided: a party gave out its share and heard no answer', async () => {
+test('the outcome is unknown if a party has sent its partial signature and gets no answer', async () => {
   const { outcomes } = await signing(
     (party, items) => signItemsAt(party, items, { gate: async () => {}, receivers: ['alice'] }),
     (from, _to, bytes) => {
@@ -221,7 +221,7 @@ test('undecided: a receiver that cannot sign itself, because others may; not und
   for (const receivers of [['alice', 'bob'], ['alice']]) {
     const { outcomes } = await signing(
       async (party, items) => {
-        // Charlie's share towards alice is missing.
+        // Charlie's partial signature for alice is missing.
         if (party.self !== 'charlie')
           return await signItemsAt(party, items, { gate: async () => {}, receivers });
         return await outcomeOf(signItemsAt(party, items, { gate: async () => {}, receivers }));
@@ -276,7 +276,7 @@ const altering = <M>(party: TestParty, name: string, change: (message: M) => M):
 type Partials = { readonly items: readonly Readonly<Record<'w' | 'u', bigint>>[] };
 const BY_CHARLIE = { cheats: ['charlie'] };
 
-test('a wrong share of any signature of a session is noticed, and no signature comes out', async () => {
+test('a wrong partial signature for any item of a session is detected, and no signature is returned', async () => {
   for (const name of ['P-256', 'secp256k1'] as const)
     for (const [b, part] of [
       [0, 'w'],
@@ -336,7 +336,7 @@ test('a session that fails before or during the verification on a worker thread 
     }
 });
 
-test('shares that add up to 0 are a peer’s fault, and no bug', async () => {
+test('partial signatures that add up to 0 are a peer’s fault, not a bug', async () => {
   const { curve } = new Key();
   const { outcomes } = await signing((party, items) => {
     // All are receivers here, and alice sees the sum as if the last signer had cancelled it.
@@ -357,7 +357,7 @@ test('shares that add up to 0 are a peer’s fault, and no bug', async () => {
   assert.match(errorAt(outcomes, 'alice').message, /the partial signatures add up to 0/);
 });
 
-test('a party is named that has another nonce point, and gets no share of a signature', async () => {
+test('a party that has another nonce point is blamed, and gets no partial signature', async () => {
   const { outcomes, partials } = await signing((party, items) => {
     const other = altering(party, 'ready', () => ({ nonces: randomBytes(32) }));
     return signItemsAt(party.self === 'charlie' ? other : party, items, {
@@ -393,7 +393,7 @@ test('a presignature signs only in its own quorum', async () => {
     assert.equal(errorAt(outcomes, self).message, 'a presignature was used with another quorum');
 });
 
-test('presignatures are wiped before the shares wait for their record', async () => {
+test('presignatures are wiped before the partial signatures wait for their audit record', async () => {
   const key = new Key();
   const items = itemsOf(key, 1);
   const outcomes = await runParties(quorum, async ({ self, session }) => {

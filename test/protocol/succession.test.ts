@@ -106,7 +106,7 @@ test('a resharing ends when a participant knows of a newer sharing', async () =>
   assert.match(refusalIn(outcomes).message, /it has a newer sharing, of epoch 3/);
 });
 
-test('the chain code and the past of a key outlast a resharing', async () => {
+test('a resharing keeps the chain code and the history of a key', async () => {
   const whole = makeSharing(old, { ...old.history!, onceWhole: true });
   const from = { ...succession, old: whole };
   const steps = { beforeDealing: async () => {}, note() {}, async store() {}, confirm() {} };

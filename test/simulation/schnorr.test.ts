@@ -92,7 +92,7 @@ describe('the simulation finds an injected bug:', () => {
     });
     await assertFound(
       /two shares with the same nonces/,
-      STORIES['the initiator is killed when a share leaves'],
+      STORIES['the initiator is killed when a partial signature is sent'],
     );
   });
 

@@ -63,7 +63,7 @@ describe('the simulation finds an injected bug:', () => {
     });
   };
 
-  finds('a rejection that is taken for an approval', /without approval/, 86, ({ mock }) => {
+  finds('a rejection that is treated as an approval', /without approval/, 86, ({ mock }) => {
     const { decide } = Approvers.prototype;
     mock.method(
       Approvers.prototype,
@@ -108,7 +108,7 @@ describe('the simulation finds an injected bug:', () => {
     mock.method(Recorder.prototype, 'synced', async () => {});
     await assertFound(
       /ended before \w+ signed|log of \w+ lacks/,
-      'a signer is killed when its share has arrived',
+      'a signer is killed when its partial signature has arrived',
     );
   });
 });
@@ -128,17 +128,17 @@ describe('a hand-written plan finds an injected bug:', () => {
       await assertFound(fault, story);
     });
   };
-  const unresumed = 'a rejection comes before the request is resumed, and its sender goes away';
-  const given = 'a rejection reaches a signer whose share has left, and not the initiator';
-  const unasked = 'a holder that was never asked hears of the cancellation, which an old image forgets';
-  const forgotten = 'an old image forgets the signature, and all holders are up';
-  const leaving = 'the initiator is killed when a share leaves';
+  const unresumed = 'a rejection arrives before the request is resumed, and its sender goes offline';
+  const given = 'a rejection reaches a signer that has sent its partial signature, but not the initiator';
+  const unasked = 'a holder that was never asked learns of a cancellation that an old disk image lacks';
+  const forgotten = 'an old disk image lacks the signature, and all holders are running';
+  const leaving = 'the initiator is killed when a partial signature is sent';
   const signed = 'the initiator is killed when it has the signature';
-  const away = 'a cancellation comes while a signer is away';
+  const away = 'a cancellation arrives while a signer is offline';
 
   for (const [what, fault, story] of [
-    ['a share after a rejection', /signs \w+ after its rejection/, unresumed],
-    ['a stored share that leaves again after a rejection', /sends a share/, given],
+    ['a partial signature that is sent after a rejection', /signs \w+ after its rejection/, unresumed],
+    ['a stored partial signature that is sent again after a rejection', /sends a share/, given],
   ] as const)
     test(what, async ({ mock }) => {
       const { add } = Statements.prototype;
@@ -152,52 +152,58 @@ describe('a hand-written plan finds an injected bug:', () => {
       await assertFound(fault, story);
     });
   finds(
-    'a share after a cancellation',
+    'a partial signature that is sent after a cancellation',
     /after its cancellation/,
     unasked,
     UnloggedCancellations.prototype,
     'add',
   );
-  finds('a second share on one disk', /gives two shares/, forgotten, BegunRequests.prototype, 'add');
+  finds(
+    'a second partial signature on one disk',
+    /gives two shares/,
+    forgotten,
+    BegunRequests.prototype,
+    'add',
+  );
   finds('a second signature', /has two signatures/, forgotten, PeerAnswers.prototype, 'recall');
   finds(
-    'a signature that is told to have failed',
+    'a successful signing that is reported as failed',
     /has its signature/,
-    'a link breaks when one of two receivers has the signature',
+    'a peer connection breaks when one of two receivers has the signature',
     Session.prototype,
     'onFailure',
   );
   finds(
     'a key that stays reserved',
     /cannot be used at the end|never ends|key reserved/,
-    'a refresh is cut off',
+    'a refresh is interrupted',
     KeyLock.prototype,
     'release',
   );
-  finds('an end that is not stored', /has no stored end/, leaving, DurableRequests.prototype, 'ended');
+  finds('a final state that is not stored', /has no stored end/, leaving, DurableRequests.prototype, 'ended');
   finds(
-    'a stored end that the log contradicts',
+    'a stored final state that the audit log contradicts',
     /in the journal of alice/,
     signed,
     DurableRequests.prototype,
     'ended',
   );
   finds(
-    'a lasting signing that a kill ends',
+    'a durable signing that fails because of a kill',
     /lasting request \w+ of alice is failed/,
     leaving,
     StoredPartials.prototype,
     'signingOf',
   );
   finds(
-    'a request that stays open in a log',
+    'a request that stays open in an audit log',
     /does not tell the end/,
     away,
     DormantRequests.prototype,
     'fail',
   );
   finds(
-    'a share that stays stored',
+    'a stored partial signature that is never erased',
     /still has a stored share/,
     leaving,
     StoredPartials.prototype,
@@ -215,7 +221,7 @@ describe('no invariant is violated when', () => {
 });
 
 test('a party keeps the latest cancellations of each peer, also across a restart', async () => {
-  const plan = STORIES['a refresh is cut off'];
+  const plan = STORIES['a refresh is interrupted'];
   const { machines, world } = new Run(plan, await disksOf(plan));
   const bob = machines.get('bob')!;
   const cancellations = async (): Promise<UnloggedCancellations> => {

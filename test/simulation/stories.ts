@@ -38,31 +38,31 @@ const story = (more: Partial<Plan>, ...steps: readonly Step[]): Plan => ({
 const SLOW_START = { hasPeople: true, resumeMillis: 2_000 };
 
 export const STORIES = {
-  'a holder that was never asked hears of the cancellation, which an old image forgets': story(
+  'a holder that was never asked learns of a cancellation that an old disk image lacks': story(
     { resumeMillis: 2_000 },
     kill('alice', 'request', 0, 100),
     kill('bob', 'end', 2_000, 90_000),
     stop('cancel', 'alice', 'opened', 1_000),
     kill('alice', 'end', 3_000, 100, { back: 'failed', part: 'disk' }),
   ),
-  'an old image forgets the signature, and its signer is back before another holder': story(
+  'an old disk image lacks the signature, and its signer restarts before another holder': story(
     {},
     kill('alice', 'done', 500, 100, { back: 'signing', part: 'disk' }),
     kill('bob', 'done', 500, 20_000),
     kill('carol', 'done', 500, 30_000),
   ),
-  'an old image forgets the signature, and all holders are up': story(
+  'an old disk image lacks the signature, and all holders are running': story(
     {},
     kill('alice', 'done', 500, 100, { back: 'signing', part: 'disk' }),
   ),
-  'a rejection comes before the request is resumed, and its sender goes away': story(
+  'a rejection arrives before the request is resumed, and its sender goes offline': story(
     SLOW_START,
     cut('bob', 'carol', 'request'),
     kill('alice', 'request', 50, 5_000),
     stop('reject', 'bob', 'request', 2_000),
     kill('bob', 'opened', 1_000, 90_000),
   ),
-  'a holder passes a rejection on before the request is resumed, and goes away': story(
+  'a holder relays a rejection before the request is resumed, and goes offline': story(
     { ...SLOW_START, parties: ['alice', 'bob', 'carol', 'dave'] },
     kill('alice', 'request', 50, 5_000),
     cut('bob', 'alice', 'request', 1_000),
@@ -70,32 +70,35 @@ export const STORIES = {
     stop('reject', 'bob', 'opened', 400),
     kill('carol', 'opened', 1_800, 90_000),
   ),
-  'a rejection comes before the request is resumed, which only the journal has': story(
+  'a rejection arrives before a request that is only in the journal is resumed': story(
     SLOW_START,
     kill('alice', 'request', 50, 5_000, { back: 'requested', part: 'log' }),
     stop('reject', 'bob', 'request', 2_000),
   ),
-  'a rejection reaches a signer whose share has left, and not the initiator': story(
+  'a rejection reaches a signer that has sent its partial signature, but not the initiator': story(
     { hasPeople: true },
     cut('alice', 'carol', 'begin'),
     kill('alice', 'signing', 0, 5_000),
     stop('reject', 'carol', 'signing', 2_000),
     kill('carol', 'signing', 4_000, 90_000),
   ),
-  'the initiator is killed when a share leaves': story({ threshold: 3 }, kill('alice', 'signing', 0, 1_000)),
+  'the initiator is killed when a partial signature is sent': story(
+    { threshold: 3 },
+    kill('alice', 'signing', 0, 1_000),
+  ),
   'the initiator is killed when it has the signature': story({}, kill('alice', 'done', 1_000, 1_000)),
-  'a cancellation comes while a signer is away': story(
+  'a cancellation arrives while a signer is offline': story(
     {},
     kill('bob', 'begin', 0, 5_000),
     stop('cancel', 'alice', 'begin', 2_000),
   ),
-  'a link breaks when one of two receivers has the signature': story({
+  'a peer connection breaks when one of two receivers has the signature': story({
     steps: [{ ...ASK, durableAfter: undefined, isForAll: true }, cut('alice', 'bob', 'done')],
   }),
-  'a signer is killed when its share has arrived': story({
+  'a signer is killed when its partial signature has arrived': story({
     steps: [{ ...ASK, durableAfter: undefined }, kill('bob', 'done', 0, 1_000)],
   }),
-  'a refresh is cut off': story({
+  'a refresh is interrupted': story({
     steps: [{ ...ASK, operation: 'refresh' }, kill('bob', 'begin', 0, 1_000)],
   }),
 } satisfies Record<string, Plan>;

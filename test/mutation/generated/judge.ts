@@ -1,6 +1,6 @@
 /**
- * The judge of generated mutants. It runs the tests that trigger a mutant, the most promising first, until
- * one fails.
+ * Decides whether a generated mutant is killed. Runs the tests that trigger the mutant, the most promising
+ * first, until one fails.
  */
 import { basename } from 'node:path';
 import { parse } from 'acorn';

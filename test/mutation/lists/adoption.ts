@@ -8,21 +8,25 @@ const VOUCHING = {
 };
 
 export const mutants: readonly Mutant[] = [
-  { name: 'one party vouches for an offered policy', edits: [['.length >= 2', '.length >= 1']], ...VOUCHING },
   {
-    name: 'a passkey that one party has seen is adopted',
+    name: 'an offered policy is accepted if only one party vouches for it',
+    edits: [['.length >= 2', '.length >= 1']],
+    ...VOUCHING,
+  },
+  {
+    name: 'a passkey that only one party has seen is adopted',
     edits: [['confirmedAt.length > 0', 'true']],
     ...VOUCHING,
   },
   {
-    name: 'all passkeys under one name are adopted',
+    name: "all passkeys under one approver's name are adopted",
     file: 'approvals/adoption',
     edits: [['ofOneName.length < 2', 'true']],
     test: 'approvals/adoption',
     named: 'if an approver has several new passkeys, selects only the one that the operator names',
   },
   {
-    name: 'an edit may leave a rule impossible',
+    name: 'an edit may make a rule impossible to satisfy',
     file: 'approvals/edits',
     edits: [['rule.approvals > eligibleCount', 'false']],
     test: 'approvals/edits',

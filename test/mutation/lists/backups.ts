@@ -17,7 +17,7 @@ export const mutants: readonly Mutant[] = [
     named: 'T is the first 30 different bytes',
   },
   {
-    name: 'info leaves out what the backup is of',
+    name: 'info leaves out the subject of the backup',
     file: 'protocol/backup/pve',
     edits: [['...subject,', '']],
     test: 'protocol/backup/pve',
@@ -52,14 +52,14 @@ export const mutants: readonly Mutant[] = [
     named: 'so that R is the identity',
   },
   {
-    name: 'any decrypted number is taken for the share',
+    name: 'any decrypted number is accepted as the share',
     file: 'protocol/backup/pve',
     edits: [['return curve.multiplyBase(x).equals(Q) ?', 'return true ?']],
     test: 'protocol/backup/pve',
     named: 'a cheat cannot garble exactly T',
   },
   {
-    name: 'public shares need not fit the public key',
+    name: 'public shares need not match the public key',
     file: 'protocol/backup/backup',
     edits: [['if (!isConsistent(curve, policy, publicKey, publicShares))', 'if (false)']],
     test: 'protocol/backup/backup-file',
@@ -94,7 +94,7 @@ export const mutants: readonly Mutant[] = [
     named: 'a backup of another key, party or share',
   },
   {
-    name: 'the key id is believed',
+    name: 'the key id is not recomputed',
     file: 'protocol/backup/backup-file',
     edits: [['if (!equalBytes(keyId, keyIdOf(curve, publicKey)))', 'if (false)']],
     test: 'protocol/backup/backup-file',
@@ -136,7 +136,7 @@ export const mutants: readonly Mutant[] = [
     named: 'an answer counts for its trustee',
   },
   {
-    name: 'backups of different sharings are joined',
+    name: 'backups of different sharings are combined',
     file: 'protocol/backup/whole-key',
     edits: [['checkOneSharing(subjects);', '']],
     test: 'protocol/backup/whole-key',
@@ -150,7 +150,7 @@ export const mutants: readonly Mutant[] = [
     named: 'the shares of a quorum give the private key',
   },
   {
-    name: 'a refresh goes on after its backup failed',
+    name: 'a refresh continues after its backup has failed',
     file: 'party/operations/refresh',
     edits: [['isRequired: true', 'isRequired: false']],
     test: 'daemon/keys/backups',

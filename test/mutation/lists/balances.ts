@@ -1,4 +1,4 @@
-/** Planted bugs in rules and summaries, which the comparison with a chain's balances must find. */
+/** Bugs in rules and summaries that the comparison with a chain's balances must find. */
 import type { Mutant } from '../mutant.js';
 
 const on = (
@@ -17,12 +17,12 @@ export const mutants: readonly Mutant[] = [
   ...on(
     'ethereum',
     [
-      'one attached wei makes a call a payment of ETH',
+      'one attached wei turns a call into a payment of ETH',
       'content/ethereum/listed-call',
       '...paymentFacts(payment),',
       "...(value > 0n && { asset: 'ETH', amount: coinAmount(value) }), ...paymentFacts(payment),",
     ],
-    ['transferFrom counts for its caller', 'content/ethereum/call', 'owner === account', 'true'],
+    ['transferFrom is attributed to its caller', 'content/ethereum/call', 'owner === account', 'true'],
     ['a rule for a token allows attached coin', 'approvals/limit-conditions', 'hasCoin(facts)', 'false'],
     [
       'only the first amount of a list counts',
@@ -30,24 +30,29 @@ export const mutants: readonly Mutant[] = [
       'decimal(sum(amounts),',
       'decimal(amounts[0],',
     ],
-    ['a batch names only its largest call', 'content/ethereum/call-summary', '...paying,', ''],
-    ['a cut summary keeps only its beginning', 'service/describe', 'read.gist &&', 'false &&'],
+    [
+      'the summary of a batch of calls names only the largest call',
+      'content/ethereum/call-summary',
+      '...paying,',
+      '',
+    ],
+    ['a truncated summary keeps only its beginning', 'service/describe', 'read.gist &&', 'false &&'],
   ),
   ...on(
     'solana',
-    ['rent is no fee', 'content/solana/costs', 'step.payer === own', 'false'],
+    ['rent does not count as a fee', 'content/solana/costs', 'step.payer === own', 'false'],
     [
-      'only the first recipient is judged',
+      'only the first recipient is evaluated',
       'content/solana/decode',
       'new Set(its.map(',
       'new Set(its.slice(0, 1).map(',
     ],
     [
-      'payments to one recipient do not add up',
+      'payments to one recipient are not added up',
       'content/outflows',
       'groupOf(each) + each.to.address',
       'each',
     ],
-    ['a mint passes for a wallet', 'content/solana/instructions', 'mint !== undefined', 'false'],
+    ['a mint is accepted as a wallet', 'content/solana/instructions', 'mint !== undefined', 'false'],
   ),
 ];

@@ -1,4 +1,4 @@
-/** The reader of one call, and the lists of contracts and chains. */
+/** The decoder of a single contract call, and the lists of contracts and chains. */
 import type { Mutant } from '../mutant.js';
 
 const ofCalls = (name: string, file: string, edit: readonly [string, string], named: string): Mutant => ({
@@ -33,91 +33,91 @@ export const mutants: readonly Mutant[] = [
     named: 'changing any byte of a payment, a function with units or a built-in function changes the',
   },
   ofCalls(
-    'calldata: trailing bytes are not grave',
+    'calldata: trailing bytes have no risk flag',
     'listed-call',
     ['decoded.rest.length > 0', 'false'],
     'shows undecodable bytes in full, and sets a risk flag',
   ),
   ofCalls(
-    'calldata: bytes are not grave',
+    'calldata: opaque bytes have no risk flag',
     'listed-call',
     ['decoded.leaves.some(isOpaque)', 'false'],
     'shows undecodable bytes in full, and sets a risk flag',
   ),
   ofCalls(
-    'calldata: a listed call is not grave',
+    'calldata: a listed call has no risk flag',
     'listed-call',
     [": ['calls'],", ': [],'],
     'shows every argument',
   ),
   ofCalls(
-    'calldata: several tokens count as the first',
+    'calldata: several tokens are all counted as the first',
     'listed-call',
     ['others.length > 0', 'false'],
     'a payroll',
   ),
   ofCalls(
-    'calldata: no payee meets every list',
+    'calldata: a call without recipients satisfies every allowlist',
     'listed-call',
     ['payees.length === 0 ? undefined : payees', 'payees'],
     'a payroll',
   ),
   ofCalls(
-    'calldata: a reference is not grave',
+    'calldata: a payment reference has no risk flag',
     'payment',
     ['reference === undefined ? [] : WITH_BYTES', '[]'],
     'a short text after a payment',
   ),
   ofCalls(
-    'calldata: bytes after a token payment are not grave',
+    'calldata: bytes after a token payment have no risk flag',
     'payment',
     ['rest.length === 0 ? [] : WITH_BYTES', '[]'],
     'a short text after a payment',
   ),
   ofCalls(
-    'calldata: a text without coin is a payment',
+    'calldata: a text without attached coin counts as a payment',
     'call',
     ['call.value === 0n ? undefined : ', ''],
     'a short text after a payment',
   ),
   ofCalls(
-    'calldata: any token is the wrapped coin',
+    'calldata: any token is treated as the wrapped coin',
     'built-in',
     ['return isNamed &&', 'return'],
     'the wrapped coin',
   ),
   ofCalls(
-    'calldata: every contract has the approve of a collection',
+    'calldata: the approve function of a collection is decoded at every contract',
     'built-in',
     ['isCollection || functions.length === 0', 'true'],
     "rejects approve and transferFrom of a vault's shares unless its entry lists them",
   ),
   ofCalls(
-    'calldata: a new contract is not grave',
+    'calldata: a deployment has no risk flag',
     'deployment',
     ["riskFlags: ['deployments']", 'riskFlags: []'],
     "a deployment shows the new contract's address, and the size and hash of its code",
   ),
   ofLists(
-    'catalog: two functions have one selector',
+    'catalog: two functions may have the same selector',
     'contract-list',
     ['other !== undefined', 'false'],
     'rejects two functions of a contract with the same selector',
   ),
   ofLists(
-    'catalog: a contract has a wrong checksum',
+    'catalog: a contract address may have a wrong checksum',
     'contract-list',
     ['hasWrongChecksum(address)', 'false'],
     'each contract must be listed once, with a correct checksum and a printable name',
   ),
   ofLists(
-    'catalog: a chain renames its coin',
+    'catalog: a built-in chain may rename its coin',
     'chain-list',
     ['builtIn !== coin', 'false'],
     'rejects a duplicate chain, a changed built-in coin, and a symbol with two meanings',
   ),
   ofLists(
-    'catalog: a token passes for the coin',
+    'catalog: a token may have the symbol of the coin',
     'chain-list',
     ['symbol.toLowerCase() === coins.get(chain)?.toLowerCase()', 'false'],
     'rejects a duplicate chain, a changed built-in coin, and a symbol with two meanings',

@@ -3,21 +3,21 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'the first of several parties is taken for this party',
+    name: 'the first of several matching parties is chosen as this party',
     file: 'cli/find-self',
     edits: [['found.length === 1', 'true']],
     test: 'cli/find-self',
     named: "one party's TLS key next to another party's state folder identifies no party",
   },
   {
-    name: 'the environment names one party, and the state folder of another is used',
+    name: 'the state folder of another party than the one in the environment is used',
     file: 'cli/find-self',
     edits: [['owner !== named', 'false']],
     test: 'cli/find-self',
     named: 'which must agree',
   },
   {
-    name: 'a new state folder with the name of another party gets this party',
+    name: "a new state folder with another party's name is assigned to this party",
     file: 'cli/find-self',
     edits: [['...namedByPaths(options, parties)', '']],
     test: 'cli/find-self',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     named: 'the old passphrase stays in force if a file is damaged, or is corrupted while being',
   },
   {
-    name: 'passphrase change: an opening does not complete it',
+    name: 'passphrase change: opening the store does not complete an interrupted change',
     file: 'storage/keystore/keystore',
     edits: [['await settleStaging(folder);', '']],
     test: 'storage/keystore/change-passphrase',

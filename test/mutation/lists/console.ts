@@ -1,4 +1,4 @@
-/** Who gets a session at the console, and what the page turns into letters and separators. */
+/** Who gets a console session, and how the page displays escape sequences and addresses. */
 import type { Mutant } from '../mutant.js';
 
 const SIGN_IN = { file: 'endpoints/console/sign-in', test: 'endpoints/console/sign-in' };
@@ -6,25 +6,25 @@ const SEGMENTS = { file: 'endpoints/console/page/segments', test: 'endpoints/con
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'a sign-in can be played again',
+    name: 'a sign-in can be replayed',
     ...SIGN_IN,
     edits: [['this.#used.set(person, issued);', '']],
     named: 'a challenge can be used for one sign-in, with a passkey of any algorithm',
   },
   {
-    name: 'a ticket never ends',
+    name: 'a ticket never expires',
     ...SIGN_IN,
     edits: [['|| this.#micros() >= issued + TICKET_MICROS', '']],
     named: 'a challenge expires after five minutes',
   },
   {
-    name: 'anybody can write a ticket',
+    name: 'anybody can forge a ticket',
     ...SIGN_IN,
     edits: [['!isOurs ||', '']],
     named: 'rejects a challenge that was issued before a restart',
   },
   {
-    name: 'another console can pass on a challenge',
+    name: 'another console can relay a challenge',
     ...SIGN_IN,
     edits: [['{ ...policy, consoles }', 'policy']],
     named: 'a signature is valid only for its own challenge, approver and console',
@@ -36,45 +36,45 @@ export const mutants: readonly Mutant[] = [
     named: 'a signature is valid only for its own challenge, approver and console',
   },
   {
-    name: 'a suspended person signs in',
+    name: 'a suspended approver can sign in',
     ...SIGN_IN,
     edits: [['&& !this.#context.isSuspended(person)', '']],
     named: 'an approver who is suspended, or whose passkey was removed, can neither sign in nor stay',
   },
   {
-    name: 'a session outlives its passkey',
+    name: 'a session stays valid after its passkey is removed',
     ...SIGN_IN,
     edits: [['&& key === passkey.key', '']],
     named: 'an approver who is suspended, or whose passkey was removed, can neither sign in nor stay',
   },
   {
-    name: 'one person pushes out the sessions of others',
+    name: 'one approver evicts the sessions of others',
     ...SIGN_IN,
     file: 'endpoints/console/sessions',
     edits: [['other.holder?.person === holder.person', 'true']],
     named: 'a new session evicts only sessions of the same approver, and sessions expire after twelve',
   },
   {
-    name: 'a suspension ends no session',
+    name: 'a suspension does not end a session',
     file: 'endpoints/console/server',
     edits: [['signIn.mayStay(holder)', 'true']],
     test: 'endpoints/console/team-sessions',
     named: 'lifting a suspension does not restore an ended session',
   },
   {
-    name: 'every escape becomes a letter',
+    name: 'every escape sequence is shown as a letter',
     ...SEGMENTS,
     edits: [['ORDINARY.test(letter) &&', '']],
     named: 'shows invisible characters, direction marks and look-alike letters as escapes',
   },
   {
-    name: 'an escape of the asker becomes a letter',
+    name: 'an escape sequence that the requester wrote is shown as a letter',
     ...SEGMENTS,
     edits: [['isSpelt ? undefined :', '']],
     named: 'a text with a literal escape sequence gets a different summary from the text with the',
   },
   {
-    name: 'an address in quoted text gets groups',
+    name: 'an address in quoted text is formatted like a decoded address',
     ...SEGMENTS,
     edits: [['!isQuoted(from)', 'true']],
     named: 'only the decoder can mark an address as being on an allowlist',

@@ -1,4 +1,4 @@
-/** Key generation, import, set-up and proofs of shares (docs/security/protocol.md §5, §6, §9). */
+/** Key generation, import, pairwise setup and proofs of shares (docs/security/protocol.md §5, §6, §9). */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
     named: 'no proof at all',
   },
   {
-    name: 'one party chooses the chain code',
+    name: 'one party can choose the chain code',
     file: 'protocol/dealing',
     edits: [['byte ^ rid[k]', 'byte | rid[k]']],
     test: 'protocol/known-answers/program',
@@ -80,14 +80,14 @@ export const mutants: readonly Mutant[] = [
     named: '2 of 3: the shares are on a line',
   },
   {
-    name: 'consistency ignores redundant public shares',
+    name: 'the consistency check ignores redundant public shares',
     file: 'crypto/access/sharing',
     edits: [['differences.every((difference) => difference.isIdentity)', 'true']],
     test: 'crypto/access/sharing',
     named: 'a changed X or X_j is noticed',
   },
   {
-    name: 'consistency ignores the public key',
+    name: 'the consistency check ignores the public key',
     file: 'crypto/access/sharing',
     edits: [['publicValue(policy)?.equals(X) ?? false', 'publicValue(policy) !== undefined']],
     test: 'crypto/access/sharing',
@@ -108,42 +108,42 @@ export const mutants: readonly Mutant[] = [
     named: 'an imported key',
   },
   {
-    name: 'shid without the policy',
+    name: 'shid leaves out the signing policy',
     file: 'protocol/key-share',
     edits: [['policyBytes(policy),', '']],
     test: 'protocol/known-answers/program',
     named: 'the program gives the known answers',
   },
   {
-    name: 'shid without the public shares',
+    name: 'shid leaves out the public shares',
     file: 'protocol/key-share',
     edits: [['parties.map((party) => publicShares.get(party).toBytes()),', '']],
     test: 'protocol/known-answers/program',
     named: 'the program gives the known answers',
   },
   {
-    name: 'shid without the epoch',
+    name: 'shid leaves out the epoch',
     file: 'protocol/key-share',
     edits: [['BigInt(epoch),', '']],
     test: 'protocol/known-answers/program',
     named: 'the program gives the known answers',
   },
   {
-    name: 'shid without the chain code',
+    name: 'shid leaves out the chain code',
     file: 'protocol/key-share',
     edits: [['history.chainCode,', '']],
     test: 'protocol/known-answers/program',
     named: 'the program gives the known answers',
   },
   {
-    name: 'a share need not fit its public share',
+    name: 'a share need not match its public share',
     file: 'protocol/key-share',
     edits: [['isShareOf(expected, x)', 'true']],
     test: 'protocol/share-proof',
     named: 'a share that does not fit',
   },
   {
-    name: 'a key is completed that only some hold',
+    name: 'a key is completed although only some parties hold it',
     file: 'protocol/pending',
     edits: [['[ownHeld, ...held.values()].every(', '[ownHeld, ...held.values()].some(']],
     test: 'protocol/share-proof',
@@ -164,7 +164,7 @@ export const mutants: readonly Mutant[] = [
     named: 'the program gives the known answers',
   },
   {
-    name: 'one party chooses the seed',
+    name: 'one party can choose the seed',
     file: 'protocol/setup',
     edits: [['[run.sid, ...ordered]', '[run.sid, ordered[0]]']],
     test: 'protocol/known-answers/program',
@@ -178,11 +178,11 @@ export const mutants: readonly Mutant[] = [
     named: 'the program gives the known answers',
   },
   {
-    name: 'the proof for a set-up counts as one for the sharing',
+    name: 'the proof for a pairwise setup counts as a proof for the sharing',
     file: 'protocol/setup',
     edits: [["'setup', share, made, store)", "'holding', share, made, store)"]],
     test: 'protocol/setup',
-    named: 'the proofs that confirm a set-up',
+    named: 'the proofs that confirm a pairwise setup',
   },
   {
     name: 'confirmed sharings are not compared',
@@ -220,14 +220,14 @@ export const mutants: readonly Mutant[] = [
     named: 'the program gives the known answers',
   },
   {
-    name: 'a party confirms before it has stored',
+    name: 'a party confirms before it has stored the result',
     file: 'protocol/share-proof',
     edits: [['await store?.(made);', 'void store?.(made).catch(() => {});']],
     test: 'protocol/share-proof',
     named: 'a party that cannot store',
   },
   {
-    name: 'a confirmation may have further proofs',
+    name: 'a confirmation may have extra proofs',
     file: 'protocol/share-proof',
     edits: [['proofs.length === parties.length', 'proofs.length >= parties.length']],
     test: 'protocol/share-proof',

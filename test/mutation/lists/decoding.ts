@@ -1,4 +1,4 @@
-/** What programs, clients and `audit verify` make of grave readings, inner calls and paths. */
+/** How hooks, clients and `audit verify` treat high-risk messages, inner calls and derivation paths. */
 import type { Mutant } from '../mutant.js';
 
 const ofPrograms = { file: 'daemon/approvals/approval', test: 'daemon/approvals/approval' };
@@ -11,33 +11,33 @@ const ofVerify = {
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'programs approve grave readings',
+    name: 'hooks approve high-risk messages',
     ...ofPrograms,
     edits: [['unlistedFlags.length === 0', 'true']],
     named: 'a hook and "auto" can approve a high-risk message only if approveAlso lists all its risk',
   },
   {
-    name: 'every program gets all facts',
+    name: 'every hook gets all decoded fields',
     ...ofPrograms,
     edits: [['knowsRiskFlags ?', 'true ?']],
     named: 'a hook gets only the basic decoded fields unless approveAlso lists a risk flag',
   },
   {
-    name: 'a client signs at any path',
+    name: 'a client can sign at any path',
     ...ofClients,
     file: 'service/handle-request',
     edits: [['requester.checkRead?.(request.messages);', '']],
     named: 'a client can sign only at its allowed paths, also in a durable request',
   },
   {
-    name: 'a client sends change to any path',
+    name: 'a client can send change to any path',
     ...ofClients,
     file: 'service/clients/paths',
     edits: [['const path of change', 'const path of []']],
     named: "every input and change output of a PSBT must be at one of the client's paths",
   },
   {
-    name: 'a client announces at any path',
+    name: 'a client can announce a message at any path',
     ...ofClients,
     file: 'service/clients/session',
     edits: [['checkPaths(this.client, [read]);', '']],
@@ -51,36 +51,36 @@ export const mutants: readonly Mutant[] = [
     named: 'its own public keys',
   },
   {
-    name: 'a client approves at any path',
+    name: 'a client can approve at any path',
     ...ofClients,
     file: 'service/clients/permissions',
     edits: [['checkPaths(client, valid.messages);', '']],
     named: 'approves only',
   },
   {
-    name: 'a client approves grave readings',
+    name: 'a client can approve high-risk messages',
     ...ofClients,
     file: 'service/clients/permissions',
     edits: [['why !== undefined', 'false']],
     named: 'approves only',
   },
   {
-    name: 'verify lets each rule take every call',
+    name: 'audit verify lets every rule match every call',
     ...ofVerify,
     edits: [['refusals(rule, [part]).length === 0', 'true']],
   },
   {
-    name: 'verify lets a rule without allow share a request',
+    name: 'audit verify lets a rule without allow cover part of a request',
     ...ofVerify,
     edits: [['allow === undefined', 'false']],
   },
   {
-    name: 'verify judges arguments that had no room',
+    name: 'audit verify evaluates arguments that were too large to record',
     ...ofVerify,
     edits: [["&& field !== 'arguments'", '']],
   },
   {
-    name: 'verify judges nothing where only arguments had no room',
+    name: 'audit verify evaluates nothing if only the arguments were too large to record',
     ...ofVerify,
     edits: [['read.onlyArguments === true', 'false']],
   },

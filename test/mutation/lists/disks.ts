@@ -3,14 +3,14 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'zeros before the last write are cut off',
+    name: 'zero bytes before the last write are truncated',
     file: 'storage/audit/log',
     edits: [['return hashes.includes(before)', 'return true']],
     test: 'storage/audit/log',
     named: 'repairs zero bytes in the last write, but treats earlier zero bytes as damage',
   },
   {
-    name: 'a host name proves that the holder of a lock has ended',
+    name: 'a matching host name proves that the holder of a lock has exited',
     file: 'storage/keystore/lock',
     edits: [['isSameHost && holder.version === undefined', 'isSameHost']],
     test: 'storage/keystore/lock',

@@ -3,28 +3,28 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'a name stands for an uninvited passkey',
+    name: "an approver's name selects an uninvited passkey",
     file: 'approvals/adoption',
     edits: [['ofOneName.every(({ invited }) => invited)', 'true']],
     test: 'approvals/adoption',
     named: 'an uninvited passkey',
   },
   {
-    name: 'a later draft takes invited passkeys',
+    name: 'a later draft adopts invited passkeys automatically',
     file: 'approvals/adoption',
     edits: [['approvers.length > 0', 'false']],
     test: 'approvals/adoption',
     named: 'only the first approvers',
   },
   {
-    name: 'the first draft takes doubtful passkeys',
+    name: 'the first draft adopts ambiguous passkeys',
     file: 'approvals/adoption',
     edits: [['isUnambiguous(confirmedOf(each.person, enrolments))', 'true']],
     test: 'approvals/adoption',
     named: 'only the first approvers',
   },
   {
-    name: 'one invitation is enough',
+    name: 'an invitation at one party is enough',
     file: 'approvals/enrolments',
     edits: [['invited && earlier.invited', 'invited']],
     test: 'approvals/enrolments',
@@ -38,7 +38,7 @@ export const mutants: readonly Mutant[] = [
     named: 'a file of version 2',
   },
   {
-    name: 'uninvited passkeys push out invited ones',
+    name: 'uninvited passkeys evict invited ones',
     file: 'approvals/enrolments',
     edits: [['Math.max(uninvited, 0)', '0']],
     test: 'approvals/enrolments',
@@ -73,14 +73,14 @@ export const mutants: readonly Mutant[] = [
     named: 'that an operator rejects',
   },
   {
-    name: 'a signed-in approver enrols under any name',
+    name: 'a signed-in approver can enrol under any name',
     file: 'endpoints/console/invitations',
     edits: [['checkOwnName(person, signedInApprover);', '']],
     test: 'cli/new-passkeys',
     named: 'under another name',
   },
   {
-    name: 'a session counts as an invitation for an approver',
+    name: 'a console session counts as an invitation for an existing approver',
     file: 'endpoints/console/invitations',
     edits: [['!policyOf(policyApprovals).people.has(person)', 'true']],
     test: 'cli/new-passkeys',

@@ -5,7 +5,7 @@ const test = 'daemon/keys/epochs';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: "one peer's claim stops this party's signatures",
+    name: "one peer's claim stops this party from signing",
     file: 'daemon/keys/epochs',
     edits: [['if (isSatisfied(', 'if (false && isSatisfied(']],
     test,

@@ -1,7 +1,9 @@
-/** A freeze stops shares, reaches all holders, and is lifted only by those who may. */
+/** A freeze stops partial signatures, reaches all holders, and can be lifted only with authorisation. */
 import type { Edit, Mutant } from '../mutant.js';
 
-/** The mutants that one test file kills: name, file, edit, and the test that must fail. */
+/**
+ * Returns the mutants that one test file kills. A row has the name, file, edit, and the test that must fail.
+ */
 const of = (test: string, rows: readonly (readonly [string, string, Edit, string])[]): Mutant[] =>
   rows.map(([name, file, edit, named]) => ({
     name,
@@ -14,13 +16,13 @@ const of = (test: string, rows: readonly (readonly [string, string, Edit, string
 export const mutants: readonly Mutant[] = [
   ...of('operator', [
     [
-      'a frozen party takes requests',
+      'a frozen party accepts requests',
       'party/operations/sign',
       ['checkUnfrozen(party.store, keyId);', ';'],
       'a frozen party signs nothing',
     ],
     [
-      'a running request gives out its share',
+      'a running request releases its partial signature despite a freeze',
       'daemon/requests/gate',
       ['checkUnfrozen(store, signing.keyId);', ';'],
       'a freeze stops a running request with a ready presignature at the gate',
@@ -32,7 +34,7 @@ export const mutants: readonly Mutant[] = [
       'all parties show the freeze and who can still sign, and initiators avoid the frozen party',
     ],
     [
-      'a lifting holds that is not stored',
+      'a lifting takes effect although it could not be stored',
       'party/freezes/freezer',
       ['freezes.setByOperator(key, since);', ''],
       'the key stays frozen if the disk fails',
@@ -52,13 +54,13 @@ export const mutants: readonly Mutant[] = [
       'only approvers can lift a freeze, even in the approval mode "auto"',
     ],
     [
-      'a minority lifts',
+      'a minority can lift a freeze',
       'party/operations/unfreeze',
       ['checkMajority(parties, party);', ''],
       'an unfreeze needs a majority of the parties, and must identify a single freeze',
     ],
     [
-      'audit verify takes any lifting',
+      'audit verify accepts any lifting',
       'approvals/recorded-freezes',
       ['return isAllowed ?', 'return true ?'],
       'audit verify checks freezes',
@@ -66,7 +68,7 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('resharing', [
     [
-      'one holder lifts a freeze at new holders',
+      'one holder can lift a freeze at new holders',
       'party/freezes/carry',
       ['isSatisfied(policy, new Set(parties))', 'true'],
       "a new holder stores the approvers' freezes before its share, and knows which were lifted",
@@ -78,7 +80,7 @@ export const mutants: readonly Mutant[] = [
       "a new holder stores the approvers' freezes before its share, and knows which were lifted",
     ],
     [
-      "a resharing gets around an operator's freeze",
+      "a resharing bypasses an operator's freeze",
       'party/operations/reshare',
       ['checkResharing(store, asked);', ''],
       'a party that its operator has frozen refuses a resharing that would bypass the freeze',

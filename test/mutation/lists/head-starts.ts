@@ -1,4 +1,4 @@
-// A signing that begins before its approvals, and batches of presignatures side by side.
+/** Head starts (a signing that begins before its approvals), and concurrent batches of presignatures. */
 import type { Mutant } from '../mutant.js';
 
 const early = { test: 'simulation/head-start' };
@@ -6,14 +6,14 @@ const rushes = { test: 'simulation/rushes', file: 'daemon/presignatures/refiller
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'a head start goes on without the approvals',
+    name: 'a head start continues without the approvals',
     file: 'daemon/requests/head-start',
     edits: [['until(() => this.#running !== undefined', 'until(() => true']],
     named: 'a hello is not an approval: the initiator creates no partial signature until all peers',
     ...early,
   },
   {
-    name: 'a head start holds the key while a peer thinks',
+    name: 'a head start holds the key while a peer is deciding',
     file: 'daemon/requests/head-start',
     edits: [['clock.after(HEAD_START_MILLIS,', 'clock.after(60_000,']],
     named: 'a hello is not an approval: the initiator creates no partial signature until all peers',
@@ -27,7 +27,7 @@ export const mutants: readonly Mutant[] = [
     ...early,
   },
   {
-    name: 'a hello tells of a decision that is not on the disk',
+    name: 'a hello reveals a decision that is not on disk yet',
     file: 'daemon/requests/peer-attempts',
     edits: [['await synced();', '']],
     named: 'a peer sends no hello before its decision is on disk',
@@ -48,13 +48,13 @@ export const mutants: readonly Mutant[] = [
     ...early,
   },
   {
-    name: 'a peer has any number of batches made at a time',
+    name: 'a peer can have any number of batches created at a time',
     edits: [['.indexOf(batch) < MAX_PIPELINE_DEPTH', '.includes(batch)']],
     named: 'limits the number of concurrent batches per peer, however many the peer asks for',
     ...rushes,
   },
   {
-    name: 'two batches of one name are made side by side',
+    name: 'two batches with the same id are created concurrently',
     edits: [['other.id === batch.id', 'false']],
     named: 'limits the number of concurrent batches per peer, however many the peer asks for',
     ...rushes,

@@ -1,4 +1,4 @@
-/** The history, its CSV, and what a daemon keeps of people's decisions. */
+/** The history, its CSV export, and what a daemon stores about the decisions of approvers. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
@@ -17,21 +17,21 @@ export const mutants: readonly Mutant[] = [
     named: 'escapes CSV cells that a spreadsheet would evaluate or round',
   },
   {
-    name: 'a daemon prints notes although facts are off',
+    name: 'a daemon prints notes although decoded fields are turned off',
     file: 'daemon/assemble',
     edits: [['{ ...event, note: undefined }', 'event']],
     test: 'daemon/recorded-facts',
     named: 'each party records notes and decoded fields only if its settings say so, even without an',
   },
   {
-    name: 'a line is written before its record is on the disk',
+    name: 'a line is written before its audit record is on disk',
     file: 'storage/history/from-logs',
     edits: [['record.n > last', 'false']],
     test: 'storage/history/writing',
     named: 'writes no line before its audit record is on the disk',
   },
   {
-    name: 'a search by payee hides that facts are missing',
+    name: 'a search by recipient hides that decoded fields are missing',
     file: 'storage/history/search',
     edits: [['line.lacksFacts && !line.hasAllPayees', 'false']],
     test: 'storage/history/search',
@@ -52,14 +52,14 @@ export const mutants: readonly Mutant[] = [
     named: 'remembers only the newest rejected messages, separately for each key',
   },
   {
-    name: 'the ledger takes invalid logs',
+    name: 'the ledger accepts invalid logs',
     file: 'cli/history-merge',
     edits: [['problems[0] !== undefined', 'false']],
     test: 'cli/history-merge',
     named: 'changed logs',
   },
   {
-    name: 'the ledger takes logs of another cluster',
+    name: 'the ledger accepts logs of another cluster',
     file: 'cli/history-merge',
     edits: [['cluster.check();', '']],
     test: 'cli/history-merge',

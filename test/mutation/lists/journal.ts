@@ -1,7 +1,7 @@
-/** The journal, and what relies on it at the endpoints: the guard against replays, and webhooks. */
+/** The journal, and the parts of the endpoints that rely on it: replay protection and webhooks. */
 import type { Edit, Mutant } from '../mutant.js';
 
-/** Makes mutants that a test in the file `test` kills. */
+/** Returns a function that creates mutants which a test in the file `test` kills. */
 const killedIn =
   (test: string) =>
   (name: string, file: string, edit: Edit, named: string): Mutant => ({
@@ -36,7 +36,7 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   stored(
-    'damage is cut off like a torn write',
+    'damage is truncated like a torn write',
     SEGMENT,
     ['this.#isTorn(offset)', 'true'],
     'detects a change of any byte, and does not truncate the file because of it',
@@ -49,7 +49,7 @@ export const mutants: readonly Mutant[] = [
     'a file that is missing',
   ),
   crashed(
-    'a compaction drops values whose successors are not durable',
+    'a compaction drops values whose replacements are not durable',
     FILES,
     ['this.sync(); this.#guarded(() => { staged', 'this.#guarded(() => { staged'],
     'a compaction drops an old value only after its replacement is durable',
@@ -61,19 +61,19 @@ export const mutants: readonly Mutant[] = [
     'a power failure at any write loses nothing that was synced, and restores no deleted value',
   ),
   ordered(
-    'a record that is made during a sync overtakes its put',
+    'an audit record that is added during a sync overtakes its journal write',
     'storage/files/append',
     ['() => { }, count)', '() => { })'],
     'an audit record is written only after earlier journal writes, even if it is added during',
   ),
   ordered(
-    'a sync at once leaves out the journal',
+    'a blocking sync leaves out the journal',
     'daemon/recorder',
     ['this.#syncJournal();', ''],
     'a blocking sync writes the journal first, even during a background sync',
   ),
   ordered(
-    'a new file of the log overtakes the journal',
+    'a new log file is started before the journal is written',
     'storage/audit/log',
     ['beforeWriting?.();', ''],
     'the journal is written before the audit log starts a new file',
@@ -85,19 +85,19 @@ export const mutants: readonly Mutant[] = [
     'a captured request is not signed again',
   ),
   replayed(
-    'a captured retry is a new request',
+    'a replayed retry counts as a new request',
     GUARD,
     ['second.uses.set(name, request?.id)', 'second.uses.set(name, undefined)'],
     ': a replayed retry is not signed after the first result has been forgotten',
   ),
   replayed(
-    'an answer leaves before its second is stored',
+    'a response is sent before the record that prevents its replay is stored',
     GUARD,
     ['await second.stored;', ''],
     'a call that created no request is evaluated again, and no response is sent before its',
   ),
   posted(
-    'an end is posted before it is on the disk',
+    'a result is posted before it is on disk',
     'endpoints/webhooks/webhooks',
     ['await context.synced();', ''],
     "a result is posted only once it is on disk, with a signature that only the client's own",
@@ -109,13 +109,13 @@ export const mutants: readonly Mutant[] = [
     "a webhook's secret is reloaded from the store, and wiped when its client is removed or",
   ),
   posted(
-    'any certificate of a receiver will do',
+    'any certificate of a receiver is accepted',
     'endpoints/webhooks/post',
     ['rejectUnauthorized: true', 'rejectUnauthorized: false'],
     'a TLS receiver needs a certificate for its host name from a trusted or configured CA',
   ),
   posted(
-    'results go to other machines without TLS',
+    'results are posted to other machines without TLS',
     WEBHOOK,
     ["url.protocol === 'http:' &&", 'false &&'],
     'a webhook URL must use https, or http to a loopback address',

@@ -1,6 +1,6 @@
 /**
- * The endpoint for Ethereum's tools: who may call, what is refused, the node, and that a payment is made
- * once.
+ * The JSON-RPC endpoint for Ethereum tools: authentication, refused calls, the node, and the checks that a
+ * payment is made only once.
  */
 import type { Edit, Mutant } from '../mutant.js';
 
@@ -30,25 +30,25 @@ const [ENDPOINT, SERVICE] = ['endpoints/http/ethereum', 'service/ethereum'];
 
 export const mutants: readonly Mutant[] = [
   call(
-    'any secret is that of a client',
+    'any secret authenticates a client',
     'service/clients/clients',
     ['equalBytes(client.secret, secret)', 'true'],
     'a client authenticates with Bearer or Basic, and only over TLS',
   ),
   call(
-    'a secret is taken without TLS',
+    'a secret is accepted without TLS',
     'endpoints/http/authenticate',
     ['if (!isSecure)', 'if (false)'],
     'a client authenticates with Bearer or Basic, and only over TLS',
   ),
   call(
-    'a message is for any chain',
+    'a message may be for any chain',
     `${ENDPOINT}/parameters`,
     ['named !== BigInt(chain)', 'false'],
     'typed data may be an object or a string, loses no digits, and must be for the chain of',
   ),
   call(
-    'an unknown field is dropped',
+    'an unknown field is ignored',
     `${ENDPOINT}/parameters`,
     ['if (unknown !== undefined)', 'if (false)'],
     'an unknown or contradictory field',
@@ -60,49 +60,49 @@ export const mutants: readonly Mutant[] = [
     'an unknown or contradictory field',
   ),
   call(
-    'any method reaches the node',
+    'any method is forwarded to the node',
     `${ENDPOINT}/methods`,
     ['!FORWARDED_METHODS.includes(method)', 'false'],
     'forwards only read-only methods to the node, with their parameters unchanged',
   ),
   call(
-    'any client uses the node',
+    'any client can use the node',
     `${ENDPOINT}/methods`,
     ['keysOf(caller.session);', '[];'],
     'a client can sign only its own message types, and can use the node only if it signs for',
   ),
   call(
-    'the node serves any chain',
+    'the node may be on any chain',
     `${ENDPOINT}/node`,
     ['chain !== BigInt(this.chain)', 'false'],
     "checks a node's chain id, limits response size and time, and follows no redirects",
   ),
   call(
-    'an answer of the node has any size',
+    'a response of the node may have any size',
     `${ENDPOINT}/node`,
     ['body.length + chunk.length > MAX_ANSWER_BYTES', 'false'],
     "checks a node's chain id, limits response size and time, and follows no redirects",
   ),
   call(
-    'the key of the node reaches clients',
+    "the node's API key reaches clients",
     `${ENDPOINT}/node`,
     ["rest.replaceAll(secret, '...')", 'rest'],
     "passes a node's error to the client with its data, but without the API key from the",
   ),
   payment(
-    'a caller that has gone counts as told',
+    'a result counts as delivered although its caller has disconnected',
     ENDPOINT,
     ['!untilDisconnect.signal.aborted && socket.writable', 'true'],
     'a finished payment in a batch does not count as delivered if the caller disconnects',
   ),
   payment(
-    'an end that nobody has got answers no call',
+    'an undelivered result is not returned to the next equal call',
     `${SERVICE}/retries`,
     ['hash !== undefined || !this.#isOver(ended + UNDELIVERED_MILLIS)', 'false'],
     'a payment continues without its caller, the next equal call gets its hash, and the one',
   ),
   payment(
-    'a second equal payment is the first',
+    'a second equal payment is treated as a retry of the first',
     `${SERVICE}/retries`,
     [": nonceIs === 'given'", ': true'],
     'a payment continues without its caller, the next equal call gets its hash, and the one',
@@ -114,7 +114,7 @@ export const mutants: readonly Mutant[] = [
     'fills in a missing nonce, gas and fees, and keeps the values that the client gives',
   ),
   payment(
-    'an open payment holds no nonce',
+    'an open payment does not reserve its nonce',
     `${SERVICE}/nonces`,
     ['if (holdsNonce(each))', 'if (holdsNonce(each) && !isOpen(each))'],
     'concurrent payments get different nonces, in whatever order they are approved',
@@ -126,13 +126,13 @@ export const mutants: readonly Mutant[] = [
     'the original request id still cancels a payment after it was moved twice',
   ),
   payment(
-    'a cancellation falls between a request and its successor',
+    'a cancellation is lost between a request and its successor',
     'service/successors',
     ['order: `end ', 'order: Math.random() + `end '],
     'a payment that is cancelled while it is being moved stays cancelled',
   ),
   outbox(
-    'outbox: any attempt can be refused',
+    'outbox: a refusal of any attempt counts as definite',
     `${SERVICE}/outbox`,
     ['isFirst && isDefinite', 'isDefinite'],
     'only on the first attempt',
@@ -144,7 +144,7 @@ export const mutants: readonly Mutant[] = [
     'only on the first attempt',
   ),
   outbox(
-    'outbox: a frozen key sends',
+    'outbox: the transactions of a frozen key are sent',
     `${SERVICE}/outbox`,
     ['frozen !== undefined', 'false'],
     'a freeze pauses',
@@ -156,43 +156,43 @@ export const mutants: readonly Mutant[] = [
     'a transaction becomes replaced only once the other transaction with its nonce is found',
   ),
   outbox(
-    'outbox: bytes that have left are withdrawn',
+    'outbox: a transaction that was already sent can be withdrawn',
     `${SERVICE}/transaction-store`,
     ['!tracked.head.offered', 'true'],
     'cancelling after a send attempt stops further sending, and leaves the outcome unknown',
   ),
   outbox(
-    'outbox: a start sends before it hears of a freeze',
+    'outbox: after a restart, transactions are sent before peers can report a freeze',
     `${SERVICE}/outbox`,
     ['this.#ticks >= START_TICKS', 'true'],
     'after a restart, peers get time to report a freeze before anything is sent',
   ),
   repeat(
-    'a late answer counts as received',
+    'a late response counts as received',
     `${SERVICE}/retries`,
     ['millis > PROMPT_MILLIS', 'false'],
     "a payment's response counts as late if the response to its batch is late",
   ),
   repeat(
-    'any client confirms a hash',
+    'any client can confirm that a hash was received',
     `${SERVICE}/retries`,
     ['each.head.owner === owner', 'true'],
     'a late response counts as received once the client calls … with its hash',
   ),
   repeat(
-    'a retry with other gas is a second payment',
+    'a retry with other gas values is a second payment',
     `${SERVICE}/retries`,
     ['arrived - last.arrived > PROMPT_MILLIS', 'false'],
     'a retry with new gas and fee estimates is not a new payment',
   ),
   repeat(
-    'the pending nonce skips a given nonce',
+    'the pending nonce skips an explicit nonce',
     `${SERVICE}/transactions`,
     ["head.nonceIs !== 'given' || head.state !== undefined", 'true'],
     'the pending nonce skips',
   ),
   repeat(
-    "a given nonce replaces another client's payment",
+    "an explicit nonce replaces another client's payment",
     `${SERVICE}/nonces`,
     ['holder.head.owner !== owner', 'false'],
     "an explicit nonce can replace another client's payment only as a speed-up or a",
@@ -210,7 +210,7 @@ export const mutants: readonly Mutant[] = [
     'is refused while another payment has its nonce',
   ),
   outbox(
-    'outbox: the retry of a refused transaction takes any nonce',
+    'outbox: the retry of a refused transaction may get any nonce',
     `${SERVICE}/retries`,
     ['isRefusedButMayBeMined(last) ?', 'false ?'],
     'the retry of a refused transaction reuses its nonce, and the next equal call is a new',
@@ -228,7 +228,7 @@ export const mutants: readonly Mutant[] = [
     'after many refusals',
   ),
   repeat(
-    'a rerun passes its request, whose nonce another payment has too',
+    'a rerun misses its request if another payment has the same nonce',
     `${SERVICE}/retries`,
     ['isShared(each) ||', 'false ||'],
     "a rerun does not pay again with the next nonce when another payment shares the original's",
@@ -252,31 +252,31 @@ export const mutants: readonly Mutant[] = [
     'a waiting cancellation',
   ),
   inner(
-    'any contract reports a failure',
+    'a failure event of any contract counts',
     `${SERVICE}/inner-failure`,
     ['address === contract', 'true'],
     'recognises the events of each Safe version, and counts only those about the payment',
   ),
   inner(
-    'a failure inside a Safe is mined',
+    'a payment that fails inside a Safe is reported as mined',
     `${SERVICE}/outbox`,
     ['signed !== undefined && (await', 'false && (await'],
     'a payment that fails in a Safe is reported as reverted, whether an owner or a module sent',
   ),
   limit(
-    'a node gets calls during its pause',
+    'a node is called during its rate limit pause',
     `${ENDPOINT}/node`,
     ['status === 429', 'false'],
     'every form of rate limit response starts a pause',
   ),
   repeat(
-    'a hang-up that came with the call is not seen',
+    'a disconnect that arrives together with the call is not noticed',
     ENDPOINT,
     ['whenTold.length > 0', 'false'],
     'a hash does not count as received if the caller disconnected before the daemon read its',
   ),
   rejection(
-    'a successor inherits no rejection',
+    'a successor does not inherit a rejection',
     'daemon/statements/decisions',
     ['asked?.facts.predecessors !== undefined', 'false'],
     'a late rejection of a predecessor',

@@ -1,9 +1,9 @@
-/** What a client can make and name through the endpoint for AWS's KMS. */
+/** Which keys a client can create and name through the AWS KMS endpoint. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'any client changes tags',
+    name: 'any client can change tags',
     file: 'endpoints/http/kms/labels',
     edits: [["checkPermission(session.client, 'keygen');", '']],
     test: 'endpoints/kms',
@@ -17,21 +17,21 @@ export const mutants: readonly Mutant[] = [
     named: 'a repeated CreateKey does not create a second key',
   },
   {
-    name: 'a client names a key that it was given',
+    name: 'a client can name a key that it did not create',
     file: 'service/clients/permissions',
     edits: [['!hasCreatedKey(client, keyId)', 'false']],
     test: 'endpoints/kms',
     named: 'a client creates a key, can name it only once, and signs with it',
   },
   {
-    name: 'a client renames its key',
+    name: 'a client can rename its key',
     file: 'service/clients/permissions',
     edits: [['attributes.name !== null', 'false']],
     test: 'endpoints/kms',
     named: 'a client creates a key, can name it only once, and signs with it',
   },
   {
-    name: 'a signed CreateKey is carried out again',
+    name: 'a signed CreateKey is executed again',
     file: 'endpoints/http/kms/retries',
     edits: [['await attempt.checkFresh()', 'await 0']],
     test: 'endpoints/kms',
@@ -45,14 +45,14 @@ export const mutants: readonly Mutant[] = [
     named: 'concurrent CreateKey calls each get their own key',
   },
   {
-    name: 'a call after a hang-up makes a second key',
+    name: 'a call after a disconnect creates a second key',
     file: 'endpoints/http/kms/retries',
     edits: [['socket.destroyed', 'false']],
     test: 'endpoints/kms',
     named: 'a client that has disconnected gets its key with the next call',
   },
   {
-    name: 'a date that is not signed counts',
+    name: 'an unsigned date is accepted',
     file: 'endpoints/http/authenticate',
     edits: [["['host', dateHeaderName,", "['host',"]],
     test: 'endpoints/kms',
@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
     named: 'after an interrupted keygen, a client gets the key only if it both started and completed',
   },
   {
-    name: 'the kinds of a client do not hold for the keys that it has made',
+    name: "a client's message types do not restrict the keys that it has created",
     file: 'service/clients/clients',
     edits: [['!client.limitsMade &&', '']],
     test: 'service/created-keys',

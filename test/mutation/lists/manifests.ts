@@ -1,5 +1,7 @@
-// Which manifests count in a recovery, and which recovery key gets shares afterwards
-// (docs/security/protocol.md §10).
+/**
+ * Which manifests count in a recovery, and to which recovery key shares are backed up afterwards
+ * (docs/security/protocol.md §10).
+ */
 import type { Mutant } from '../mutant.js';
 
 const forgeries = 'cli/backup-forgeries';
@@ -16,42 +18,42 @@ export const mutants: readonly Mutant[] = [
     named: 'treats a manifest without a history as unconfirmed, because published proofs can be',
   },
   {
-    name: 'the manifest of a departure needs no history',
+    name: 'the manifest of a party that has left needs no history',
     file: 'party/backups/manifest-file',
     edits: [['? isConfirmed(manifest) &&', '? confirmation !== null &&']],
     test: forgeries,
     named: 'the unsigned manifest of a party that has left a key needs a history, and may set no',
   },
   {
-    name: 'the manifest of a departure may have attributes',
+    name: 'the manifest of a party that has left may have attributes',
     file: 'party/backups/manifest-file',
     edits: [['&& attributes === null', '']],
     test: forgeries,
     named: 'the unsigned manifest of a party that has left a key needs a history, and may set no',
   },
   {
-    name: 'the manifest of a departure may call the key unfinished',
+    name: 'the manifest of a party that has left may mark the key as pending',
     file: 'party/backups/manifest-file',
     edits: [['&& pending === null', '']],
     test: forgeries,
     named: 'the unsigned manifest of a party that has left a key needs a history, and may set no',
   },
   {
-    name: 'an unconfirmed manifest counts beside other backups',
+    name: 'an unconfirmed manifest counts although there are other backups',
     file: 'party/backups/manifest-rank',
     edits: [[', ...records]', ']']],
     test: forgeries,
     named: 'uses an unconfirmed manifest only if neither the folder nor the store has another sharing',
   },
   {
-    name: 'an unconfirmed manifest counts beside other manifests',
+    name: 'an unconfirmed manifest counts although there are other manifests',
     file: 'party/backups/manifest-rank',
     edits: [['...manifests.map(({ sharing }) => sharing),', '']],
     test: forgeries,
     named: 'uses an unconfirmed manifest only if neither the folder nor the store has another sharing',
   },
   {
-    name: 'an unconfirmed manifest counts beside other stored shares',
+    name: 'an unconfirmed manifest counts although there are other stored shares',
     file: 'party/backups/manifest-rank',
     edits: [['others.length > 0', 'false']],
     test: forgeries,
@@ -72,14 +74,14 @@ export const mutants: readonly Mutant[] = [
     named: 'an empty store…earlier import',
   },
   {
-    name: 'the manifest of an old share counts for a filled store',
+    name: 'the manifest of an old share counts for a store that has the key',
     file: 'party/backups/manifest-rank',
     edits: [['own.sharing.epoch >= manifest.sharing.epoch', 'false']],
     test: forgeries,
     named: 'a key that waits for its attributes does not take them from the manifest of a superseded',
   },
   {
-    name: 'the manifest of another import counts for a filled store',
+    name: 'the manifest of another import counts for a store that has the key',
     file: 'party/backups/manifest-rank',
     edits: [['|| lacksChainCodeOf(manifest.sharing, own.sharing)', '']],
     test: forgeries,
@@ -100,7 +102,7 @@ export const mutants: readonly Mutant[] = [
     named: "recovery from a single file marks the attributes from an old share's manifest as outdated",
   },
   {
-    name: 'the manifest of a sharing that is not stored passes for current',
+    name: 'the manifest of a sharing that is not stored is treated as current',
     file: 'party/backups/restore',
     edits: [['if (isStored) keys.recoverAttributes', 'if (true) keys.recoverAttributes']],
     test: forgeries,
@@ -114,7 +116,7 @@ export const mutants: readonly Mutant[] = [
     named: 'distrusts the attributes of an unconfirmed manifest once another share is recovered',
   },
   {
-    name: 'a backup without a history follows a confirmed share with one',
+    name: 'a backup without a history is stored next to a confirmed share that has a history',
     file: 'party/backups/stored-backup',
     edits: [['confirmed.history !== undefined &&', 'false &&']],
     test: forgeries,
@@ -128,14 +130,14 @@ export const mutants: readonly Mutant[] = [
     named: 'a running party…superseded sibling',
   },
   {
-    name: 'the attributes that an old share has signed outlast its sharing',
+    name: 'attributes that were signed with an old share stay valid after its sharing is replaced',
     file: 'party/key-ring',
     edits: [['recoveryStateOf(this.store).outdate(printId(keyId));', ';']],
     test: daemon,
     named: 'attributes that were signed with an old share are replaced by those of the holders',
   },
   {
-    name: 'outdated attributes need no witness',
+    name: 'outdated attributes need no confirmation by a holder',
     file: 'daemon/keys/recovery-step',
     edits: [['witnesses.length === 0', 'false']],
     test: step,
@@ -149,21 +151,21 @@ export const mutants: readonly Mutant[] = [
     named: 'the attributes of an unconfirmed manifest do not override those of a healthy holder',
   },
   {
-    name: 'a peer passes on the attributes that an old share has signed',
+    name: 'a peer passes on attributes that were signed with an old share',
     file: 'daemon/keys/recovery-step',
     edits: [['&& !isOutdated', '']],
     test: step,
     named: 'has recovered an earlier sharing',
   },
   {
-    name: 'old shares vouch for a deletion in the drill',
+    name: 'the drill believes a deletion in the manifests of old shares',
     file: 'cli/actions/backup-drill',
     edits: [['current.filter(isDeleted)', 'manifests.filter(isDeleted)']],
     test: forgeries,
     named: 'makes the drill skip',
   },
   {
-    name: 'one manifest calls a confirmed key unfinished in the drill',
+    name: 'one manifest makes the drill treat a confirmed key as pending',
     file: 'cli/actions/backup-drill',
     edits: [
       ['!isConfirmed(newest) && current.every(({ pending }) => pending !== null)', 'newest.pending !== null'],
@@ -172,28 +174,28 @@ export const mutants: readonly Mutant[] = [
     named: 'makes the drill skip',
   },
   {
-    name: 'a recovery does not note the recovery key',
+    name: 'a recovery does not record the recovery key',
     file: 'party/backups/stored-backup',
     edits: [['losses.noteRecoveryKey(newestRecoveryKey);', ';']],
     test: replacedKey,
     named: "records the recovery key of the share's newest backup, even if an older backup was opened",
   },
   {
-    name: 'a backup without a proof names the newest recovery key',
+    name: 'a backup without a proof determines the newest recovery key',
     file: 'party/backups/replaced-key',
     edits: [['await verifyBackup(compute, backup);', ';']],
     test: replacedKey,
     named: 'look like the newest',
   },
   {
-    name: 'a backup of another sharing names the newest recovery key',
+    name: 'a backup of another sharing determines the newest recovery key',
     file: 'party/backups/replaced-key',
     edits: [['isSameSharing(backup.subject, sharing)', 'true']],
     test: replacedKey,
     named: 'look like the newest',
   },
   {
-    name: 'a second recovery notes no key for a stored share',
+    name: 'a second recovery does not record the recovery key of a stored share',
     file: 'party/backups/replaced-key',
     edits: [['recoveryStateOf(store).noteRecoveryKey(recoveryKeyUseOf(newest.backup).recipient);', '']],
     test: replacedKey,

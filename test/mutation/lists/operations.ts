@@ -1,4 +1,6 @@
-/** What a party checks before it signs, presigns, makes or imports a key, or changes the approval policy. */
+/**
+ * What a party checks before it signs, presigns, creates or imports a key, or changes the approval policy.
+ */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
@@ -17,7 +19,7 @@ export const mutants: readonly Mutant[] = [
     named: 'signing: refuses an unusable key, a wrong quorum or receiver, and a wrong message type',
   },
   {
-    name: 'a key of strangers signs',
+    name: 'a key with holders outside the cluster signs',
     file: 'party/signing/presign',
     edits: [['checkParties(cluster, sharing);', '']],
     test: 'party/operations',
@@ -45,14 +47,14 @@ export const mutants: readonly Mutant[] = [
     named: 'signing: refuses an unusable key, a wrong quorum or receiver, and a wrong message type',
   },
   {
-    name: 'a key signs any kind',
+    name: 'a key signs any message type',
     file: 'party/operations/sign',
     edits: [['if (other !== undefined)', 'if (false)']],
     test: 'party/operations',
     named: 'signing: refuses an unusable key, a wrong quorum or receiver, and a wrong message type',
   },
   {
-    name: 'only the kind of the first message is checked',
+    name: 'only the type of the first message is checked',
     file: 'party/operations/sign',
     edits: [['items.find(({ kind })', 'items.slice(0, 1).find(({ kind })']],
     test: 'party/operations',
@@ -73,7 +75,7 @@ export const mutants: readonly Mutant[] = [
     named: 'signing: refuses more than 64 signatures when the request is decoded',
   },
   {
-    name: 'an approver is not told of a derived key',
+    name: 'an approver is not shown that the key is derived',
     file: 'party/signing/messages',
     edits: [['[signedBy, ...decoded.fields]', 'decoded.fields']],
     test: 'party/sign',
@@ -94,7 +96,7 @@ export const mutants: readonly Mutant[] = [
     named: 'signing: the signers must agree on',
   },
   {
-    name: 'signers need not agree on the kinds',
+    name: 'signers need not agree on the message types',
     file: 'party/signing/scheme',
     edits: [["kind: items.map(({ kind }) => kind).join(','),", '']],
     test: 'party/operations',
@@ -122,14 +124,14 @@ export const mutants: readonly Mutant[] = [
     named: 'signing: a presignature of another',
   },
   {
-    name: 'a presignature outlives its sharing',
+    name: 'a presignature is used after its sharing is gone',
     file: 'party/signing/ecdsa',
     edits: [['sharings.find(({ sharing }) => equalBytes(sharing.shid, shid))', 'sharings[0]']],
     test: 'party/operations',
     named: 'signing: refuses a presignature whose sharing is no longer stored',
   },
   {
-    name: 'a presignature outlives a failed signing',
+    name: 'a presignature is kept after a failed signing',
     file: 'party/signing/ecdsa',
     edits: [
       ['finally { for (const presignature of presignatures) presignature[Symbol.dispose](); }', 'finally {}'],
@@ -138,35 +140,35 @@ export const mutants: readonly Mutant[] = [
     named: 'signing: a presignature of another',
   },
   {
-    name: 'shares leave without a last word of the daemon',
+    name: 'partial signatures are released without passing the gate',
     file: 'party/signing/ecdsa',
     edits: [['gate(facts)', 'undefined']],
     test: 'party/presignatures',
     named: 'its gate is called, after all parties have sent their hello',
   },
   {
-    name: 'a new key may sign kinds that pass for one another',
+    name: 'a new key may sign message types that can be confused',
     file: 'party/operations/keygen',
     edits: [['checkKinds(kinds, curve);', '']],
     test: 'party/operations',
     named: 'key generation: refuses confusable message types, unknown parties, and a name that is',
   },
   {
-    name: 'a new key may have strangers as holders',
+    name: 'a new key may have holders outside the cluster',
     file: 'party/operations/keygen',
     edits: [['if (unknownParties.length > 0)', 'if (false)']],
     test: 'party/operations',
     named: 'key generation: refuses confusable message types, unknown parties, and a name that is',
   },
   {
-    name: 'a new key may take the name of another',
+    name: 'a new key may take the name of another key',
     file: 'party/operations/keygen',
     edits: [['if (name !== null &&', 'if (false &&']],
     test: 'party/operations',
     named: 'key generation: refuses confusable message types, unknown parties, and a name that is',
   },
   {
-    name: 'makers of a key need not agree on its terms',
+    name: 'the parties that create a key need not agree on its attributes',
     file: 'party/operations/keygen',
     edits: [
       [
@@ -189,28 +191,28 @@ export const mutants: readonly Mutant[] = [
     named: 'key generation: completes a pending key only if operation, signing policy and attributes',
   },
   {
-    name: 'a key of another policy is completed',
+    name: 'a key with another signing policy is completed',
     file: 'party/operations/keygen',
     edits: [['&& fits(session, sharing)', '']],
     test: 'party/operations',
     named: 'key generation: completes a pending key only if operation, signing policy and attributes',
   },
   {
-    name: 'a key of other terms is completed',
+    name: 'a key with other attributes is completed',
     file: 'party/operations/keygen',
     edits: [['&& attributesText(key.terms) === attributesText(attributes)', '']],
     test: 'party/operations',
     named: 'key generation: completes a pending key only if operation, signing policy and attributes',
   },
   {
-    name: 'an imported key may sign kinds that pass for one another',
+    name: 'an imported key may sign message types that can be confused',
     file: 'party/operations/import',
     edits: [['checkKinds(kinds, curve.name);', '']],
     test: 'party/operations',
     named: 'import: refuses confusable message types, unknown parties, an importer without a share, a',
   },
   {
-    name: 'an imported key may have strangers as holders',
+    name: 'an imported key may have holders outside the cluster',
     file: 'party/operations/import',
     edits: [['if (unknownParties.length > 0)', 'if (false)']],
     test: 'party/operations',
@@ -224,28 +226,28 @@ export const mutants: readonly Mutant[] = [
     named: 'import: refuses confusable message types, unknown parties, an importer without a share, a',
   },
   {
-    name: 'an imported key may take the name of another',
+    name: 'an imported key may take the name of another key',
     file: 'party/operations/import',
     edits: [['if (namesake !== undefined &&', 'if (false &&']],
     test: 'party/operations',
     named: 'import: refuses confusable message types, unknown parties, an importer without a share, a',
   },
   {
-    name: 'an import replaces a key that was made here',
+    name: 'an import replaces a key that was generated here',
     file: 'party/operations/import',
     edits: [["held.origin === 'import' &&", '']],
     test: 'party/operations',
     named: 'import: refuses a key that is already held, unless an identical import created it',
   },
   {
-    name: 'an import changes the policy of a key',
+    name: 'an import changes the signing policy of a key',
     file: 'party/operations/import',
     edits: [['formatPolicy(policy) === formatPolicy(asked.policy) &&', '']],
     test: 'party/operations',
     named: 'import: refuses a key that is already held, unless an identical import created it',
   },
   {
-    name: 'an import changes the terms of a key',
+    name: 'an import changes the attributes of a key',
     file: 'party/operations/import',
     edits: [['attributesText(attributes) === attributesText(asked) &&', '']],
     test: 'party/operations',
@@ -280,21 +282,21 @@ export const mutants: readonly Mutant[] = [
     named: 'import: the parties agree',
   },
   {
-    name: 'a peer has this party import without a private key',
+    name: 'a peer can make this party import without a private key',
     file: 'party/operations/import',
     edits: [['if (importer === self && privateKey === undefined)', 'if (false)']],
     test: 'party/operations',
     named: 'import: a party that was not given',
   },
   {
-    name: 'half of the parties change the approval policy',
+    name: 'half of the parties can change the approval policy',
     file: 'party/operations/majority',
     edits: [['2 * parties.length > all.length', '2 * parties.length >= all.length']],
     test: 'party/operations',
     named: 'approval policy: refuses a minority of the cluster, and a file that cannot follow the',
   },
   {
-    name: 'strangers count for the majority',
+    name: 'parties outside the cluster count for the majority',
     file: 'party/operations/majority',
     edits: [['if (unknownParties.length > 0)', 'if (false)']],
     test: 'party/operations',
@@ -322,14 +324,14 @@ export const mutants: readonly Mutant[] = [
     named: 'fields: ',
   },
   {
-    name: 'any text is the name of a party',
+    name: 'any text is accepted as the name of a party',
     file: 'party/request-fields',
     edits: [[".refine(isPartyName, 'is not the name of a party')", '']],
     test: 'party/operations',
     named: 'fields: ',
   },
   {
-    name: 'two requests of one millisecond have one nonce',
+    name: 'two requests in the same millisecond have the same nonce',
     file: 'party/request-fields',
     edits: [['random(10)', 'new Uint8Array(10)']],
     test: 'party/operations',

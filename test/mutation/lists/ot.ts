@@ -3,14 +3,14 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'a failed check leaves the set-up in use',
+    name: 'a failed check leaves the pairwise setup in use',
     file: 'protocol/multiplication/ot',
     edits: [['this.#void(peer);', ';']],
     test: 'protocol/multiplication/ot',
-    named: 'a second message that fails its check makes the set-up void',
+    named: 'a second message that fails its check invalidates the setup',
   },
   {
-    name: 'a void set-up is not erased',
+    name: 'an invalidated pairwise setup is not erased',
     file: 'protocol/multiplication/ot',
     edits: [['this.beforeVoid?.(peer);', '']],
     test: 'protocol/multiplication/ot',
@@ -24,11 +24,11 @@ export const mutants: readonly Mutant[] = [
     named: 'a peer that tests a bit of Δ',
   },
   {
-    name: 'the check of message 1 ends with its session',
+    name: 'the check of message 1 is aborted with its session',
     file: 'protocol/multiplication/ot',
     edits: [['{ toTheEnd: true }', '{}']],
     test: 'protocol/multiplication/ot',
-    named: 'makes the set-up void even if its session has ended',
+    named: 'invalidates the setup even if its session has ended',
   },
   {
     name: 'corrections may be q or more',
@@ -38,18 +38,18 @@ export const mutants: readonly Mutant[] = [
     named: 'wrong lengths and scalars ≥ q are refused',
   },
   {
-    name: 'bad points of base transfers name nobody',
+    name: 'nobody is blamed for bad points of base transfers',
     file: 'protocol/multiplication/ot',
     edits: [["await run.check('base transfer points',", "void ('base transfer points',"]],
     test: 'protocol/multiplication/ot',
-    named: 'the set-up names a peer that sends something',
+    named: 'the pairwise setup blames a peer that sends something',
   },
   {
-    name: 'bad answers of base transfers name nobody',
+    name: 'nobody is blamed for bad answers of base transfers',
     file: 'protocol/multiplication/ot',
     edits: [["await run.check('base transfer answers',", "void ('base transfer answers',"]],
     test: 'protocol/multiplication/ot',
-    named: 'the set-up names a peer that sends something',
+    named: 'the pairwise setup blames a peer that sends something',
   },
   {
     name: 'products are bound to sid, not sid_b',
@@ -128,7 +128,7 @@ export const mutants: readonly Mutant[] = [
     named: 'the program gives the known answers',
   },
   {
-    name: 'nothing masks the check',
+    name: 'the check is not masked',
     file: 'protocol/multiplication/ot-extension',
     edits: [['const x = random(length);', 'const x = random(length).fill(0, -16);']],
     test: 'protocol/known-answers/program',

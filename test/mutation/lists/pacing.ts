@@ -1,4 +1,4 @@
-// The bounds on what a peer can have recorded, and on whom it can hold up.
+/** The limits on how many records a peer can cause, and on whose requests it can delay. */
 import type { Mutant } from '../mutant.js';
 
 const where = { file: 'daemon/requests/peer-pacing', test: 'daemon/requests/peer-pacing' };
@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
     ...where,
   },
   {
-    name: 'one client takes the whole allowance',
+    name: 'one client can use up the whole allowance',
     edits: [['requester.used < this.#free', '0 < this.#free']],
     named: 'half of the allowance',
     ...where,

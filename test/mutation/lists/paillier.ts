@@ -10,7 +10,7 @@ export const mutants: readonly Mutant[] = [
     named: 'a modulus that was not committed to',
   },
   {
-    name: 'two parties may have one modulus',
+    name: 'two parties may have the same modulus',
     file: 'protocol/multiplication/paillier',
     edits: [
       [
@@ -29,7 +29,7 @@ export const mutants: readonly Mutant[] = [
     named: 'is named: …every bit of the challenge guessed',
   },
   {
-    name: 'the verdict on Π^mod and Π^fac is ignored',
+    name: 'the result of checking Π^mod and Π^fac is ignored',
     file: 'protocol/multiplication/paillier',
     edits: [
       [
@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
     named: 'the sender hides each input by a new mask',
   },
   {
-    name: 'both inputs have one precomputed mask',
+    name: 'both inputs have the same precomputed mask',
     file: 'protocol/multiplication/paillier-jobs',
     edits: [['unpack(ANSWER, prepared, l,', 'unpack(ANSWER, prepared, 0,']],
     test: 'protocol/multiplication/paillier-precomputed',

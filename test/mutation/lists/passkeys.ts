@@ -1,4 +1,4 @@
-/** What a passkey signs, and how a new passkey comes into the approval policy. */
+/** What a passkey signs, and how a new passkey is added to the approval policy. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     named: 'an approval is valid for only one request, decision, expiry and approval policy',
   },
   {
-    name: 'an approval under another file counts',
+    name: 'an approval under another approval policy counts',
     file: 'approvals/assertion',
     edits: [['approval.policy !== policy.hash', 'false']],
     test: 'approvals/assertion',
@@ -52,7 +52,7 @@ export const mutants: readonly Mutant[] = [
     named: 'every field of an approval',
   },
   {
-    name: 'the passkey of another person counts',
+    name: 'the passkey of another approver counts',
     file: 'approvals/assertion',
     edits: [
       ['people.get(person)?.passkeys.find(', '[...people.values()].flatMap((each) => each.passkeys).find('],
@@ -68,21 +68,21 @@ export const mutants: readonly Mutant[] = [
     named: "rejects an assertion that was not requested by a console's own page",
   },
   {
-    name: 'a page in a frame may ask',
+    name: 'a page in a frame may request an assertion',
     file: 'approvals/assertion',
     edits: [['(crossOrigin ?? false) !== false', 'false']],
     test: 'approvals/assertion',
     named: "rejects an assertion that was not requested by a console's own page",
   },
   {
-    name: 'a page below another origin may ask',
+    name: 'a page embedded in another origin may request an assertion',
     file: 'approvals/assertion',
     edits: [['topOrigin !== undefined', 'false']],
     test: 'approvals/assertion',
     named: "rejects an assertion that was not requested by a console's own page",
   },
   {
-    name: 'any origin is a console',
+    name: 'any origin counts as a console',
     file: 'approvals/assertion',
     edits: [['known === origin', 'true']],
     test: 'approvals/assertion',
@@ -96,14 +96,14 @@ export const mutants: readonly Mutant[] = [
     named: 'requires the right domain, user presence and user verification in the authenticator data',
   },
   {
-    name: 'nobody has to touch the passkey',
+    name: 'user presence is not required',
     file: 'approvals/assertion',
     edits: [['!has(FLAG.present)', 'false']],
     test: 'approvals/assertion',
     named: 'requires the right domain, user presence and user verification in the authenticator data',
   },
   {
-    name: 'the owner need not be verified',
+    name: 'user verification is not required',
     file: 'approvals/assertion',
     edits: [['!has(FLAG.verified)', 'false']],
     test: 'approvals/assertion',
@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
     named: 'rejects non-canonical encodings of an approval',
   },
   {
-    name: 'one party speaks for the console of another',
+    name: "one party can report a first use at another party's console",
     file: 'approvals/enrolments',
     edits: [['console !== party', 'false']],
     test: 'daemon/approvals/policy-changes',
@@ -159,7 +159,7 @@ export const mutants: readonly Mutant[] = [
     named: 'counts once',
   },
   {
-    name: 'the fingerprint does not bind the person',
+    name: 'the fingerprint does not bind the approver',
     file: 'approvals/enrolments',
     edits: [['[person, id, BigInt(-algorithm), key]', '[id, BigInt(-algorithm), key]']],
     test: 'approvals/enrolments',
@@ -187,7 +187,7 @@ export const mutants: readonly Mutant[] = [
     named: 'refuses a new passkey until it has been used at two consoles',
   },
   {
-    name: 'a proposed file may bring unknown passkeys',
+    name: 'a proposed policy may add unknown passkeys',
     file: 'daemon/approvals/policy-changes',
     edits: [['approver === undefined', 'true']],
     test: 'daemon/approvals/missed-changes',

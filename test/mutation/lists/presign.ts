@@ -10,7 +10,7 @@ export const mutants: readonly Mutant[] = [
     named: 'never converts the key share',
   },
   {
-    name: 'one nonce r_i for the whole batch',
+    name: 'the whole batch has one nonce r_i',
     file: 'protocol/presign',
     edits: [
       [
@@ -22,7 +22,7 @@ export const mutants: readonly Mutant[] = [
     named: 'no two presignatures share',
   },
   {
-    name: 'one mask φ_i for the whole batch',
+    name: 'the whole batch has one mask φ_i',
     file: 'protocol/presign',
     edits: [
       [
@@ -34,28 +34,28 @@ export const mutants: readonly Mutant[] = [
     named: 'no two presignatures share',
   },
   {
-    name: 'zero share by sid, not sid_b',
+    name: 'the zero share is derived from sid, not sid_b',
     file: 'protocol/presign',
     edits: [['zeroShare(run, setup.seeds, sid, curve.q)', 'zeroShare(run, setup.seeds, run.sid, curve.q)']],
     test: 'protocol/presign',
     named: 'no two presignatures share',
   },
   {
-    name: 'no zero share',
+    name: 'the zero share is left out',
     file: 'protocol/presign',
     edits: [['zeroShare(run, setup.seeds, sid, curve.q)', '0n']],
     test: 'protocol/presign',
     named: 'no two presignatures share',
   },
   {
-    name: 'one sid_b for the whole batch',
+    name: 'the whole batch has one sid_b',
     file: 'protocol/presign',
     edits: [['[run.sid, BigInt(b)]', '[run.sid]']],
     test: 'protocol/known-answers/program',
     named: 'the program gives the known answers',
   },
   {
-    name: 'the commitment to R names no session and no maker',
+    name: 'the commitment to R names neither the session nor the party',
     file: 'protocol/presign',
     edits: [['[sid, party, R.map(', '[R.map(']],
     test: 'protocol/known-answers/program',
@@ -111,7 +111,7 @@ export const mutants: readonly Mutant[] = [
     named: 'multiplies other inputs than it shows',
   },
   {
-    name: 'the check on the worker thread outlives its session',
+    name: 'the check on the worker thread is not aborted with its session',
     file: 'protocol/point-jobs',
     edits: [['toTheEnd: false', 'toTheEnd: true']],
     test: 'protocol/presign',
@@ -137,14 +137,14 @@ export const mutants: readonly Mutant[] = [
     named: 'the key shares must add up',
   },
   {
-    name: 'a bad first message of a multiplication names nobody',
+    name: 'nobody is blamed for a bad first message of a multiplication',
     file: 'protocol/presign',
     edits: [["await run.check('multiplication, first message',", "void ('multiplication, first message',"]],
     test: 'adversary/multiplication',
     named: 'first or second message of `ot`',
   },
   {
-    name: 'a bad second message of a multiplication names nobody',
+    name: 'nobody is blamed for a bad second message of a multiplication',
     file: 'protocol/presign',
     edits: [["await run.check('multiplication, second message',", "void ('multiplication, second message',"]],
     test: 'adversary/multiplication',
@@ -228,21 +228,21 @@ export const mutants: readonly Mutant[] = [
     named: 'the program gives the known answers',
   },
   {
-    name: 'δ without X_e',
+    name: 'δ leaves out X_e',
     file: 'protocol/sign',
     edits: [['binding.keyId, publicKey.toBytes(), R.toBytes()', 'binding.keyId, R.toBytes()']],
     test: 'protocol/sign',
     named: 'δ is the hash of',
   },
   {
-    name: 'δ without sid',
+    name: 'δ leaves out sid',
     file: 'protocol/sign',
     edits: [['[run.sid, BigInt(b), binding.keyId,', '[BigInt(b), binding.keyId,']],
     test: 'protocol/sign',
     named: 'δ is the hash of',
   },
   {
-    name: 'δ without R',
+    name: 'δ leaves out R',
     file: 'protocol/sign',
     edits: [['publicKey.toBytes(), R.toBytes()]', 'publicKey.toBytes()]']],
     test: 'protocol/sign',
@@ -256,28 +256,28 @@ export const mutants: readonly Mutant[] = [
     named: 'another nonce point',
   },
   {
-    name: 'shares leave before they are recorded',
+    name: 'partial signatures are sent before they are recorded',
     file: 'protocol/deliver-partials',
     edits: [['if (!isUsedLate) await input.gate();', 'void input.gate()?.catch(() => {});']],
     test: 'protocol/sign',
-    named: 'the caller records all items before any share leaves',
+    named: 'the caller records all items before any partial signature is sent',
   },
   {
-    name: 'a session that has failed is undecided',
+    name: 'a session that has already failed reports an unknown outcome',
     file: 'protocol/deliver-partials',
     edits: [['throwIfAborted(run.signal);', '']],
     test: 'protocol/sign',
-    named: 'leaves no doubt there',
+    named: 'sends nothing, and fails definitely',
   },
   {
-    name: 'a failure after the shares have left is not undecided',
+    name: 'a failure after partial signatures were sent is not reported as an unknown outcome',
     file: 'protocol/deliver-partials',
     edits: [['if (otherReceivers.length > 0)', 'if (false)']],
     test: 'protocol/sign',
-    named: 'undecided: a party gave out its share',
+    named: 'the outcome is unknown if a party has sent its partial signature',
   },
   {
-    name: 'presignatures stay in memory while the shares wait',
+    name: 'presignatures stay in memory while the partial signatures wait',
     file: 'protocol/sign',
     edits: [['reserved[Symbol.dispose]();', '']],
     test: 'protocol/sign',
@@ -288,7 +288,7 @@ export const mutants: readonly Mutant[] = [
     file: 'protocol/sign',
     edits: [['if (!areValid)', 'if (false)']],
     test: 'protocol/sign',
-    named: 'a wrong share of any signature',
+    named: 'a wrong partial signature for any item',
   },
   {
     name: 'only the first signature is verified',
@@ -299,7 +299,7 @@ export const mutants: readonly Mutant[] = [
       ['nonces.map(({ R }) => R), items.map', 'nonces.slice(0, 1).map(({ R }) => R), items.slice(0, 1).map'],
     ],
     test: 'protocol/sign',
-    named: 'a wrong share of any signature',
+    named: 'a wrong partial signature for any item',
   },
   {
     name: 'a session that has just failed drops its signatures',
@@ -309,11 +309,11 @@ export const mutants: readonly Mutant[] = [
     named: 'fails before or during the verification',
   },
   {
-    name: 'shares may add up to 0',
+    name: 'partial signatures may add up to 0',
     file: 'protocol/sign',
     edits: [['if ([...w, ...u].includes(0n))', 'if (false)']],
     test: 'protocol/sign',
-    named: 'shares that add up to 0',
+    named: 'partial signatures that add up to 0',
   },
   {
     name: 'areMultiples: S is fixed, not random',

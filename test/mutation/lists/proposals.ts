@@ -1,4 +1,4 @@
-/** What a person can propose, and whom a person can suspend, at the console. */
+/** What an approver can propose at the console, and whom an approver can suspend there. */
 import type { Mutant } from '../mutant.js';
 
 const of =
@@ -16,28 +16,33 @@ const WHO = 'only a signed-in approver';
 const FRESH = 'a suspension needs a fresh signature';
 
 export const mutants: readonly Mutant[] = [
-  proposal('a proposal is taken where no people decide', "|| !policyApprovals.decides('approvals')", '', WHO),
-  proposal('a suspended person proposes', '|| statements.suspended.has(person)', '', WHO),
   proposal(
-    'an operator approves their own proposal',
+    'a proposal is accepted although approvers do not decide on policy changes',
+    "|| !policyApprovals.decides('approvals')",
+    '',
+    WHO,
+  ),
+  proposal('a suspended approver can make a proposal', '|| statements.suspended.has(person)', '', WHO),
+  proposal(
+    'an operator can approve their own proposal',
     'known.asks.length > 0',
     'false',
     'a proposal cannot bypass `asks` or `from`',
   ),
   proposal(
-    'a proposal passes for that of an operator',
+    "a proposal can be mistaken for an operator's",
     'reserved !== undefined',
     'false',
     'a proposal cannot bypass `asks` or `from`',
   ),
   proposal(
-    'a proposal is not what was shown',
+    'a proposal may differ from its preview',
     'hashOfContent(text) !== hash',
     'false',
     'rejects a proposal that differs from the previewed change',
   ),
   proposal(
-    'proposals at the same time are not counted',
+    'concurrent proposals are not counted',
     '+ tally.underWay >=',
     '>=',
     "limits each approver's open proposals and proposals per hour",
@@ -48,18 +53,28 @@ export const mutants: readonly Mutant[] = [
     'false',
     "limits each approver's open proposals and proposals per hour",
   ),
-  suspension('a suspension does not bind its person', '[suspect, nonce])', '[nonce])', FRESH),
-  suspension('a suspension is used twice', 'challenges.delete(nonce);', '', FRESH),
-  suspension('a suspension is signed at another console', '!== self)', '=== undefined)', FRESH),
   suspension(
-    'a suspended person suspends',
+    'a suspension does not bind the approver whom it suspends',
+    '[suspect, nonce])',
+    '[nonce])',
+    FRESH,
+  ),
+  suspension('a suspension can be used twice', 'challenges.delete(nonce);', '', FRESH),
+  suspension('a suspension may be signed at another console', '!== self)', '=== undefined)', FRESH),
+  suspension(
+    'a suspended approver can suspend others',
     'if (suspended.has(person))',
     'if (false)',
     'cannot suspend everybody',
   ),
-  suspension('one person suspends all others', 'suspended.size > 0', 'false', 'cannot suspend everybody'),
   suspension(
-    'one person suspends most others',
+    'one approver can suspend all others',
+    'suspended.size > 0',
+    'false',
+    'cannot suspend everybody',
+  ),
+  suspension(
+    'one approver can suspend most others',
     '2 * suspended.size < policy.people.size &&',
     '',
     'half of a larger team',

@@ -1,9 +1,9 @@
-/** The reader of PSBTs. */
+/** The decoder of PSBTs. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'a lying witnessUtxo is believed beside other inputs',
+    name: 'a false witnessUtxo is believed although there are other inputs',
     file: 'content/bitcoin/inputs',
     edits: [['if (count > 1)', 'if (false)']],
     test: 'content/bitcoin-single',
@@ -24,28 +24,28 @@ export const mutants: readonly Mutant[] = [
     named: 'rejects an input with the value 0',
   },
   {
-    name: 'any signature hash is taken',
+    name: 'any sighash type is accepted',
     file: 'content/bitcoin/inputs',
     edits: [['sighashType !== SIGHASH_ALL', 'false']],
     test: 'content/bitcoin-single',
     named: 'never signs the constant SIGHASH_SINGLE digest, which would be valid for any transaction',
   },
   {
-    name: 'a delay is taken',
+    name: 'a relative timelock is accepted',
     file: 'content/bitcoin/inputs',
     edits: [['(sequence & LOCK_LENGTH_MASK) !== 0', 'false']],
     test: 'content/bitcoin-single',
     named: 'rejects a sequence number only if it sets a relative timelock',
   },
   {
-    name: 'a version with the highest bit has no delay',
+    name: 'a version with the highest bit set hides a relative timelock',
     file: 'content/bitcoin/inputs',
     edits: [['version >>> 0', 'version']],
     test: 'content/bitcoin-single',
     named: 'rejects a sequence number only if it sets a relative timelock',
   },
   {
-    name: 'inputs of several wallets are taken',
+    name: 'inputs of several wallets are accepted',
     file: 'content/bitcoin/inputs',
     edits: [['owner.wallet !== first', 'false']],
     test: 'content/bitcoin-multisig',
@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
     named: "accepts any derivation path whose end leads from the signing key to the input's key",
   },
   {
-    name: 'P2PKH is change of a SegWit wallet',
+    name: 'a P2PKH output counts as change of a SegWit wallet',
     file: 'content/bitcoin/outputs',
     edits: [['own.lock.isLegacy &&', 'false &&']],
     test: 'content/bitcoin-single',
@@ -87,28 +87,28 @@ export const mutants: readonly Mutant[] = [
     named: 'counts an output as change only if it pays to the same wallet',
   },
   {
-    name: 'data may destroy coins',
+    name: 'a data output may destroy coins',
     file: 'content/bitcoin/outputs',
     edits: [['amount !== 0n', 'false']],
     test: 'content/bitcoin',
     named: 'rejects PSBTs that are malformed, or that could cost more than approvers see',
   },
   {
-    name: 'data is not grave',
+    name: 'a data output has no risk flag',
     file: 'content/bitcoin/decode',
     edits: [['data.length === 0 &&', '']],
     test: 'content/bitcoin-single',
     named: 'an OP_RETURN output has a risk flag, and all its data is shown',
   },
   {
-    name: 'P2PKH is not grave',
+    name: 'a P2PKH input has no risk flag',
     file: 'content/bitcoin/decode',
     edits: [['!lock.isLegacy &&', '']],
     test: 'content/bitcoin-single',
     named: 'a P2PKH input has a risk flag, and can be signed together with SegWit inputs',
   },
   {
-    name: 'multisig is not grave',
+    name: 'a multisig input has no risk flag',
     file: 'content/bitcoin/decode',
     edits: [['&& wallet === undefined', '']],
     test: 'content/bitcoin-multisig',
@@ -122,14 +122,14 @@ export const mutants: readonly Mutant[] = [
     named: 'reports why a descriptor is invalid, without quoting any key',
   },
   {
-    name: 'an unusual branch gains change',
+    name: 'an output to a non-standard branch counts as change even if the branch gains coins',
     file: 'content/bitcoin/outputs',
     edits: [['surplus.get(place.branch) < 0n', 'false']],
     test: 'approvals/bitcoin-balance',
     named: 'costs the wallet no more',
   },
   {
-    name: 'an unusual branch mixes script types',
+    name: 'a non-standard branch may mix script types',
     file: 'content/bitcoin/outputs',
     edits: [['${script.length} ', '']],
     test: 'approvals/bitcoin-balance',

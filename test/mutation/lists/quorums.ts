@@ -1,16 +1,16 @@
-/** One id serves several quorums, and outlives the daemons. */
+/** A request keeps its id when the quorum changes and when daemons restart. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'an approval of a program holds for any quorum',
+    name: "a hook's approval is valid for any quorum",
     file: 'daemon/requests/participant',
     edits: [["decided.by === 'policy', reason", 'true, reason']],
     test: 'daemon/requests/one-id',
     named: 'no attempt begins with',
   },
   {
-    name: 'a named quorum is changed',
+    name: 'an explicitly named quorum can be changed',
     file: 'party/operations/sign',
     edits: [
       [
@@ -22,7 +22,7 @@ export const mutants: readonly Mutant[] = [
     named: 'no attempt begins with',
   },
   {
-    name: 'a quorum lacks the initiator',
+    name: 'a quorum need not include the initiator',
     file: 'daemon/validate-request',
     edits: [
       [
@@ -34,14 +34,14 @@ export const mutants: readonly Mutant[] = [
     named: 'no attempt begins with',
   },
   {
-    name: 'a party joins a quorum without it',
+    name: 'a party joins a quorum that does not include it',
     file: 'daemon/requests/peer-attempts',
     edits: [['!parties.includes(self) ||', '']],
     test: 'daemon/requests/one-id',
     named: 'no attempt begins with',
   },
   {
-    name: 'a proposal changes before the operator',
+    name: 'the proposed quorum changes while the operator is deciding',
     file: 'daemon/requests/peer-request',
     edits: [
       ["this.step !== 'waiting' ||", ''],
@@ -51,28 +51,28 @@ export const mutants: readonly Mutant[] = [
     named: 'an operator is asked again for another quorum, but only after deciding on the current',
   },
   {
-    name: 'an operator is asked for a quorum without its party',
+    name: 'an operator is asked about a quorum that does not include their party',
     file: 'daemon/requests/participant',
     edits: [['valid.participants.parties.includes(self)', 'true']],
     test: 'daemon/requests/one-id',
     named: 'a holder outside a named quorum shows the request, but does not ask its operator',
   },
   {
-    name: 'spares are asked for everything',
+    name: 'holders outside the quorum are asked for every request',
     file: 'daemon/requests/initiator',
     edits: [['if (policyApprovals.isWaiting(id))', 'if (true)']],
     test: 'daemon/requests/one-id',
     named: 'a request that needs no approvers is sent only to the proposed quorum',
   },
   {
-    name: 'a named signer is unneeded',
+    name: 'a named signer believes that it was not needed',
     file: 'daemon/requests/peer-requests',
     edits: [['return !signers.includes(self);', 'return true;']],
     test: 'daemon/requests/one-id',
     named: "a signer does not believe an initiator's claim that the request was done without it",
   },
   {
-    name: 'an approval of the operator holds for another quorum after a restart',
+    name: "an operator's approval is valid for another quorum after a restart",
     file: 'daemon/requests/participant',
     edits: [["isSame && logged.by === 'user'", "logged.by === 'user'"]],
     test: 'daemon/requests/durable-at-peers',
@@ -86,35 +86,35 @@ export const mutants: readonly Mutant[] = [
     named: 'a resumed request waits 15 seconds for a disconnected holder',
   },
   {
-    name: 'a resumed request ignores an end that a holder knows',
+    name: 'a resumed request ignores a final state that a holder knows',
     file: 'daemon/requests/peer-answers',
     edits: [['own.unrecalled?.has(from) ? endingAfterRecall(own, from, end) : undefined', 'undefined']],
     test: 'daemon/requests/durable-at-peers',
     named: 'an initiator with an old state folder does not',
   },
   {
-    name: 'a request lives by a time in the future',
+    name: 'a creation time in the future extends the lifetime of a request',
     file: 'daemon/requests/open-request',
     edits: [['Math.min(made, clock.now().getTime())', 'made']],
     test: 'daemon/requests/request-times',
     named: 'a creation time in the future does not extend the lifetime of a request',
   },
   {
-    name: 'a share is claimed for a request that signs nothing',
+    name: 'a peer can claim a partial signature for a request that signs nothing',
     file: 'daemon/requests/initiator',
     edits: [["|| own.request.operation.name !== 'sign'", '']],
     test: 'daemon/requests/guards',
     named: "ignores a peer's claim to have released a partial signature for a refresh",
   },
   {
-    name: 'an ending request is made to last',
+    name: 'a request that is ending can become durable',
     file: 'daemon/requests/peer-requests',
     edits: [['if (open.ending !== undefined) return; const { audit, record }', 'const { audit, record }']],
     test: 'daemon/requests/guards',
     named: 'a request that is already ending cannot become durable',
   },
   {
-    name: 'an approval in the log cannot be taken back',
+    name: 'an approval in the log cannot be withdrawn',
     file: 'daemon/requests/participant',
     edits: [['&& !logged?.isApproved', '']],
     test: 'daemon/requests/guards',

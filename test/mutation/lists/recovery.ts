@@ -1,67 +1,67 @@
-// What a recovered party takes from its peers, and when a daemon refreshes by schedule.
+/** What a recovered party accepts from its peers, and when a daemon runs a scheduled refresh. */
 import type { Mutant } from '../mutant.js';
 
 const test = 'daemon/keys/recovery';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'attributes come back on the word of holders that could all be dishonest',
+    name: 'attributes are restored from holders that could all be dishonest',
     file: 'daemon/keys/recovery-step',
     edits: [['satisfyPolicy(evidence, group) ||', 'group.length >= 2 ||']],
     test: 'daemon/keys/recovery-step',
     named: 'accepts newer attributes only from holders that satisfy the signing policy, or from the',
   },
   {
-    name: 'a recovered key is used before its terms are back',
+    name: 'a recovered key is used before its attributes are restored',
     file: 'party/backups/losses',
     edits: [['!recoveryStateOf(store).isHeld(key)', 'true']],
     test,
     named: "one peer's report does not restore attributes, and meanwhile the key cannot sign or be",
   },
   {
-    name: 'limits per day begin anew on a new machine',
+    name: 'daily limits are reset on a new machine',
     file: 'approvals/spending',
     edits: [['this.#inherited = entries;', '']],
     test,
     named: 'a new machine does not reset a daily limit, and treats it as used up while a peer has not',
   },
   {
-    name: 'limits per day are free while peers are silent',
+    name: 'daily limits count as unused while peers have not answered',
     file: 'approvals/spending',
     edits: [['this.#unknownUntil = unknownUntil;', '']],
     test,
     named: 'a new machine does not reset a daily limit, and treats it as used up while a peer has not',
   },
   {
-    name: 'a recovered party proposes the default terms',
+    name: 'a recovered party proposes the default attributes',
     file: 'party/operations/attributes',
     edits: [["stage !== 'unknown'", 'true']],
     test,
     named: "a party that waits for a key's attributes never sends its defaults to the holders, even",
   },
   {
-    name: 'a deletion passes for the terms of a recovered key',
+    name: 'a deletion is accepted as the attributes of a recovered key',
     file: 'party/operations/attributes',
     edits: [['if (changed.kinds === undefined)', 'if (false)']],
     test,
     named: "a party that waits for a key's attributes never sends its defaults to the holders, even",
   },
   {
-    name: 'holders below the policy have a recovered key erased',
+    name: 'holders that do not satisfy the signing policy can have a recovered key erased',
     file: 'daemon/keys/deletions',
     edits: [['recoveryState.stageOf(id) !== undefined', 'false']],
     test,
     named: 'a recovered deletion erases the share only if the holders that agree satisfy the signing',
   },
   {
-    name: 'the trust of one recovery holds for the next',
+    name: 'trust in a peer carries over to the next recovery',
     file: 'party/backups/stored-backup',
     edits: [['losses.trust([]);', '']],
     test,
     named: 'trust in a peer applies to one recovery, and not to the next',
   },
   {
-    name: 'a departure is forgotten at a restart',
+    name: 'a restart forgets that the party has left a key',
     file: 'daemon/keys/backup-keeper',
     edits: [['...store.departed().filter(hasBackups)', '']],
     test: 'daemon/keys/backups',
@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
     named: 'the drill reports the files of a party whose files are all damaged',
   },
   {
-    name: 'a schedule makes the only valid backup void',
+    name: 'a scheduled refresh supersedes the only valid backup',
     file: 'daemon/keys/refresh-schedule',
     edits: [['return whyNoBackups(key);', '']],
     test: 'daemon/keys/refresh-schedule',

@@ -1,4 +1,4 @@
-/** What a refusal tells, and which calls are repetitions. */
+/** What a refusal reveals, and which calls count as repetitions of an earlier call. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
@@ -17,21 +17,21 @@ export const mutants: readonly Mutant[] = [
     named: 'a denial reveals nothing about other keys and clients',
   },
   {
-    name: 'a peer chooses the payee of a hint',
+    name: 'a peer chooses the recipient in a hint',
     file: 'daemon/approvals/refusal',
     edits: [['recipients.includes(failed.payee.address)', 'true']],
     test: 'approvals/refusals',
     named: 'a peer cannot inject its own text or addresses into the command that a hint suggests',
   },
   {
-    name: 'a peer writes into a command',
+    name: 'a peer injects text into a suggested command',
     file: 'daemon/approvals/refusal',
     edits: [['list: approverField', 'list: reason']],
     test: 'approvals/refusals',
     named: 'a peer cannot inject its own text or addresses into the command that a hint suggests',
   },
   {
-    name: 'a peer speaks for an approver',
+    name: 'a peer can attribute a refusal to an approver without proof',
     file: 'daemon/approvals/refusal',
     edits: [['isOwnPolicyDecision ?', "refusal.type === 'person' ?"]],
     test: 'approvals/refusals',
@@ -52,7 +52,7 @@ export const mutants: readonly Mutant[] = [
     named: 'look-alike quotes',
   },
   {
-    name: 'a name may imitate our words with other letters',
+    name: 'a name may imitate a reserved label with look-alike letters',
     file: 'approvals/lists',
     edits: [['RESERVED_LABELS.test(skeleton(name))', 'RESERVED_LABELS.test(name)']],
     test: 'approvals/unicode',
@@ -73,28 +73,28 @@ export const mutants: readonly Mutant[] = [
     named: 'in bytes',
   },
   {
-    name: 'a repetition with detach is signed again',
+    name: 'a repeated call with detach is signed again',
     file: 'service/clients/requests',
     edits: [['if (same === undefined)', 'if (true)']],
     test: 'endpoints/durable',
     named: 'repeated calls share one request, even if they are concurrent or differ in their wait',
   },
   {
-    name: 'a repetition with detach does not last',
+    name: 'a repeated call with detach does not make the request durable',
     file: 'service/clients/requests',
     edits: [['!request.makeDurable()', 'false']],
     test: 'endpoints/durable',
     named: 'repeating a call with detach makes the open request durable',
   },
   {
-    name: 'a call overtakes its detached twin',
+    name: 'a call overtakes an identical call with detach',
     file: 'service/clients/requests',
     edits: [['this.#detaching.set(name, made);', '']],
     test: 'endpoints/durable',
     named: 'repeated calls share one request, even if they are concurrent or differ in their wait',
   },
   {
-    name: 'a jump of the clock has a repetition signed',
+    name: 'a clock jump causes a repeated call to be signed again',
     file: 'daemon/requests/durable/durable-requests',
     edits: [['this.#endedAt.get(this.entry(id))', 'undefined']],
     test: 'endpoints/durable',

@@ -1,4 +1,4 @@
-/** Attestations, the headers of tokens, the JWKS, and the plug-in for cosign. */
+/** Attestations, JWT headers, the JWKS, and the plug-in for cosign. */
 import type { Mutant } from '../mutant.js';
 
 const ofStatements = {
@@ -16,7 +16,7 @@ const ofJobs = { test: 'jobs/releases' };
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'twin names pass outside the predicate',
+    name: 'names that differ only in case are accepted outside the predicate',
     file: 'content/in-toto',
     edits: [["first === 'predicate'", 'true']],
     test: 'content/dsse',
@@ -36,19 +36,23 @@ export const mutants: readonly Mutant[] = [
     named: 'accepts only the canonical pre-authentication encoding',
   },
   {
-    name: 'a payload type passes for that of a predicate',
+    name: 'a payload type can be mistaken for a predicate type',
     ...ofEnvelopes,
     edits: [["type.includes(':')", 'false']],
     named: 'other payloads',
   },
-  { name: 'a member may have a twin', ...ofStatements, edits: [['lookalike !== undefined', 'false']] },
+  {
+    name: 'two members may have names that differ only in case',
+    ...ofStatements,
+    edits: [['lookalike !== undefined', 'false']],
+  },
   {
     name: 'a statement may have any payload type',
     ...ofStatements,
     edits: [['!PAYLOAD_TYPE.test(payloadType)', 'false']],
   },
   {
-    name: 'an artifact without a name is passed over',
+    name: 'an artifact without a name is skipped',
     ...ofStatements,
     edits: [['names.length === artifacts.length', 'true']],
     named: 'omits the decoded field names if an artifact has no name',
@@ -62,10 +66,14 @@ export const mutants: readonly Mutant[] = [
   },
   { name: 'jwk may be any key', ...ofHeaders, edits: [['!isSameKey({ kty, crv, x, y }, own)', 'false']] },
   { name: 'jwk may have any member', ...ofHeaders, edits: [['other !== undefined', 'false']] },
-  { name: 'x5c may be of any key', ...ofHeaders, edits: [['!isSameKey(keyIn(first), own)', 'false']] },
-  { name: 'a header may have any field', ...ofHeaders, edits: [['!STRING_PARAMETERS.includes(name)', 'false']] },
+  { name: 'x5c may certify any key', ...ofHeaders, edits: [['!isSameKey(keyIn(first), own)', 'false']] },
   {
-    name: 'jku is not grave',
+    name: 'a header may have any field',
+    ...ofHeaders,
+    edits: [['!STRING_PARAMETERS.includes(name)', 'false']],
+  },
+  {
+    name: 'jku has no risk flag',
     ...ofHeaders,
     edits: [['name in header', 'false']],
     named: 'a header with a key URL or an ACME URL has a risk flag',
@@ -78,7 +86,7 @@ export const mutants: readonly Mutant[] = [
     named: 'jose verifies a JWT with the published JWKS, and other key sets need authentication',
   },
   {
-    name: 'the plug-in verifies every signature',
+    name: 'the plug-in accepts every signature',
     ...ofJobs,
     file: 'cli/cosign/methods',
     edits: [['return verify();', 'return true;']],

@@ -1,4 +1,4 @@
-/** Replacements count once for a daily limit. */
+/** A transaction and its replacements count only once towards a daily limit. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
@@ -10,28 +10,28 @@ export const mutants: readonly Mutant[] = [
     named: 'transactions form a group only if they all share an input, whether in one request or in',
   },
   {
-    name: 'an expired group gives room',
+    name: 'an expired group still gives a discount',
     file: 'approvals/replacements',
     edits: [['&& isCounted(group)', '']],
     test: 'approvals/replacements',
     named: 'its largest amount',
   },
   {
-    name: 'the newest amount counts',
+    name: 'the newest amount counts instead of the largest',
     file: 'approvals/replacements',
     edits: [['unitsOf(older.amount) > unitsOf(entry.amount)', 'false']],
     test: 'approvals/replacements',
     named: 'its largest amount',
   },
   {
-    name: 'the oldest time counts',
+    name: 'the oldest expiry counts instead of the latest',
     file: 'approvals/replacements',
     edits: [['Math.max(entry.until, older.until)', 'older.until']],
     test: 'approvals/replacements',
     named: 'its largest amount',
   },
   {
-    name: 'a crash brings back a group that was taken back',
+    name: 'a crash restores a group that was taken back',
     file: 'approvals/spending',
     edits: [['this.#replacements.store(file.groups);', ';']],
     test: 'approvals/replacements',

@@ -13,21 +13,21 @@ export const mutants: readonly Mutant[] = [
   ...killedBy(
     'approvals/ssh-hosts',
     [
-      'a host key has only its first line',
+      'only the first line of a host key counts',
       'config/known-hosts',
       'before === undefined ? names :',
       'true ? (before ?? names) :',
       'two servers share',
     ],
     [
-      'a rule needs only the first server of a key',
+      'a rule needs to match only the first server of a key',
       'approvals/host-conditions',
       'servers.find(',
       'servers.slice(0, 1).find(',
       'two servers share',
     ],
     [
-      'servers with one common name are one',
+      'servers that have one name in common count as one server',
       'content/ssh/host-names',
       'identity.every(',
       'identity.some(',
@@ -41,28 +41,28 @@ export const mutants: readonly Mutant[] = [
       'two servers share',
     ],
     [
-      'hooks see one server of a shared key',
+      'hooks see only one server of a shared key',
       'content/ssh/server',
       "servers.join(' ')",
       'first',
       'approvers, hooks and denials show every server that has the host key',
     ],
     [
-      'a host means its servers at all ports',
+      'a host name matches its servers on all ports',
       'content/ssh/host-names',
       'own.has(port)',
       'true',
       'a rule may omit the port, unless the same host has a different key on another port',
     ],
     [
-      'a hashed name is any name',
+      'a hashed name matches any name',
       'content/ssh/host-names',
       ".digest('base64') === hash",
       ".digest('base64') !== ''",
       'a hashed name matches',
     ],
     [
-      'a pattern of known_hosts meets a pattern of a rule',
+      'a pattern in known_hosts matches a pattern in a rule',
       'approvals/host-conditions',
       'isHostPattern(name) ?',
       'false ?',
@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
   ...killedBy(
     'approvals/name-patterns',
     [
-      'an asterisk takes any characters',
+      'an asterisk matches any characters',
       'approvals/name-patterns',
       'LABEL.test(label)',
       'true',
@@ -101,7 +101,7 @@ export const mutants: readonly Mutant[] = [
       'a name with a * at any position needs the wildcards field',
     ],
     [
-      'a question mark is no wildcard in SSH',
+      'a question mark is not treated as a wildcard in SSH',
       'approvals/name-patterns',
       '/[*?]/',
       '/[*]/',
@@ -125,7 +125,7 @@ export const mutants: readonly Mutant[] = [
   ...killedBy(
     'content/bitcoin-taproot',
     [
-      'a Taproot input may be locked by time',
+      'a Taproot input may have a time-based lock',
       'content/bitcoin/inputs',
       '&& sequence <= LOCK_LENGTH_MASK',
       '',
@@ -140,7 +140,7 @@ export const mutants: readonly Mutant[] = [
     ],
   ),
   ...killedBy('content/bitcoin-single', [
-    'a SegWit input may be locked by blocks',
+    'a SegWit input may have a block-based lock',
     'content/bitcoin/inputs',
     'isTaproot && sequence <= LOCK_LENGTH_MASK',
     'sequence <= LOCK_LENGTH_MASK',

@@ -1,4 +1,4 @@
-/** Files that users bring (docs/reference/files.md). */
+/** Files that users supply, such as private keys and passphrases (docs/reference/files.md). */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
@@ -10,7 +10,7 @@ export const mutants: readonly Mutant[] = [
     named: 'a non-root process accepts secrets from Kubernetes volumes',
   },
   {
-    name: 'one of two private keys is taken',
+    name: 'a file with two private keys is accepted',
     file: 'cli/private-key-file',
     edits: [['if (count > 1)', 'if (false)']],
     test: 'cli/private-key-file',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     named: 'refuses OpenSSH keys that are damaged, need too many rounds or have another type, and',
   },
   {
-    name: 'any user can make a folder pass for a volume of Kubernetes',
+    name: 'any user can make a folder look like a Kubernetes volume',
     file: 'storage/files/private',
     edits: [[' && data.uid === 0', '']],
     test: 'storage/files/owners',

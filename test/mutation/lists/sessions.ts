@@ -31,21 +31,21 @@ export const mutants: readonly Mutant[] = [
     named: 'a bug: ',
   },
   {
-    name: 'sid without the descriptor',
+    name: 'sid leaves out the descriptor',
     file: 'protocol/session/hello',
     edits: [['encode(own.descriptor),', '']],
     test: 'protocol/known-answers/program',
     named: 'the program gives the known answers',
   },
   {
-    name: 'sid without the sharing',
+    name: 'sid leaves out the sharing',
     file: 'protocol/session/hello',
     edits: [['sharing?.shid ?? new Uint8Array(),', 'new Uint8Array(),']],
     test: 'protocol/known-answers/program',
     named: 'the program gives the known answers',
   },
   {
-    name: 'sid without the nonces',
+    name: 'sid leaves out the nonces',
     file: 'protocol/session/hello',
     edits: [['[party, hello.nonce]', '[party]']],
     test: 'protocol/known-answers/program',
@@ -73,7 +73,7 @@ export const mutants: readonly Mutant[] = [
     named: 'one shid under two epochs',
   },
   {
-    name: 'a sharing is common if its epoch is',
+    name: 'two sharings count as the same if their epochs are equal',
     file: 'protocol/session/hello',
     edits: [['&& equalBytes(a.shid, b.shid)', '']],
     test: 'protocol/session/session',
@@ -94,35 +94,35 @@ export const mutants: readonly Mutant[] = [
     named: 'a wrong hello echo is a difference of views',
   },
   {
-    name: 'a round ends before all hello echoes have come',
+    name: 'a round ends before all hello echoes have arrived',
     file: 'protocol/session/channel',
     edits: [['await this.agreed();', '']],
     test: 'protocol/session/disagreement',
     named: 'a round waits for the hello echo',
   },
   {
-    name: 'a second hello is taken',
+    name: 'a second hello is accepted',
     file: 'protocol/session/channel',
     edits: [["throw brokeProtocol([from], 'two different hellos');", ';']],
     test: 'protocol/session/refusal',
     named: 'a different second hello',
   },
   {
-    name: 'a second hello echo is taken',
+    name: 'a second hello echo is accepted',
     file: 'protocol/session/channel',
     edits: [["throw brokeProtocol([from], 'two different hello echoes');", ';']],
     test: 'protocol/session/refusal',
     named: 'a different second hello echo',
   },
   {
-    name: 'a message of another sid is taken',
+    name: 'a message with another sid is accepted',
     file: 'protocol/session/channel',
     edits: [['if (equalBytes(frame.sid, this.#agreement.sid))', 'if (true)']],
     test: 'protocol/session/refusal',
     named: 'a message of an unknown session is dropped',
   },
   {
-    name: 'a failed session goes on sending',
+    name: 'a failed session continues to send',
     file: 'protocol/session/channel',
     edits: [
       ['send(peers, frame) { this.throwIfFailed();', 'send(peers, frame) {'],
@@ -181,7 +181,7 @@ export const mutants: readonly Mutant[] = [
     named: 'a broadcast that differs from peer to peer',
   },
   {
-    name: 'an echo that rides is not compared',
+    name: 'an echo that is attached to a later message is not compared',
     file: 'protocol/session/session-run',
     edits: [['this.compare(placeOf(round), this.echo(round), echoOf);', '']],
     test: 'protocol/session/blame',
@@ -202,7 +202,7 @@ export const mutants: readonly Mutant[] = [
     named: 'the program gives the known answers',
   },
   {
-    name: 'a check judges only the first peer',
+    name: 'a check covers only the first peer',
     file: 'protocol/session/session-run',
     edits: [
       [
@@ -221,7 +221,7 @@ export const mutants: readonly Mutant[] = [
     named: 'an operation opened twice',
   },
   {
-    name: 'a party that takes no part is heard',
+    name: 'messages from a party that takes no part are accepted',
     file: 'protocol/session/session-router',
     edits: [['if (channel.hears(from)) channel.receive(', 'if (true) channel.receive(']],
     test: 'protocol/session/session-router',
@@ -235,7 +235,7 @@ export const mutants: readonly Mutant[] = [
     named: 'at most 8 MiB wait per peer',
   },
   {
-    name: 'peers are told the text of every failure',
+    name: 'peers are sent the text of every failure',
     file: 'protocol/session/blame',
     edits: [['SHARED.has(error.code) ?', 'true ?']],
     test: 'protocol/session/blame',
@@ -256,7 +256,7 @@ export const mutants: readonly Mutant[] = [
     named: 'presigning: ',
   },
   {
-    name: 'the set-up is not in the descriptor',
+    name: 'the pairwise setup is not in the descriptor',
     file: 'party/session',
     edits: [['descriptor.setup = printId(setup.sid);', ';']],
     test: 'party/operations',

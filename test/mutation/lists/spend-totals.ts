@@ -1,9 +1,9 @@
-/** Limits per day. */
+/** Daily limits and their spend totals. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'sums are not written',
+    name: 'spend totals are not written',
     file: 'approvals/spending',
     edits: [
       [
@@ -15,28 +15,28 @@ export const mutants: readonly Mutant[] = [
     named: 'an amount counts for its rule',
   },
   {
-    name: 'a new title begins a new sum',
+    name: 'a new rule title starts a new spend total',
     file: 'approvals/spend-entries',
     edits: [['|| !hasRule(entry, policy)', '']],
     test: 'approvals/spending',
     named: 'amounts of a removed or renamed rule count for every rule with that chain and asset',
   },
   {
-    name: 'swapped titles swap sums',
+    name: 'swapping rule titles swaps the spend totals',
     file: 'approvals/spend-entries',
     edits: [['isSame(sameNameAccount) || ![...accounts.values()].some(isSame)', 'true']],
     test: 'approvals/spending',
     named: 'amounts of a removed or renamed rule count for every rule with that chain and asset',
   },
   {
-    name: 'a rule for another asset takes the sum away',
+    name: 'a rule for another asset takes over the spend total',
     file: 'approvals/spend-entries',
     edits: [['if (sameNameAccount.asset !== entry.asset)', 'if (false)']],
     test: 'approvals/spending',
     named: 'amounts of a removed or renamed rule count for every rule with that chain and asset',
   },
   {
-    name: 'a new symbol begins a new sum',
+    name: 'a new symbol starts a new spend total',
     file: 'approvals/spend-entries',
     edits: [["token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'", 'asset']],
     test: 'approvals/spending',
@@ -50,35 +50,35 @@ export const mutants: readonly Mutant[] = [
     named: 'loads a file of version 1, whose amounts count for every rule if their own rule is gone',
   },
   {
-    name: 'a rule without a limit takes amounts of version 1 away',
+    name: 'a rule without a limit takes over amounts of version 1',
     file: 'approvals/spend-entries',
     edits: [['!sameNameAccount?.hasLimit', '!sameNameAccount']],
     test: 'approvals/spending',
     named: 'loads a file of version 1, whose amounts count for every rule if their own rule is gone',
   },
   {
-    name: 'amounts end when the clock is set back',
+    name: 'amounts expire when the clock is set back',
     file: 'approvals/spending',
     edits: [['time < until + DAY_MILLIS', 'Math.abs(until - time) < DAY_MILLIS']],
     test: 'approvals/spending',
     named: 'an amount counts for at least 24 hours, and then expires',
   },
   {
-    name: 'a damaged file is an empty one',
+    name: 'a damaged file is treated as empty',
     file: 'approvals/spending',
     edits: [['return file.data;', 'return file.data; return { version: 2, entries: [] };']],
     test: 'approvals/spending',
     named: 'a damaged file is an error, and is not treated as empty',
   },
   {
-    name: 'a start takes back the amounts of signed requests',
+    name: 'a restart takes back the amounts of signed requests',
     file: 'approvals/spending',
     edits: [['file.unrecorded.filter(({ id }) => isUnsigned(id))', 'file.unrecorded']],
     test: 'approvals/spending',
     named: 'a restart takes back the amounts of requests without a signing record, and does so only',
   },
   {
-    name: 'requests of one session are not summed',
+    name: 'the requests of one session are not added up',
     file: 'daemon/approvals/policy-approvals',
     edits: [['!this.#spending.allows(policy, counts, now)', 'false']],
     test: 'daemon/approvals/spend-totals',
@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
     named: 'the only receiver counts',
   },
   {
-    name: 'an undecided request is taken back',
+    name: 'the amount of a request with an unknown outcome is taken back',
     file: 'daemon/requests/gate',
     edits: [["code !== 'UNDECIDED'", 'true']],
     test: 'daemon/approvals/spend-totals',

@@ -1,4 +1,4 @@
-/** SSH certificates and logins: their readers, and the conditions of rules. */
+/** SSH certificates and logins: their decoders, and the conditions of rules. */
 import type { Mutant } from '../mutant.js';
 
 type Row = readonly [name: string, before: string, after: string, named: string];
@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
     'content/ssh/certificate',
     'content/ssh-certificate',
     [
-      'an SSH certificate names any authority',
+      'an SSH certificate may name any authority',
       '!equalBytes(authority, keyBlob(publicKeyOf(context)))',
       'false',
       'rejects a certificate that is malformed, ambiguous or too broad',
@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
     'content/ssh/login',
     'content/ssh-login',
     [
-      'an unbound SSH login is not grave',
+      'an unbound SSH login has no risk flag',
       "riskFlags: ['unbound-logins']",
       'riskFlags: []',
       'a login that names no server has a risk flag, and no decoded field host',
@@ -51,13 +51,13 @@ export const mutants: readonly Mutant[] = [
       'verifies and shows a claimed server, and keeps the risk flag',
     ],
     [
-      'a claim hides a token',
+      'a claim hides a JWT',
       'if (startsLikeToken(signed))',
       'if (false)',
       'accepts a session id that begins like a JWT by chance, but rejects one that is a JWT',
     ],
     [
-      'a claimed SSH server is the host',
+      'a claimed SSH server counts as the verified host',
       'claimedHost: host',
       'host',
       'verifies and shows a claimed server, and keeps the risk flag',
@@ -73,7 +73,7 @@ export const mutants: readonly Mutant[] = [
       'names a server with a certificate by its known host key, or by the principals that a',
     ],
     [
-      'an SSH authority names any server',
+      'an SSH authority may certify any server',
       'matchesPatternList(name, list))',
       'true)',
       'names a server with a certificate by its known host key, or by the principals that a',
@@ -102,7 +102,7 @@ export const mutants: readonly Mutant[] = [
     ],
   ),
   ...inFile('endpoints/ssh/binding', 'endpoints/ssh-agent-limits', [
-    'an SSH client brings its own claim',
+    'an SSH client can add its own claim',
     'if (hasClaim(data))',
     'if (false)',
     'a login that names no server must be for the bound session, and only the agent may add',

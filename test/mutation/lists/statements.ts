@@ -1,4 +1,4 @@
-/** Each statement proves itself, has a quota, and reaches every party that it concerns. */
+/** Each statement carries its own proof, has a quota, and reaches every party that it concerns. */
 import type { Mutant } from '../mutant.js';
 
 type Row = readonly [name: string, from: string, to: string, named: string];
@@ -27,7 +27,7 @@ export const mutants: readonly Mutant[] = [
       'refuses invalid approvals, each with a specific reason',
     ],
     [
-      'a person fills the log with approvals',
+      'an approver fills the log with approvals',
       '!this.#whyInvalid(earlier.approval)',
       'false',
       'repeated approvals by the same approver are recorded only once',
@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
       'an approval becomes invalid when it expires, the policy changes, or its approver is',
     ],
     [
-      'an approval outlasts its file',
+      'an approval stays valid after a policy change',
       'approval.policy !== policyOf(this.#context).hash',
       'false',
       'an approval becomes invalid when it expires, the policy changes, or its approver is',
@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('decisions', 'approvals/rejections', [
     [
-      'a request takes any number of approvals',
+      'a request accepts any number of approvals',
       'open.given.size >= MAX_APPROVALS',
       'false',
       'a request that has the maximum number of approvals can still be rejected',
@@ -77,13 +77,13 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('requests/decided-requests', 'approvals/rejections', [
     [
-      'a participant goes on after a rejection',
+      'a participant continues after a rejection',
       'participant.refuse(id, rejection);',
       '',
       'waits for the operator of a participant',
     ],
     [
-      'a rejection of an unread request is forgotten',
+      'a rejection of a request that is not decoded yet is forgotten',
       'participant.record(id);',
       '',
       'a request that is rejected before it is decoded cannot be submitted again',
@@ -99,7 +99,7 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('statements', 'approvals/rejections-everywhere', [
     [
-      'a party that was away gets no rejection',
+      'a party that was offline gets no rejection',
       '...decisions.rejections(),',
       '',
       'an initiator cannot hide a rejection from a party that was offline',
@@ -134,13 +134,13 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('decisions', 'approvals/suspensions', [
     [
-      'a suspended person rejects a change',
+      'a suspended approver can reject a policy change',
       'this.#prohibitions.suspended.has(person)',
       'false',
       'a suspended approver cannot reject a policy change, but can reject a signature',
     ],
     [
-      'a suspended person cannot reject a signature',
+      'a suspended approver cannot reject a signature',
       "ruleOperationOf(operation) === 'approvals' &&",
       '',
       'a suspended approver cannot reject a policy change, but can reject a signature',
@@ -148,7 +148,7 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('prohibitions', 'approvals/suspensions', [
     [
-      'an approver who is named again is not suspended',
+      'an approver who is added again is no longer suspended',
       'keys()) this.#update(person);',
       'keys());',
       'a suspension survives policy changes, new passkeys, restarts and the removal of its',
@@ -160,28 +160,33 @@ export const mutants: readonly Mutant[] = [
       'the suspension of a removed approver',
     ],
     [
-      'an approval is taken during a suspension',
+      'an approval is accepted during a suspension',
       'this.suspended.has(person)',
       'false',
       'a lifting invalidates approvals from before and during the suspension, including withheld',
     ],
     [
-      'a lifting voids no approval',
+      'a lifting invalidates no approval',
       '!liftingsIn(approval).includes(idOf(lifting))',
       'false',
       'a lifting invalidates approvals from before and during the suspension, including withheld',
     ],
     [
-      'an ignored party voids approvals',
+      "an ignored party's lifting invalidates approvals",
       '!this.#isIgnored(person, lifting.author) &&',
       '',
       "parties that receive different liftings agree on one, and an ignored party's lifting has",
     ],
-    ['a party signs for another', 'signed.party === author', 'true', 'only its author'],
-    ['a party uses up its numbers', 'number > clock.now().getTime()', 'false', 'only its author'],
+    ['a party can sign a statement for another party', 'signed.party === author', 'true', 'only its author'],
+    [
+      'a party can use up its statement numbers',
+      'number > clock.now().getTime()',
+      'false',
+      'only its author',
+    ],
     ['an old suspension replaces a new one', 'entry.prohibition?.number ?? 0', '0', 'only its author'],
     [
-      'a replaced certificate lifts',
+      'a lifting under a replaced certificate counts',
       "status === 'current' ? number : 0",
       'number',
       'accepts a suspension that is signed under a replaced certificate, but not a lifting',
@@ -205,13 +210,13 @@ export const mutants: readonly Mutant[] = [
       'a peer cannot fill the audit log with suspensions, and its latest statement eventually',
     ],
     [
-      'a suspension waits like a lifting',
+      'a suspension is rate-limited like a lifting',
       'mayDefer && refilledAt',
       'refilledAt',
       'a peer cannot fill the audit log with suspensions, and its latest statement eventually',
     ],
     [
-      'a peer fills a party without an approval policy',
+      'a peer fills the storage of a party that has no approval policy',
       '&& hasQuota()',
       '',
       'a party without an approval policy stores suspensions, up to a quota per author',
@@ -245,13 +250,13 @@ export const mutants: readonly Mutant[] = [
       'a peer that never answered a new state folder cannot freeze the keys that were created in',
     ],
     [
-      'a freeze does not come back with its key',
+      'a freeze is not restored with its key',
       'this.#restoreFreeze(key);',
       '',
       'gets its freeze back with the key',
     ],
     [
-      'an older uncheckable lifting is dropped',
+      'an older unverifiable lifting is dropped',
       '&& !isDeferred',
       '',
       'a challenge includes the unverifiable lifting from a peer that has missed a later lifting',
@@ -263,31 +268,31 @@ export const mutants: readonly Mutant[] = [
       'an unverifiable lifting lifts nothing, and does not replace a verified lifting',
     ],
     [
-      'an uncheckable suspension is dropped',
+      'an unverifiable suspension is dropped',
       "status === 'invalid' && type === 'suspension'",
       'false',
       'a suspension survives the removal of its author, and the loss of all machines that had',
     ],
     [
-      'an uncheckable suspension is not relayed',
+      'an unverifiable suspension is not relayed',
       '? this.#unsignedIn(entry)',
       '? []',
       'a suspension survives the removal of its author, and the loss of all machines that had',
     ],
     [
-      'a party that has left still signs',
+      'the signature of a party that has left still counts',
       'signed.party === author && this.#isMember(author)',
       'signed.party === author',
       'a suspension survives the removal of its author, and the loss of all machines that had',
     ],
     [
-      'an overruled suspension is relayed as that of its relayer',
+      "an overruled suspension is relayed as the relaying party's own",
       "this.#statusOf(prohibition) !== 'invalid'",
       'true',
       'stops relaying it',
     ],
     [
-      'a party that has left voids approvals',
+      'the lifting of a party that has left invalidates approvals',
       'lifting !== null && this.#isMember(author)',
       'lifting !== null',
       'a lifting by a party that has left invalidates no approval, and is not relayed',
@@ -304,14 +309,24 @@ export const mutants: readonly Mutant[] = [
       '=> true)',
       'a lifting by a party that has left invalidates no approval, and is not relayed',
     ],
-    ['a flood of liftings comes first', 'one.length - other.length', '0', 'out of the challenge'],
+    [
+      'a flood of liftings pushes others out of the challenge',
+      'one.length - other.length',
+      '0',
+      'out of the challenge',
+    ],
     [
       "a thief's suspension is signed again",
       'if (entry.isGivenHere) entry',
       'if (true) entry',
       'a party does not re-sign a suspension that a thief signed with its former TLS key',
     ],
-    ['a checkable lifting gives way', "&& this.#statusOf(lifting) === 'invalid'", '', 'with a lower number'],
+    [
+      'a verified lifting is replaced by an unverifiable one',
+      "&& this.#statusOf(lifting) === 'invalid'",
+      '',
+      'with a lower number',
+    ],
     [
       'an invented statement displaces a lifting',
       "&& this.#statusOf(statement) === 'current'",
@@ -332,7 +347,7 @@ export const mutants: readonly Mutant[] = [
     ],
     ['a relayed copy undoes a lifting', 'relayed.some(isSame)', 'false', 'whom the operator can ignore'],
     [
-      'a peer uses up numbers',
+      "a peer can use up another party's statement numbers",
       'Math.min(number, 2 * this.#seconds)',
       'number',
       "a forged suspension does not hide a genuine one, and does not exhaust a party's numbers",
@@ -350,7 +365,7 @@ export const mutants: readonly Mutant[] = [
       'forged suspensions cannot fill the journal or the audit log, or use up the quota of other',
     ],
     [
-      'invented suspensions are not paced',
+      'invented suspensions are not rate-limited',
       'sender, holding.length > 0',
       'sender, false',
       'forged suspensions cannot fill the journal or the audit log, or use up the quota of other',
@@ -367,7 +382,7 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('statements', 'freezes/operator', [
     [
-      'a refusal outlasts the freeze',
+      'a refusal is reused after the freeze is lifted',
       'this.changes += 1; if (of',
       'if (of',
       "a client's call succeeds when repeated after the unfreeze, and a client cannot freeze or",
@@ -375,7 +390,7 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('statements', 'approvals/deferred-statements', [
     [
-      'what does not count yet is dropped',
+      'a statement that does not count yet is dropped',
       'this.#defer(this.#peer(sender), statement);',
       '',
       'a deferred approval counts as soon as both parties have the same approval policy',
@@ -389,32 +404,32 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('approver-freezes', 'freezes/approvers', [
     [
-      'any freeze is taken',
+      'any freeze is accepted',
       'checkFreeze(policy, freeze);',
       '',
       'accepts a freeze only if the approver signed it for this key, policy and freeze id',
     ],
     ['a lifted freeze is replayed', '|| freezes.isLifted(freeze)', '', 'cannot be replayed'],
     [
-      'a person fills the disk',
+      'an approver fills the disk with freezes',
       'reachedLimit !== undefined',
       'false',
       'limits the number of freezes per approver, and a lifting frees quota',
     ],
     [
-      'one peer brings the freeze of a removed person',
+      'one peer is enough to relay the freeze of a removed approver',
       'Math.max(1, enough)',
       '1',
       "a freeze survives its approver's removal, and a party then accepts it from a majority of",
     ],
     [
-      'peers lift without approvals',
+      'peers can lift a freeze without approvals',
       ".decision === 'approved'",
       ".decision !== ''",
       'peers cannot lift a freeze without valid approvals for that freeze',
     ],
     [
-      'a peer lifts without gate records',
+      'a peer can lift a freeze without gate records',
       '!isCommittedByMajority(',
       'false && (',
       'accepts a lifting from one peer, however late, with gate records of a majority including',
@@ -423,19 +438,19 @@ export const mutants: readonly Mutant[] = [
   ...(
     [
       [
-        'a returning party denies its own callers',
+        'a party that was offline denies its own callers by an outdated policy',
         '2 * unconfirmed.length <= parties.length',
         'true',
         'a party that was offline signs a request that a missed policy change allows, even right',
       ],
       [
-        'the newer policy of a peer delays no denial',
+        "a peer's newer policy does not delay a denial",
         '[initiator, ...this.#differing]',
         '[initiator]',
         "a single peer that announces a different policy delays a party's denials only for a few",
       ],
       [
-        'a minority denies before its peers have connected',
+        'a minority denies requests before its peers have connected',
         'this.#isStarting ||',
         '',
         'a minority that can sign waits for the other parties only shortly after startup',
@@ -451,7 +466,7 @@ export const mutants: readonly Mutant[] = [
     }),
   ),
   {
-    name: 'the removal of its person voids a rejection on its way',
+    name: 'a rejection in transit becomes invalid when its approver is removed',
     file: 'daemon/statements/decisions',
     edits: [['open?.policy?.hash === approval.policy', 'false']],
     test: 'daemon/approvals/rejections',
@@ -466,7 +481,7 @@ export const mutants: readonly Mutant[] = [
     named: 'migrates suspensions from version 0.3: their authors sign them, and overruled ones stay',
   },
   {
-    name: 'audit verify counts a voided approval',
+    name: 'audit verify counts an invalidated approval',
     file: 'approvals/recorded-approvals',
     edits: [['&& covers(each)', '']],
     test: 'daemon/approvals/suspensions',

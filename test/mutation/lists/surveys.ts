@@ -1,4 +1,6 @@
-/** A batch removal reports no false success, and no key holds up the scheduled refresh of others. */
+/**
+ * A batch removal of a party reports no false success, and no key blocks the scheduled refresh of other keys.
+ */
 import type { Edit, Mutant } from '../mutant.js';
 
 type Row = readonly [name: string, file: string, edit: Edit, named: string];
@@ -15,7 +17,7 @@ const REMOVAL: readonly Row[] = [
     'only peers know',
   ],
   [
-    'silence vouches for a key',
+    'a key is skipped although a holder does not answer',
     HOLDINGS,
     ['?? true', '?? false'],
     'reshares a key if one of its holders does not answer the survey in time',
@@ -46,7 +48,7 @@ const REMOVAL: readonly Row[] = [
     'reports a key that only peers share with dave, by the first half of its id',
   ],
   [
-    'the removed party makes up keys',
+    'the removed party can invent keys',
     LEFTOVERS,
     ['!removal.parties.includes(name)', 'true'],
     'dave cannot block his removal with a rejection or an invented key, and a waiting signing',
@@ -55,13 +57,13 @@ const REMOVAL: readonly Row[] = [
 
 const SCHEDULED: readonly Row[] = [
   [
-    'denied keys join the batch',
+    'denied keys join the batch operation',
     SCHEDULE,
     ['deniedBy.length > 0', 'false'],
     'skips and reports a key that the rules of … deny, until a rule allows it',
   ],
   [
-    'a denied key takes every turn',
+    'a denied key starves the other keys',
     SCHEDULE,
     ['retryAt(one) - retryAt(other)', '0'],
     'a denied key does not starve a key that has other holders',
@@ -73,7 +75,7 @@ const SCHEDULED: readonly Row[] = [
     'share one request',
   ],
   [
-    'an operator is asked for the halves',
+    'a batch operation that an operator has rejected is split and submitted again',
     SCHEDULE,
     ['batchHooks.includes(name)', 'true'],
     'pauses after rejection',

@@ -1,4 +1,4 @@
-/** Taproot in the reader of PSBTs, and the import of one private key on two curves. */
+/** Taproot in the decoder of PSBTs, and the import of one private key on two curves. */
 import type { Mutant } from '../mutant.js';
 
 const inReader = (name: string, file: string, from: string, to: string, named: string): Mutant => ({
@@ -16,10 +16,16 @@ const [CHANGE, SCRIPTS, OTHERS] = [
 ];
 
 export const mutants: readonly Mutant[] = [
-  inReader('a named key is believed', 'taproot', '&& equalBytes(lock.script, script)', '', CHANGE),
+  inReader(
+    'the key that an output names is not verified',
+    'taproot',
+    '&& equalBytes(lock.script, script)',
+    '',
+    CHANGE,
+  ),
   inReader('change may name scripts', 'outputs', 'scriptsIn(output) !== undefined', 'false', CHANGE),
   inReader('change may name another key', 'outputs', 'namesOtherKey(output, own.lock)', 'false', CHANGE),
-  inReader('SegWit of the key is change', 'own-keys', '|| this.isTaproot ?', '?', CHANGE),
+  inReader('a SegWit output of the key counts as change', 'own-keys', '|| this.isTaproot ?', '?', CHANGE),
   inReader('an input may have scripts', 'taproot-inputs', 'scriptsIn(input) ??', '', SCRIPTS),
   inReader('an input may have an annex', 'taproot-inputs', 'finalScriptWitness.length < 2', 'true', SCRIPTS),
   inReader(
@@ -30,14 +36,14 @@ export const mutants: readonly Mutant[] = [
     OTHERS,
   ),
   inReader(
-    'any sighash type is taken',
+    'any sighash type is accepted',
     'inputs',
     'sighashType !== SIGHASH_DEFAULT',
     'false',
     'rejects sighash types other than the default',
   ),
   inReader(
-    'secp256k1 takes it for change',
+    'a key on secp256k1 treats a Taproot output as change',
     'own-keys',
     '&& this.isTaproot ?',
     '?',

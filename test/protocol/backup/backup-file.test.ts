@@ -117,7 +117,7 @@ test('the largest backup that can be made can be read', async () => {
   assert.equal(await verifyBackup(compute, backup), 'itself');
 });
 
-test('a backup is not made of another party’s share, or with wrong facts', async () => {
+test('refuses to back up another party’s share, or a share with wrong metadata', async () => {
   const { shared, key } = hpke;
   const { subject } = shared;
   using x = Secret.own(Uint8Array.from(shared.x));
@@ -129,7 +129,7 @@ test('a backup is not made of another party’s share, or with wrong facts', asy
   for (const label of ['', 'x'.repeat(129), 'two\nlines', 'é']) await refused({ label }, /not a label/);
 });
 
-// Facts that the verifier knows
+// Comparing a backup with what the verifier knows
 
 test('verification says what the backup was compared with', async () => {
   const { subject } = hpke.shared;

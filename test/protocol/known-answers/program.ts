@@ -105,7 +105,7 @@ export async function session<T>(
   };
 }
 
-/** The set-up of `ot` that the base transfers of the inputs leave at `self`. */
+/** The pairwise setup of `ot` that the base transfers of the inputs leave at `self`. */
 function otSetupOf(name: CurveName, { quorum, baseTransfers }: Inputs, self: string): OtSetup {
   const peer = quorum.find((party) => party !== self)!;
   const keysOf = (receiver: string) => {
@@ -116,7 +116,7 @@ function otSetupOf(name: CurveName, { quorum, baseTransfers }: Inputs, self: str
   return new OtSetup(curveByName(name), new Map([[peer, Secret.own(kept)]]));
 }
 
-/** A key generation, a set-up, a batch of presignatures, and their signatures. */
+/** A key generation, a pairwise setup, a batch of presignatures, and their signatures. */
 export async function runProgram(
   name: CurveName,
   seed: string,

@@ -1,5 +1,6 @@
-// The multiplication by oblivious transfer as the protocol uses it: its set-up, the encoding of its messages,
-// and what happens to the set-up after a failed check. Its arithmetic is tested in ot-transfers.test.ts.
+// The multiplication by oblivious transfer as the protocol uses it: its pairwise setup, the encoding of its
+// messages, and what happens to the setup after a failed check. Its arithmetic is tested in
+// ot-transfers.test.ts.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
@@ -65,7 +66,7 @@ const contextOf = (receiver: string, sender: string, sid: Uint8Array = new Uint8
   sender,
 });
 
-/** Fresh set-ups of alice, bob and charlie; `using` wipes them. */
+/** Fresh pairwise setups of alice, bob and charlie; `using` wipes them. */
 function fresh() {
   const { keys, setups } = otSetups(curve, ['alice', 'bob', 'charlie']);
   const at = (name: string): OtSetup => setups.get(name)!;
@@ -115,7 +116,7 @@ const VOID = {
 };
 
 for (const name of ['P-256', 'secp256k1'] as const) {
-  test(`${name}: set-up in threads, then products in both directions, also after save and restore`, async () => {
+  test(`${name}: setup in threads, then products in both directions, also after save and restore`, async () => {
     const of = curveByName(name);
     const multiplication = otMultiplication(of);
     const before = Secret.live;
@@ -146,7 +147,7 @@ for (const name of ['P-256', 'secp256k1'] as const) {
   });
 }
 
-test('a damaged set-up is not restored', () => {
+test('a damaged pairwise setup is not restored', () => {
   using setups = fresh();
   using saved = setups.alice.save();
   const { bytes } = saved;
@@ -206,7 +207,7 @@ test('both messages can be encoded within their limit; wrong lengths and scalars
   }
 });
 
-test('the set-up names a peer that sends something that is not a point', async () => {
+test('the pairwise setup blames a peer that sends something that is not a point', async () => {
   for (const round of ['choose', 'transfer']) {
     const parties = ['alice', 'mallory'];
     let hits = 0;
@@ -227,7 +228,7 @@ test('the set-up names a peer that sends something that is not a point', async (
   }
 });
 
-test('a first message that fails its check makes the set-up void: first it is erased, then all its sessions end', async () => {
+test('a first message that fails its check invalidates the setup: first it is erased, then all its sessions end', async () => {
   using setups = fresh();
   const { alice, bob, pair } = setups;
   const before = Secret.live;
@@ -252,7 +253,7 @@ test('a first message that fails its check makes the set-up void: first it is er
   assert.equal(Secret.live, before - 2 + 1);
 });
 
-test('a second message that fails its check makes the set-up void', async () => {
+test('a second message that fails its check invalidates the setup', async () => {
   using setups = fresh();
   const { alice, bob } = setups;
   let stored = 0;
@@ -301,7 +302,7 @@ test('the products of a batch are bound to the sid of their presignature', async
   assert.equal((await setups.alice.finish(atAlice, opened, answer!.message2))(), undefined);
 });
 
-test('a void set-up that cannot be erased is not used either, and the error says so', async () => {
+test('an invalidated setup that cannot be erased is not used either, and the error says so', async () => {
   using setups = fresh();
   const { bob, pair } = setups;
   bob.beforeVoid = () => {
@@ -350,12 +351,12 @@ test('a peer that tests a bit of Δ in each of many uses gets no answer after th
         ? ['answered', 'answered', 'refused', 'alice', 'alice', 'alice']
         : ['alice', 'alice', 'alice', 'alice', 'refused', 'answered'];
     assert.deepEqual(seen, expected);
-    // Nothing is left of bob's set-up. Each answer holds a secret.
+    // Nothing is left of bob's setup. Each answer holds a secret.
     assert.equal(Secret.live, live - 2 + seen.filter((end) => end === 'answered').length);
   }
 });
 
-test('a use that is opened while the set-up becomes void fails', async () => {
+test('opening a setup fails if the setup is invalidated at the same time', async () => {
   using setups = fresh();
   const { bob, pair } = setups;
   const before = Secret.live;
@@ -375,7 +376,7 @@ test('a use that is opened while the set-up becomes void fails', async () => {
   assert.equal(Secret.live, before - 2);
 });
 
-test('a first message from another session, step or pair is refused, and makes the set-up void', async () => {
+test('a first message from another session, step or pair is refused, and invalidates the setup', async () => {
   const cases: ((opened: Opened, bob: OtSetup) => Promise<unknown>)[] = [
     ({ message1 }, bob) => bob.respond(use('bob', 'alice', { sid: randomBytes(32) }), message1, INPUTS),
     ({ message1 }, bob) => bob.respond({ ...use('bob', 'alice'), step: 'another' }, message1, INPUTS),
@@ -389,7 +390,7 @@ test('a first message from another session, step or pair is refused, and makes t
   }
 });
 
-test('the receiver’s state is used once, and is wiped when its session fails or the set-up is disposed', async () => {
+test('the receiver’s state is used once, and is wiped when its session fails or the setup is disposed', async () => {
   using setups = fresh();
   const { alice, bob } = setups;
   const before = Secret.live;
@@ -421,7 +422,7 @@ test('the receiver accepts an answer of the naive sender', async () => {
   assert.ok(!alice.voided.aborted);
 });
 
-/** Presigning by alice and mallory on one set-up. */
+/** Presigning by alice and mallory on one pairwise setup. */
 async function presigning() {
   const parties = ['alice', 'mallory'];
   const policy = parsePolicy({ and: parties }, parties);
@@ -438,7 +439,7 @@ async function presigning() {
     multiplication: state,
     [Symbol.dispose]: () => {},
   });
-  /** mallory's set-up, whose first messages have one column that does not fit. */
+  /** mallory's setup, whose first messages have one column that does not fit. */
   const cheating = (i: number): MultiplicationSetup => {
     const honest = setups.get('mallory')!;
     return Object.assign(Object.create(honest) as MultiplicationSetup, {
@@ -461,7 +462,7 @@ async function presigning() {
   return { parties, alice, delta, cheating, session };
 }
 
-test('all presigning sessions on a set-up end when it becomes void, and none sends an answer afterwards', async () => {
+test('all presigning sessions on a setup end when it is invalidated, and none sends an answer afterwards', async () => {
   const { parties, alice, delta, cheating, session } = await presigning();
   // The bit of Δ that mallory tests in each session. The third test fails.
   const bits = [0, 0, 1, 0, 1, 0].map((value, k) => withBit(delta, value)[k]!);
@@ -494,7 +495,7 @@ test('all presigning sessions on a set-up end when it becomes void, and none sen
   }
 });
 
-test('a first message that fails its check makes the set-up void even if its session has ended', async () => {
+test('a first message that fails its check invalidates the setup even if its session has ended', async () => {
   const { parties, alice, delta, cheating, session } = await presigning();
   const ending = new AbortController();
   const pool = new WorkerPool(1);

@@ -25,7 +25,7 @@ const curve = curveByName('P-256');
 const inline = inlineCompute(randomBytes);
 const scalar = () => curve.randomScalar(randomBytes);
 
-/** Fresh set-ups of alice and bob, and the names of the jobs that used something precomputed. */
+/** Fresh pairwise setups of alice and bob, and the names of the jobs that used something precomputed. */
 function pair() {
   const setups = quickSetups(curve, ['alice', 'bob']);
   const withPrepared: string[] = [];
@@ -163,7 +163,7 @@ test('what a use has taken is removed and wiped, even if the use fails', async (
   assert.deepEqual(at.withPrepared, []);
 });
 
-test('nothing precomputed is saved, and all of it is wiped with the set-up', async () => {
+test('nothing precomputed is saved, and all of it is wiped with the pairwise setup', async () => {
   const before = Secret.live;
   {
     using at = pair();
@@ -178,7 +178,7 @@ test('nothing precomputed is saved, and all of it is wiped with the set-up', asy
   assert.equal(Secret.live, before);
 });
 
-test('precomputation leaves no secret behind when the set-up is disposed meanwhile, or when a job fails', async () => {
+test('precomputation leaves no secret behind when the setup is disposed meanwhile, or when a job fails', async () => {
   const before = Secret.live;
   const at = pair();
   const made = at.alice.prepare!(at.work, 'bob', 3);

@@ -99,7 +99,7 @@ test('one bad message of a batch is enough to refuse the batch, and no message f
   assert.equal(Secret.live, live);
 });
 
-test('a set-up works after save and restore', async () => {
+test('a pairwise setup works after save and restore', async () => {
   const multiplication = testMultiplication(curve, 0);
   const before = Secret.live;
   const saved = stateOf('alice').save();
@@ -114,7 +114,7 @@ test('a set-up works after save and restore', async () => {
   assert.equal(Secret.live, before);
 });
 
-test('a damaged set-up is not restored', () => {
+test('a damaged pairwise setup is not restored', () => {
   const multiplication = testMultiplication(curve, 0);
   using saved = stateOf('alice').save();
   const { bytes } = saved;

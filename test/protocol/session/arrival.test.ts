@@ -219,7 +219,7 @@ for (const [job, toTheEnd] of [
   [endless, false],
   [durable, true],
 ] as const)
-  test(`a session that fails has ended when its ${toTheEnd ? 'lasting' : 'endless'} work has`, async () => {
+  test(`a session that fails ends only after its ${toTheEnd ? 'non-abortable' : 'endless'} job has ended`, async () => {
     const ending = new AbortController();
     const events: string[] = [];
     const { intercept } = tamper({ ...ALL, round: '1' }, () => []);

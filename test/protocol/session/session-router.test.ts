@@ -150,7 +150,7 @@ test('what waits of one peer does not crowd out another', async () => {
   assert.equal(sum, (await result).sum);
 });
 
-test('notes of who waits are not kept, and of strangers nothing', async () => {
+test('a `waiting` frame that arrives before its session is open is dropped', async () => {
   const waiting: SentFrame = { kind: 'waiting', operation: 'a', place: 'the hello', peers: ['alice'] };
   const alice = await aliceWith([waiting]);
   assert.deepEqual(alice.notices, []);

@@ -134,7 +134,7 @@ describe('the dishonest party exposes an injected bug:', () => {
   const { participants } = reshare;
 
   finds(
-    'a record in a request that is known by its shid alone',
+    'a sharing in a request that is compared by its shid alone',
     /the chain code has changed/,
     37,
     (step) => step.kind === 'ask' && step.operation === 'reshare' && step.isForged && !step.conduct.cuts,
@@ -147,7 +147,7 @@ describe('the dishonest party exposes an injected bug:', () => {
   );
 
   finds(
-    'a removal that needs the same terms at all holders',
+    'a removal that needs the same key attributes at all holders',
     /the liar cannot be removed/,
     12,
     (step) => step.kind === 'ask' && step.operation === 'terms' && step.conduct.cuts,
@@ -160,7 +160,7 @@ describe('the dishonest party exposes an injected bug:', () => {
   );
 
   finds(
-    'a share that is erased before its record is on the disk',
+    'a share that is erased before its audit record is on disk',
     /without a record/,
     0,
     () => true,

@@ -158,7 +158,7 @@ export const TOOLS_NONCES: Readonly<Record<string, Plan>> = {
       { action: 'withdraw', party: 'alice', at: 10_000, afterMessages: 0, choice: 1 },
     ],
   },
-  'the retry of a refused transaction that has got the nonce of another payment': {
+  'the retry of a refused transaction whose nonce another payment also has': {
     ...TWO_OF_THREE,
     steps: [
       send(0, { amount: 1, fees: 'low' }),

@@ -70,7 +70,7 @@ describe('random seeds find an injected bug:', () => {
     });
   const nothing = (): undefined => undefined;
 
-  finds('attributes that are taken on the word of one peer', 'G1 attributes', 'lie', (mock) => {
+  finds('key attributes that are accepted from a single peer', 'G1 attributes', 'lie', (mock) => {
     const { reportsReceived: told } = Recovery.prototype;
     mock.method(
       Recovery.prototype,
@@ -113,7 +113,12 @@ describe('random seeds find an injected bug:', () => {
         },
       );
     };
-  finds('a rejection that is accepted and dropped', 'G5 prohibition', 'reject', dropping('rejection', true));
+  finds(
+    'a rejection that is accepted and then dropped',
+    'G5 prohibition',
+    'reject',
+    dropping('rejection', true),
+  );
   finds('a freeze that does not reach the peers', 'G5 permanence', 'freeze', dropping('freeze'));
   finds('an idempotency key that is forgotten', 'G6 once', 'repeat', (mock) =>
     mock.method(DurableRequests.prototype, 'repeated', nothing),

@@ -52,13 +52,14 @@ const template = join(root, 'template');
 }
 
 const CHANGES: Readonly<Record<string, (keystore: Keystore) => void>> = {
-  'a sharing of a new key': (keystore) => keystore.addSharing(shares.other, 'backup'),
-  'a sharing with its set-up': (keystore) => keystore.addSharing(shares.other, 'refresh', setups.fresh),
-  'a confirmation': (keystore) => keystore.confirmSharing(keyId, shid),
-  'a further set-up': (keystore) => keystore.addSetup(keyId, shid, setups.fresh),
-  'the end of a set-up': (keystore) => keystore.eraseSetup(keyId, shid, setups.wanted.info.id),
-  'the erasing of a key': (keystore) => keystore.eraseKey(keyId),
-  'the record of a backup': (keystore) => keystore.recordBackup(keyId, testBackup(shares.wanted)),
+  'adding a sharing of a new key': (keystore) => keystore.addSharing(shares.other, 'backup'),
+  'adding a sharing with its pairwise setup': (keystore) =>
+    keystore.addSharing(shares.other, 'refresh', setups.fresh),
+  'confirming a sharing': (keystore) => keystore.confirmSharing(keyId, shid),
+  'adding another pairwise setup': (keystore) => keystore.addSetup(keyId, shid, setups.fresh),
+  'erasing a pairwise setup': (keystore) => keystore.eraseSetup(keyId, shid, setups.wanted.info.id),
+  'erasing a key': (keystore) => keystore.eraseKey(keyId),
+  'recording a backup': (keystore) => keystore.recordBackup(keyId, testBackup(shares.wanted)),
 };
 
 let count = 0;
@@ -154,15 +155,15 @@ for (const [what, change] of Object.entries(CHANGES)) {
       }
     }
     t.diagnostic(`${whole.calls.length} calls; left before ${seen.before} times, after ${seen.after}`);
-    assert.ok(seen.before > 0 && (seen.after > 0 || what !== 'a confirmation'));
+    assert.ok(seen.before > 0 && (seen.after > 0 || what !== 'confirming a sharing'));
   });
 }
 
 test('an erased file is overwritten and synced before it is unlinked', async () => {
-  for (const what of ['a confirmation', 'the end of a set-up']) {
+  for (const what of ['confirming a sharing', 'erasing a pairwise setup']) {
     const { calls } = await stateAfter(CHANGES[what]!);
     const erased = calls.filter(({ name }) => name === 'unlinkSync').map(({ path }) => path);
-    assert.equal(erased.length, what === 'a confirmation' ? 4 : 1);
+    assert.equal(erased.length, what === 'confirming a sharing' ? 4 : 1);
     for (const path of erased) {
       const own = calls.filter((call) => call.path === path);
       assert.deepEqual(
@@ -222,11 +223,11 @@ test('opening a folder erases the files that an interrupted change left behind',
   // still there.
   const interrupted = copyOfTemplate();
   const keystore = await openKeystore(interrupted);
-  onFaultyDisk(() => CHANGES['a confirmation']!(keystore), { at: 4, kind: 'dies' });
+  onFaultyDisk(() => CHANGES['confirming a sharing']!(keystore), { at: 4, kind: 'dies' });
   keystore[Symbol.dispose]();
   forgetLock(interrupted);
   const left = secretFiles(interrupted).length;
-  const whole = await stateAfter(CHANGES['a confirmation']!);
+  const whole = await stateAfter(CHANGES['confirming a sharing']!);
   assert.equal(left, 7);
   {
     const copy = join(dirname(interrupted), 'partly-erased');

@@ -190,7 +190,7 @@ function resharing(shares: Shares): Scenario<Sharing> {
   const succession = { old, policy, holders: three, lost: [] };
   const rounds = reshareRounds(succession);
   return {
-    name: 'other holders',
+    name: 'resharing',
     parties: three,
     rounds,
     act: (party, kept) =>
@@ -257,7 +257,7 @@ function agreement(): Scenario<Uint8Array> {
 function changingAttributes(): Scenario<number> {
   const rounds = [numberRound, storedRound];
   return {
-    name: 'changing the terms of a key',
+    name: 'changing the attributes of a key',
     parties: three,
     rounds,
     act: (party) =>
@@ -339,7 +339,7 @@ async function setUp({ parties, multiplication }: Kind): Promise<Scenario<Pairwi
   const rounds = confirmedSetupRounds(multiplication(curve, 0));
   const of = ({ self }: TestParty) => multiplication(curve, parties.indexOf(self));
   return {
-    name: `set-up (${multiplication(curve, 0).name})`,
+    name: `pairwise setup (${multiplication(curve, 0).name})`,
     parties,
     rounds,
     act: (party) =>

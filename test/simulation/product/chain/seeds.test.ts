@@ -101,13 +101,13 @@ describe('random seeds find an injected bug:', () => {
     });
 
   finds(
-    'a retry after a timeout of ethers that is taken for a new payment',
+    'a retry by ethers after a timeout that is treated as a new payment',
     'G6 paid once',
     (step) => step.action === 'send' && step.tool === 'ethers' && (step.approveAfter ?? 0) > step.timeout,
     (mock) => mock.method(RetryDetector.prototype, 'evaluate', async () => ({})),
   );
   finds(
-    'a pending nonce that a waiting payment has',
+    'a pending nonce that already belongs to a waiting payment',
     'G6 displacement',
     (step) => step.action === 'send' && step.nonce !== 'daemon',
     (mock) =>

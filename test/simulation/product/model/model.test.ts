@@ -141,7 +141,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G1 removal': {
-    'a holder that comes back': (wrong) => [
+    'a removed holder that becomes a holder again': (wrong) => [
       called({ remove: ['carol'] }),
       answered({ end: 'done' }),
       !wrong && called({ call: 2, add: ['carol'] }),
@@ -155,18 +155,22 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     'a key that does not sign': (wrong) => [lost(), probed(wrong ? {} : { failure: undefined })],
   },
   'G3 rules': {
-    'an unlisted payee': (wrong) => [
+    'an unlisted recipient': (wrong) => [
       requested({ message: { ...PAYMENT, payee: wrong ? 'thief' : 'shop' } }),
       signing(),
     ],
-    'catching up without approvals': (wrong) => [proposed, ...(wrong ? [] : byTwo), effect()],
-    'one console': (wrong) => [
+    'a missed policy change that is applied without approvals': (wrong) => [
+      proposed,
+      ...(wrong ? [] : byTwo),
+      effect(),
+    ],
+    'approvals from only one console': (wrong) => [
       proposed,
       approved(),
       approved({ approver: 'bea', party: wrong ? 'alice' : 'bob' }),
       ...changed,
     ],
-    'one approver': (wrong) => [
+    'approvals from only one approver': (wrong) => [
       proposed,
       approved(),
       approved({ approver: wrong ? 'ann' : 'bea', party: 'bob' }),
@@ -206,12 +210,12 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G4 failure': {
-    'a failed key of a batch': (wrong) => [
+    'a key of a batch operation that is reported as failed': (wrong) => [
       requested({ operation: 'refresh' }),
       make('failed', { id: 'one', reason: '' })(),
       wrong && effect(),
     ],
-    'a failed change in force at a peer': (wrong) => [
+    'a change that is reported as failed, but is in force at a peer': (wrong) => [
       proposed,
       ...byTwo,
       answered({ end: wrong ? 'failed' : 'unknown' }),
@@ -239,12 +243,12 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G5 permanence': {
-    'a suspension that is gone': (wrong) => [
+    'a suspension that is lost': (wrong) => [
       ...suspended,
       lifted({ isLocal: wrong }),
       status({ party: 'bob' }),
     ],
-    'a suspension that its only witness has lifted for itself': (wrong) => [
+    'a suspension that the only party that knows it has lifted for itself': (wrong) => [
       ...suspended,
       heard({ party: 'carol' }),
       lifted({ party: 'carol', isLocal: true }),
@@ -260,14 +264,14 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       policy({ party: 'bob', file: { ...FILE, people: { ann: {} } } }),
       status({ party: 'bob' }),
     ],
-    'a freeze whose only witness has left the key': (wrong) => [
+    'a freeze that is known only to a party that has left the key': (wrong) => [
       prohibited(),
       heard({ party: 'bob' }),
       key({ epoch: 1, policy: WITHOUT_BOB }),
       !wrong && erased({ party: 'bob', why: 'left' }),
       status({ party: 'carol' }),
     ],
-    'a suspension whose party has left': (wrong) => [
+    'a suspension by a party that has left': (wrong) => [
       ...suspended,
       wrong && heard({ party: 'carol' }),
       left(),
@@ -290,7 +294,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G6 definite failure': {
-    'an error without an id': (wrong) => [
+    'an error without a request id': (wrong) => [
       called(),
       answered({ id: undefined, end: wrong ? 'failed' : 'unknown' }),
       ...paid('one'),
@@ -304,7 +308,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
         effect({ id }),
       ]),
     'two payments in a day': (wrong) => [...paid('one'), wrong ? DAY / 2 : DAY, ...paid('two')],
-    'spend that a cosigner remembers': (wrong) => [
+    'spending that a cosigner remembers': (wrong) => [
       requested(),
       signing(),
       wrong && signing({ party: 'bob' }),
@@ -314,7 +318,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G8 early end': {
-    'a payment that a kill ends': (wrong) => [
+    'a payment that fails because of a kill': (wrong) => [
       called({ isDurable: wrong }),
       requested(),
       step({ action: 'kill' }),
@@ -337,7 +341,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       !wrong && prohibited({ by: undefined }),
       frozen(),
     ],
-    'more than one from each peer after a recovery': (wrong) => [
+    'more than one freeze from each peer after a recovery': (wrong) => [
       lost(),
       frozen(),
       frozen(),
@@ -391,25 +395,25 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G8 schedule': {
-    'a key that a rule lets be refreshed': (wrong) => [
+    'a key whose refresh a rule allows': (wrong) => [
       !wrong && policy({ file: { ...FILE, rules: [] } }),
       make('overdue', { key: 'treasury', reason: '' })(),
     ],
   },
   'G8 agreement': {
-    'another approval policy': (wrong) => [
+    'parties with different approval policies': (wrong) => [
       policy({ hash: 'second' }),
       status({ party: 'bob' }),
       status({ differs: wrong ? [] : ['bob'] }),
     ],
-    'other attributes': (wrong) => [
+    'parties with different key attributes': (wrong) => [
       key({ id: 'change', attributes: DISABLED }),
       status({ party: 'bob' }),
       status({ differs: wrong ? [] : ['treasury'] }),
     ],
   },
   'G8 service': {
-    'a daemon that ends': (wrong) => [wrong && make('broke', { reason: 'ends' })()],
+    'a daemon that exits': (wrong) => [wrong && make('broke', { reason: 'ends' })()],
     'a key that does not sign': (wrong) => [probed(wrong ? {} : { failure: undefined })],
   },
 };

@@ -61,7 +61,7 @@ type Check = keyof typeof PAYMENT_CHECKS;
 
 const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[]>> = {
   'G6 paid once': {
-    'a retry, and an equal payment on purpose': (wrong) => [
+    'a retry, as opposed to an intentional equal payment': (wrong) => [
       paid('one'),
       paid('two', { payment: wrong ? 0 : 1, nonce: 1 }),
     ],
@@ -80,7 +80,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G6 failed payment': {
-    'a refusal that is called definite': (wrong) => [
+    'a refusal that is reported as a definite failure': (wrong) => [
       ordered(),
       sent('one'),
       returned({ end: wrong ? 'failed' : 'unknown' }),
@@ -91,7 +91,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       wrong ? [sent('one'), returned()] : [returned(), sent('one')],
       mined('one'),
     ],
-    'the failure of a replacement says nothing of its original': (wrong) => [
+    'the failure of a replacement does not imply that its original has failed': (wrong) => [
       sent('one', { tip: 1 }),
       ordered({ tip: wrong ? 1 : 2 }),
       returned(),
@@ -99,7 +99,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G6 own hash': {
-    'an equal payment that is taken for a retry': (wrong) => [
+    'an equal payment that is mistaken for a retry': (wrong) => [
       ordered(),
       sent('one'),
       returned({ end: 'done', hash: 'one' }),
@@ -109,7 +109,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G6 displacement': {
-    'a nonce that the daemon gives twice': (wrong) => [
+    'a nonce that the daemon assigns twice': (wrong) => [
       requested('one'),
       !wrong && make('unsigned', { id: 'one' })(),
       paid('two', { payment: 1 }),
@@ -119,7 +119,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       tracked('one', wrong ? 'queued' : 'refused'),
       paid('two', { payment: 1 }),
     ],
-    'a pending nonce that was taken before the question': (wrong) => [
+    'a pending nonce that was already in use when the caller asked for it': (wrong) => [
       requested('one'),
       second('pending', wrong ? Infinity : 0),
       paid('two', { payment: 1 }),
@@ -131,7 +131,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       second('pending'),
       paid('two', { payment: 1 }),
     ],
-    'advice, and a cancellation on purpose': (wrong) => [
+    'a nonce that the daemon has advised, as opposed to an intentional cancellation': (wrong) => [
       sent('one'),
       second('advice', Infinity, wrong ? undefined : 0),
       requested('two', { payment: 1 }, OWN),
@@ -174,8 +174,10 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     'a transaction that is not sent again': (wrong) => [
       stalled({ transactions: [record('sent', { stopped: wrong ? undefined : true })] }),
     ],
-    'no freeze': (wrong) => [stalled({ transactions: [record('queued')], isFrozen: !wrong })],
-    'a gap without an alert': (wrong) => [
+    'a stalled transaction whose key is not frozen': (wrong) => [
+      stalled({ transactions: [record('queued')], isFrozen: !wrong }),
+    ],
+    'a nonce gap without an alert': (wrong) => [
       stalled({
         transactions: [record('sent', { nonce: 1 })],
         alerts: wrong ? [] : ['it waits for the nonce 0'],
@@ -191,7 +193,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G8 own original': {
-    'an error in the place of the hash': (wrong) => [
+    'an error instead of the hash': (wrong) => [
       sent('one'),
       ordered({ nonce: { value: 0, from: 'advice', since: 0 }, tip: 2 }),
       mined(wrong ? 'one' : 'other'),
@@ -199,7 +201,9 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G8 rate limit': {
-    'a call within the pause': (wrong) => [wrong && make('hurried', { method: 'eth_chainId' })()],
+    'a call to the node during its rate limit pause': (wrong) => [
+      wrong && make('hurried', { method: 'eth_chainId' })(),
+    ],
   },
 };
 
