@@ -1,7 +1,9 @@
 /**
- * Checks that one passkey can work at all consoles (WebAuthn Level 3, §5.1.3). These checks are for new
- * console addresses. They are not applied when an approval policy is parsed, because they must not stop the
- * policy in force from loading.
+ * Checks the addresses of the consoles: browsers must accept the same passkey at every one of them (WebAuthn
+ * Level 3, §5.1.3).
+ *
+ * The approval policy lists these addresses, but its parser does not run the checks. Otherwise one bad
+ * address would stop the policy in force from loading.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
@@ -11,8 +13,8 @@ import { commonDomain } from './draft.js';
 /** Debian, Ubuntu and Fedora keep the Public Suffix List here. */
 const SYSTEM_SUFFIXES = '/usr/share/publicsuffix/public_suffix_list.dat';
 /**
- * Patterns for top-level domains and for the most common other public suffixes, such as `co.uk`. They are the
- * fallback for machines that lack the Public Suffix List.
+ * Patterns for top-level domains and for the most common other public suffixes, such as `co.uk`. They apply
+ * if the Public Suffix List is not installed, or has no line that matches the domain.
  */
 const COMMON_SUFFIXES = [
   /^[^.]+$/,
@@ -23,8 +25,8 @@ const COMMON_SUFFIXES = [
 
 function isPublicSuffix(domain: string): boolean {
   const listed = new Set(exists(SYSTEM_SUFFIXES) ? readText(SYSTEM_SUFFIXES).split('\n') : []);
-  // The list can name the domain directly or through a wildcard. A line `!domain` is an exception to a
-  // wildcard.
+  // For example, `b.jp` counts as a public suffix if the list has one of the lines `b.jp`, `*.b.jp` or
+  // `*.jp`, unless it also has the exception `!b.jp`.
   const rules = [domain, `*.${domain}`, domain.replace(/^[^.]+/, '*')];
   if (rules.some((rule) => listed.has(rule))) return !listed.has(`!${domain}`);
   return COMMON_SUFFIXES.some((pattern) => pattern.test(domain));

@@ -12,11 +12,13 @@ import { SELF_VARIABLE, type SharedOptions } from './options.js';
 import { hasStateFolder, ownerOf, stateFolder } from './party-files.js';
 
 /**
- * Which files may identify the party if the environment variable is not set:
+ * How files identify the party if the environment variable is not set:
  *
- * - `none`: no files
- * - `key`: the party's private TLS key
- * - `all`: the party's private TLS key and its state folder
+ * - `none`: files are ignored.
+ * - `key`: private TLS keys and state folders count equally. If they belong to several parties, none is
+ *   chosen.
+ * - `all`: like `key`, but a state folder can overrule the TLS keys of other parties (see `byFiles`). State
+ *   folders are also searched if there is no valid cluster file.
  */
 export type Evidence = 'none' | 'key' | 'all';
 
@@ -72,9 +74,9 @@ function byFiles(options: SharedOptions, evidence: Evidence): PartyName | undefi
   if (owner !== undefined) return owner;
   const { parties, withKey } = knownParties(options, evidence);
   const withState = parties.filter((name) => exists(stateFolder({ ...options, state: undefined }, name)));
-  // In a trial cluster, the TLS keys of all parties are on one machine, so a TLS key does not identify a
-  // party. If some party has both a TLS key and a state folder here, go by the state folders alone. Do not do
-  // that with `--state`, because the command then uses none of the state folders in `withState`.
+  // A machine may have the TLS keys of several parties, for example because they were all created on it. So
+  // if a party has both its TLS key and its state folder here, go by the state folders alone. Do not do that
+  // with `--state`, because the command then uses none of the state folders in `withState`.
   const ignoresTlsKeys =
     evidence === 'all' && state === undefined && withState.some((name) => withKey.includes(name));
   const here = [...withState, ...(ignoresTlsKeys ? [] : withKey)];

@@ -7,14 +7,10 @@ import { pathOf, sharedFlagsOf } from './command-tree.js';
 import type { Evidence } from './find-self.js';
 import { SELF_VARIABLE, type SharedOptions } from './options.js';
 
-/**
- * Says which files on this machine may identify the party. By default, both a private TLS key and a state
- * folder may. The commands in this table are exceptions: `key` allows only the TLS key, and `none` allows no
- * files.
- */
+/** The commands that do not use the default, `all`, to identify the party by files. See {@link Evidence}. */
 const EVIDENCE: Readonly<Record<string, Evidence>> = {
-  // These commands do not use an existing state folder. So an existing folder says nothing about the party:
-  // it may belong to another party that was set up earlier on this machine.
+  // These commands do not use an existing state folder. So such a folder must not overrule the TLS keys: it
+  // may belong to another party that was set up earlier on this machine.
   run: 'key',
   init: 'key',
   // Without a party, this command writes a first draft of the approval policy. A user who leaves out `--self`

@@ -6,8 +6,8 @@ import { MAX_DURATION_MILLIS, MAX_PERIOD_DAYS, parseDuration, parsePeriod } from
 import { rule } from './json-file.js';
 
 /**
- * The type of the value that a schema produces, for schemas that contain paths. Such a schema is built by a
- * function `F`, which takes a folder. The schema resolves relative paths against that folder.
+ * The parsed type of a setting that contains paths. The schema of such a setting is a function `F` of the
+ * folder against which relative paths are resolved. Example: `SchemaOutput<typeof pathField>` is `string`.
  */
 export type SchemaOutput<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
 

@@ -1,9 +1,9 @@
 /**
- * Detects when this party's disk hangs, and tracks the peers that report a hanging disk.
+ * Tracks which parties have a stalled (hanging) disk. This party times the syncs of its own disk, and each
+ * peer reports on its disk in a `disk` message.
  *
- * A party syncs its disk before it sends a message to a peer. So with a hanging disk, the party stays
- * connected but falls silent. Only the message `disk` is sent without a sync, and tells the peers about the
- * problem.
+ * The reports are needed because a daemon normally syncs its disk before it sends a message. With a stalled
+ * disk, it stays connected but falls silent. So `disk` is sent without a sync (see `post` in assemble.ts).
  */
 import type { Clock } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
@@ -54,7 +54,6 @@ export class DiskWatch {
     };
   }
 
-  /** Handles a peer's report on the state of its disk. */
   receiveReport(peer: PartyName, isStalled: boolean): void {
     this.#recovering.get(peer)?.[Symbol.dispose]();
     if (isStalled) this.#set(peer, true);

@@ -134,14 +134,16 @@ export class Host implements Disposable {
     }
   }
 
-  /** The current settings. */
   get settings(): Settings {
     return this.#settings;
   }
 
   /**
-   * Applies a new cluster file and new settings. Throws `CONFIG` or `FILE` if they cannot be used, and keeps
-   * the current settings in that case.
+   * Applies a new cluster file and new settings, and reloads the certificate and the approval policy. Throws
+   * `CONFIG`, `FILE` or `CERTIFICATE` if one of them cannot be used. The current settings then stay in force.
+   *
+   * A failed reload can be partial: if the approval policy is unusable, the new cluster file and certificate
+   * are already in use.
    */
   async reload(cluster: ClusterConfig, settings: Settings): Promise<void> {
     const { self, party } = this.#options;

@@ -39,7 +39,10 @@ import type { CurveAndPolicy, SessionContext } from './session.js';
 export interface PartyOptions {
   readonly cluster: ClusterConfig;
   readonly self: PartyName;
-  /** The default time limit of an operation, counted from when the last peer has connected. */
+  /**
+   * The default time limit of an operation. It starts with each call of {@link Party.runWithSessions},
+   * whether or not the peers are connected.
+   */
   readonly timeoutMillis: number;
   /** The time limit for connecting to all peers. */
   readonly connectTimeoutMillis: number;
@@ -60,7 +63,7 @@ export type PeerHandler = Required<Pick<SessionRouterOptions, 'control' | 'lost'
 /** Limits of one operation. */
 export interface OperationLimits {
   readonly signal?: AbortSignal;
-  /** The time limit, counted from the start of the operation. */
+  /** Replaces {@link PartyOptions.timeoutMillis} for this operation. */
   readonly timeoutMillis?: number;
 }
 

@@ -1,6 +1,8 @@
 /**
- * The types that the files of the service layer share. They describe the service's dependencies, its callers,
- * and the requests that callers have submitted.
+ * The types that the files of the service layer share.
+ *
+ * A *caller*, which is the operator or a client, makes a *call* to this daemon, such as `sign` with its
+ * parameters. For that call, the daemon creates a *request*, which the parties approve and execute.
  */
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
 import type { DaemonContext, PublicContext } from '../daemon/context.js';
@@ -15,7 +17,7 @@ import type { OperationResult, Status } from './schemas.js';
 export interface ServiceParts {
   readonly context: DaemonContext;
   readonly daemon: Daemon;
-  /** The requests that wait for a manual decision, which the commands `approve` and `reject` give. */
+  /** The requests that wait for the operator to run `approve` or `reject`. */
   readonly approvals: ManualApprovals;
   readonly clients: Clients;
   readonly status: () => Promise<Status>;
@@ -46,8 +48,8 @@ export interface User extends Pick<RequestCaller, 'emit' | 'signal'> {
 /** A caller who requests an operation on keys. */
 export interface Requester extends User, Pick<RequestCaller, 'maker'> {
   /**
-   * Checks the caller's permissions, and returns the call as it will be executed. Throws `FORBIDDEN` if a
-   * permission is missing.
+   * Throws `FORBIDDEN` if the caller may not make this call. Otherwise returns the parameters to use. For a
+   * client, it may complete them, for example by replacing a key's name with its id.
    */
   readonly authorise: (params: CallParams) => CallParams;
   /**
@@ -63,13 +65,14 @@ export interface Requester extends User, Pick<RequestCaller, 'maker'> {
   /** The ids of the requests that this request replaces. */
   readonly predecessors?: string[] | undefined;
   /**
-   * Identifies the call, so that a retry of the same call finds this request once it is durable. It holds the
-   * call's idempotency key, or a hash of the call.
+   * The call's idempotency key or, if it has none, a hash of the call. A durable request is stored under this
+   * value, so that a retry of the call finds the request.
    */
   readonly repetition?: RepetitionKey | undefined;
   /**
-   * Set if the request is durable from the start. `orders` holds hashes of the call. They show whether a
-   * later call with the same idempotency key has the same content.
+   * Set if the request is durable from the start. `orders` is empty unless the call has an idempotency key.
+   * It then holds two hashes: of the call as it was sent, and of its canonical form (see idempotency.ts). A
+   * later call with the same idempotency key must match one of them.
    */
   readonly durable?: { readonly orders: readonly string[] } | undefined;
 }
@@ -78,8 +81,8 @@ export interface Requester extends User, Pick<RequestCaller, 'maker'> {
 export interface SubmittedRequest<N extends OperationName> {
   readonly id: string;
   /**
-   * The result of the request. If the request is durable from the start, the wait for the result begins only
-   * when this field is read.
+   * The result of the request. If the request is durable from the start, this is a getter that creates the
+   * promise on first use. The request runs whether or not the getter is used.
    */
   readonly outcome: Promise<OperationResult<N>>;
   /**
@@ -95,14 +98,13 @@ export interface SubmittedRequest<N extends OperationName> {
 export interface OpenCall {
   readonly progress: Pick<OwnRequest, 'state' | 'isRefusedByRules' | 'commitState'>;
   /**
-   * Makes the request durable. Returns false if that is not possible, and the caller must then wait for the
-   * request to end. There are two such cases:
+   * Makes the request durable, and returns true. A key import never becomes durable, but gets true as well.
+   *
+   * Returns false in two cases, in which the endpoint must wait for the request's `outcome`:
    *
    * - The request has ended, or is ending.
-   * - The request's owner has too many durable requests. This method then ends the request, unless this party
-   *   has already taken a step that it cannot undo, such as sending its partial signature.
-   *
-   * For a key import, this method returns true, although an import never becomes durable.
+   * - The client or operator has too many durable requests. This method then ends the request, unless this
+   *   party has already taken a step that it cannot undo, such as sending its partial signature.
    */
   makeDurable(): boolean;
 }

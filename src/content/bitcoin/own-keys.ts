@@ -58,8 +58,8 @@ export interface OwnScript {
  */
 export class OwnKeys {
   /**
-   * Whether the signing key is a BIP-340 key. Only Taproot coins count as the coins of such a key. For a
-   * secp256k1 key, Taproot coins never count.
+   * Whether the signing key is a BIP-340 key. {@link ownerOf} recognises only Taproot scripts for such a key,
+   * and only other scripts for a secp256k1 key.
    */
   readonly isTaproot: boolean;
   readonly #key: SigningKey;

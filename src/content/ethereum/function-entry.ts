@@ -40,8 +40,9 @@ export interface ArgumentRoles {
 }
 
 /**
- * Resolves an argument path such as `params.recipient`, `payments[].amount` or `path[-1]`. Returns undefined
- * unless the path leads to an elementary value, which is neither a tuple nor a list.
+ * Resolves an argument path such as `params.recipient`, `payments[].amount` or `path[-1]`. A list without an
+ * index stands for all its items, so `path` means `path[]`. Returns undefined if the path does not exist, or
+ * if it selects tuples rather than elementary values such as addresses.
  */
 function resolvePath(text: string, parameters: readonly AbiParameter[]) {
   const selection: (number | 'all')[] = [];

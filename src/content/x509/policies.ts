@@ -1,8 +1,9 @@
 /**
  * Decodes certificate policies and policy constraints (RFC 5280 §4.2.1.4, §4.2.1.11).
  *
- * This file does not parse them with the ASN.1 library. `parseExactly` in `asn1.ts` checks the library's
- * result by serialising it again, and the library cannot serialise some of these values.
+ * They are decoded by hand, because `parseExactly` in `asn1.ts` would reject some valid ones. That function
+ * requires the ASN.1 library to serialise a parsed value back to the same bytes, and for some of these values
+ * the library cannot.
  */
 import { displayOnly, type ExtensionDecoder, type ExtensionInput } from './extension.js';
 import { elementOf, identifierOf, membersOf, notDerError, TAGS, valueText } from './values.js';

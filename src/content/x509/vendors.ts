@@ -28,8 +28,8 @@ import {
 } from './values.js';
 
 /**
- * OpenSSL's names for the bits of the Netscape certificate type. Each of the first four bits allows the same
- * use of the certificate as the extended key usage at the same position in `TYPE_PURPOSES`.
+ * OpenSSL's names for the bits of the Netscape certificate type. The first four correspond to the extended
+ * key usages in `TYPE_PURPOSES`. For example, `server` allows the same use as `serverAuth`.
  */
 const TYPES = ['client', 'server', 'email', 'objsign', 'reserved', 'sslCA', 'emailCA', 'objCA'];
 const TYPE_PURPOSES = ['clientAuth', 'serverAuth', 'emailProtection', 'codeSigning'];

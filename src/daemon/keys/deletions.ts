@@ -159,8 +159,11 @@ export class Deletions implements Disposable {
    * these is enough:
    *
    * - The peers that agree form a quorum without this party.
-   * - All other holders agree, and this party approved the deletion itself. This case does not apply if this
-   *   party learned of the deletion only in a recovery from backups.
+   * - All other holders agree, and this party approved the deletion itself, rather than learning of it in a
+   *   recovery from backups.
+   *
+   * Even then, a recovered key is not erased while it lacks trustworthy attributes (`lacksAttributes`),
+   * because the date of the deletion is one of them.
    */
   async #eraseIfAgreed(key: ListedKey): Promise<void> {
     const { self, store, keys, random, signal } = this.#context;

@@ -1,8 +1,7 @@
 /**
- * Sends this party's requests to its peers. Each peer has a *quota* for this party: a limit on the number and
- * total size of its open (unfinished) requests. A request that exceeds the quota is held back. When the peer
- * reports with an `ended` message that earlier requests are over, quota becomes free, and held-back requests
- * are sent.
+ * Sends this party's requests to its peers. Each peer accepts only a limited number and total size of open
+ * (unfinished) requests from this party. That limit is the *quota*. A request that does not fit is held back.
+ * It is sent when the peer's `ended` messages for earlier requests have freed enough of the quota.
  */
 
 import type { PartyName } from '../../core/errors.js';
@@ -30,9 +29,9 @@ const SLICE_MILLIS = 20;
 const RESERVE: RequestLoad = { count: 1_000, bytes: 2 * 1024 * 1024 };
 
 /**
- * Identifies a requester (a client or the operator) for the purpose of quotas. Each requester has two ids:
- * one for its requests that wait for approvers (`isToAll`), and one for its other requests. Each id has its
- * own queue of held-back requests, so requests that wait for approvers cannot block the other requests.
+ * Names a queue of held-back requests. Each requester (a client or the operator) has two queues: one for
+ * requests that wait for approvers (`isToAll`), and one for the rest. So the first kind cannot block the
+ * second. Use of the quota is also counted per queue.
  */
 type RequesterKey = string;
 
@@ -57,8 +56,10 @@ class PeerQuota {
    * Counts the request towards the quota, unless it is already counted. Returns:
    *
    * - `taken` if the request is counted and may be sent.
-   * - `full` if the whole quota is in use.
-   * - `share` if the requester has used up the part of the quota that is available to it.
+   * - `full` if the request does not fit in the quota. All queues must wait.
+   * - `share` if the request exceeds a lower limit, so only its own queue must wait. Either it waits for
+   *   approvers and does not fit outside {@link RESERVE}, or its client has too much open
+   *   (`fitsClientQuota`).
    */
   take(request: OwnRequest): 'taken' | 'full' | 'share' {
     const { id, bytes, facts } = request.request;
@@ -91,7 +92,6 @@ class PeerQuota {
     );
   }
 
-  /** Adds the request to the held-back requests. */
   holdBack(own: OwnRequest): void {
     const requester = requesterOf(own);
     this.kept.set(requester, (this.kept.get(requester) ?? new Set()).add(own));
@@ -99,8 +99,8 @@ class PeerQuota {
 
   drop(own: OwnRequest): void {
     if (this.kept.size === 0) return;
-    // Look in both queues of the requester. A request that waits for approvers may have been held back before
-    // it began to wait, and is then in the other queue.
+    // A request stays in the queue in which it was held back, even if it begins to wait for approvers later.
+    // So also look in the queue for requests that do not wait for approvers.
     for (const requester of [requesterOf(own), requesterOf(own, false)]) {
       const kept = this.kept.get(requester);
       if (kept?.delete(own) && kept.size === 0) this.kept.delete(requester);

@@ -39,10 +39,9 @@ export async function beginAttempt(
   const isAgain = mode === 'again';
   using running = headStart ? undefined : new SessionGroup(group, 'running', context.signal);
   const { signal } = headStart ?? running!;
-  // `AttemptGate` checks the approval rules just before this party commits to the operation, and its
-  // constructor checks them once in advance. So construct it before sending the `begin` message. If the check
-  // failed only afterwards, the peers would be left waiting in a session, with the requests' amounts reserved
-  // against their spending limits.
+  // The constructor of `AttemptGate` throws if the approval rules do not allow the requests. So call it
+  // before `begin` is sent. Otherwise the peers would wait in a session that this party never joins, with the
+  // requests' amounts reserved against their spending limits.
   using gate = new AttemptGate(context, requests, { owners: group, isAgain, signal });
   const kind =
     mode === 'prepared'
@@ -57,8 +56,11 @@ export async function beginAttempt(
   if (isAgain) begin.again = true;
   if (headStart !== undefined) begin.early = true;
   for (const peer of peers) post(peer, 'begin', begin);
-  // Yield, so that `begin` is sent before this party prepares its session. All participants then prepare
-  // their sessions at the same time, and not one after the other.
+  // Let `begin` go out before this party prepares its session:
+  //
+  // - Normally, yield once, so that all participants prepare their sessions at the same time.
+  // - With a head start, wait for the disk sync that `post` also waits for. Otherwise the session's first
+  //   message could overtake the request and `begin`. If the sync fails, cancel the head start.
   await (headStart === undefined ? setImmediate() : synced().catch(() => headStart.callOff()));
   return await runOperation(context, requests, {
     number: attempts[0]!.attempt,

@@ -15,8 +15,11 @@ export class RequestQueue<T, R> {
   #isServed = false;
 
   /**
-   * `next` is called with the item that has waited longest. It must call {@link serve} as soon as there is
-   * capacity for a group. If there will never be capacity, `next` must reject.
+   * `next` is called repeatedly while items wait, with the oldest item. It must call {@link serve} as soon as
+   * there is capacity for a group.
+   *
+   * If there will never be capacity, `next` must reject. The queue then ignores the error, and stops calling
+   * `next` until another item is added. The waiting items stay in the queue, and their promises stay pending.
    */
   constructor(next: (oldest: T) => Promise<void>) {
     this.#next = next;

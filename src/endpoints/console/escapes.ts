@@ -1,7 +1,7 @@
 /**
- * Handles escapes in the texts that the console shows and searches. The daemon replaces risky characters in
- * untrusted text with escapes, such as `\u{fc}` for `ü`. The page normally turns harmless escapes back into
- * letters.
+ * Helpers for untrusted text that the console shows or searches. The daemon writes characters that could
+ * mislead a reader as *escapes*: `Müller` may become `M\u{fc}ller` (see core/untrusted.ts). The page in the
+ * browser normally shows harmless escapes, such as this one, as letters again.
  */
 
 import type { DisplayField } from '../../content/message-type.js';
@@ -14,11 +14,11 @@ interface DecodedContent {
 }
 
 /**
- * Whether the requester's message itself contains the sequence `\u{`. If so, the page must not convert
- * escapes to letters: `M\u{fc}ller` in a summary could be exactly what the requester typed.
+ * Whether the message to sign contains text that only looks like an escape. If so, the page must not turn
+ * escapes into letters. Otherwise it would show `Müller` for a message that literally says `M\u{fc}ller`.
  *
- * The sequence may be hidden in an encoded part of the message, so the decoded fields are checked too. In
- * those fields, the decoder has replaced the requester's backslash with `\u{5c}`.
+ * Such text may be encoded in the message, for example in base64, so the decoded fields are searched too. In
+ * these fields, a literal `\u{` appears as `\u{5c}u{`.
  */
 export const hasOwnEscapes = memoized(
   ({ message, fields }: DecodedContent): boolean =>
@@ -36,9 +36,11 @@ const escapeMisleading = (value: unknown): unknown =>
       : value;
 
 /**
- * Serialises `value` as JSON for the page. Misleading characters are escaped in the fields that humans have
- * written (`HUMAN_TEXT`). An object with a passkey challenge is not escaped, because its `reason` must stay
- * exactly the text that the approver signs.
+ * Serialises `value` as JSON for the page. Escapes misleading characters, such as invisible ones, in the
+ * fields that `HUMAN_TEXT` names.
+ *
+ * If `value` has a passkey `challenge`, its texts stay unchanged. The approver is about to sign its `reason`,
+ * so that text must not be altered.
  */
 export function shownJson(value: object): string {
   const json = JSON.stringify(value);
@@ -49,9 +51,9 @@ export function shownJson(value: object): string {
 }
 
 /**
- * Normalises a text for searching. Two texts get the same result if they differ only in escapes, Unicode
- * normalisation form or letter case. The unusual upper-case forms in Turkish, Greek and German (ß) are
- * covered too.
+ * Normalises a text so that a search ignores escapes, letter case, the Unicode normalisation form, and the
+ * style of apostrophes. For example, `M\u{fc}ller` and `müller` both become `MÜLLER`. `ß` becomes `SS`, and
+ * the Turkish `İ` and `ı` become `I`.
  */
 export const searchForm = (text: string): string =>
   text

@@ -30,9 +30,9 @@ const JOURNAL_RETENTION_MILLIS = 2 * MAX_SKEW_MILLIS;
 /** The used signatures of one client that have the same timestamp, in whole seconds. */
 interface SignaturesOfSecond {
   /**
-   * The keys are the used signatures. If the HTTP request has asked the parties to sign a message, the value
-   * is the id of that signing request. While the signing request is being created, the value is a promise.
-   * Otherwise the value is undefined.
+   * The keys are the used AWS signatures. `use` stores undefined as the value. `once` stores a promise while
+   * it creates a request to sign a message. It then replaces the promise with the id of that request, or with
+   * undefined if the creation has failed.
    */
   readonly uses: Map<string, Promise<void> | string | undefined>;
   /** Resolves when the journal entry for this second is on disk. */
@@ -40,7 +40,6 @@ interface SignaturesOfSecond {
   readonly forget: () => void;
 }
 
-/** The used signatures of one client. */
 interface ClientSignatures {
   /** The groups of signatures by timestamp, in the order in which they were first seen. */
   readonly seconds: Map<number, SignaturesOfSecond>;
@@ -100,8 +99,10 @@ export class ReplayGuard {
     const { clock } = this.#context;
     const since = clock.now().getTime() - (clock.millis() - this.#startedAt);
     // Reject signatures from before this daemon started. The previous daemon may have been a version without
-    // a journal, so it may have accepted them without leaving a record. Round the start time down, because
-    // timestamps have whole seconds.
+    // a journal, and so left no record of them. Round the start time down, as timestamps are whole seconds.
+    //
+    // `once` omits this check, so a client whose clock is behind can have messages signed right after a
+    // restart. For an upgrade from such a version, docs/operate/upgrading.md prescribes a pause instead.
     if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw replayError();
     const [second, name] = [this.#groupOf(client, signed), nameOf(signed)];
     if (second.uses.has(name)) throw replayError();
@@ -112,8 +113,9 @@ export class ReplayGuard {
    * Makes sure that an HTTP request creates only one signing request, and returns that signing request. When
    * the AWS signature is first used, `ask` creates it. When the signature is used again, `find` looks it up.
    *
-   * A second use is not an error, because some clients give identical calls within one second the same
-   * signature. But if `find` finds nothing, the promise rejects with {@link AuthenticationError}.
+   * Reuse is not an error, because an honest client's identical calls can have the same timestamp, and thus
+   * the same AWS signature. But if `find` finds nothing, the promise rejects with
+   * {@link AuthenticationError}.
    */
   async once<R extends IdentifiedRequest>(
     client: string,

@@ -12,6 +12,8 @@
  * - `partial-released`: this party has passed the gate of a signing, so it may have sent its partial
  *   signature. It never creates another partial signature for this request. The audit log has a `signing`
  *   record.
+ *
+ * See "Commit rules" in src/storage/README.md.
  */
 export type CommitState = 'uncommitted' | 'committed' | 'partial-released';
 

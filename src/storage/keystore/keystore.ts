@@ -201,9 +201,8 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Returns the keys of which this party has no share left, because a resharing has moved them to other
-   * holders. If `keyIds` is given, considers only these keys. {@link lastConfirmed} returns the proof of the
-   * resharing.
+   * Returns the keys that a resharing has moved to other holders, so that this party has no share left. If
+   * `keyIds` is given, considers only these keys. {@link lastConfirmed} returns the proof of the resharing.
    */
   departed(keyIds?: readonly Uint8Array[]): readonly Pick<ListedKey, 'keyId' | 'terms' | 'backups'>[] {
     return this.#files
@@ -287,9 +286,11 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Makes `shid` the sharing to use. This is for a key that was recovered from backups and has no confirmed
-   * sharing. The other sharings of the same or a later epoch are marked as pending, so that they are not used
-   * (see {@link asPending}).
+   * Makes `shid` the sharing to use, after a recovery from backups. Call this only if the key has no
+   * confirmed sharing. This method does not check that.
+   *
+   * The other sharings of the same or a later epoch are marked as pending (see {@link asPending}). `shid`
+   * gets the `origin` `backup`, which removes any such mark from it.
    */
   preferSharing(keyId: Uint8Array, shid: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
@@ -324,12 +325,12 @@ export class Keystore implements Disposable {
 
   /**
    * Records that the sharing `shid` is confirmed: all its parties have proved that they stored their shares.
-   * Erases the shares and pairwise setups of the older sharings that it replaces. The call is idempotent.
-   * Only party/erasure.ts may call it.
+   * Erases the older sharings that it replaces, with their shares and pairwise setups. The call is
+   * idempotent. Only party/erasure.ts may call it.
    *
-   * This party must hold a share of the sharing, or have recorded the sharing with {@link addSuccessor}.
-   * Throws `FILE` otherwise. Also throws if this party should have a share of the sharing but has lost it,
-   * because the older shares are then still needed.
+   * If this party is a holder in the sharing, its share must be stored. Otherwise the sharing must have been
+   * recorded with {@link addSuccessor}. If the share or the record is missing, throws `FILE` and keeps the
+   * older shares.
    */
   confirmSharing(
     keyId: Uint8Array,
@@ -386,8 +387,8 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Returns the newest sharing of a key that all of its parties have confirmed, with the proof of that. If
-   * the key has moved to other holders, this party has no share of the returned sharing.
+   * Returns the key's newest confirmed sharing whose proof is stored, together with that proof. If the key
+   * has moved to other holders, this party has no share in the returned sharing.
    */
   lastConfirmed(keyId: Uint8Array): ConfirmedSharing | undefined {
     const { sharings = [], departure = null } = this.#files.manifest(keyId) ?? {};
@@ -578,9 +579,9 @@ export class Keystore implements Disposable {
 }
 
 /**
- * Marks a sharing as pending, so that it is not used until it is confirmed. There is no flag for that.
- * Instead, an unconfirmed sharing counts as pending if its `origin` is `reshare` (see `isPending` in
- * party/sharings.ts).
+ * Marks an unconfirmed sharing as pending, so that it is not used until it is confirmed. There is no flag for
+ * that. Instead, `origin` is overwritten with `reshare`, which `isPending` in party/sharings.ts treats as
+ * pending. So the stored `origin` does not always say where a sharing really came from.
  */
 const asPending = (info: SharingInfo): SharingInfo => ({ ...info, origin: 'reshare' });
 

@@ -17,7 +17,6 @@ export const head = (title: DomContent, line?: DomContent, ...actions: readonly 
     actions.length === 0 ? undefined : buttons(actions),
   );
 
-/** A section of a page with a heading. */
 export function section(title: string, ...parts: readonly DomContent[]): HTMLElement {
   const id = title.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-');
   return element(
@@ -55,8 +54,8 @@ export const buttons = (...parts: readonly DomContent[]): HTMLElement =>
   element('div', { class: 'buttons' }, parts);
 
 /**
- * A button that calls the handler `actions[action]` of the current page with `value`. The available CSS
- * classes are `first` (the primary button), `danger` and `plain`.
+ * A button that calls the handler `actions[action]` of the current page with `value`. To style the button,
+ * set `attributes.class` to one or more of `first` (the primary button), `danger` and `plain`.
  */
 export const button = (
   text: DomContent,

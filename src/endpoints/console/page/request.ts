@@ -16,8 +16,8 @@ export type RequestMessages = CommandResult<'request'>['messages'];
 function titleSegments(request: ConsoleRequest): TextSegment[] {
   const { contents, more = 0, summary, kind, isSpelt, operation } = request;
   const only = contents.length + more === 1 ? contents[0] : undefined;
-  // `inWords` rewords a summary, so it must not be applied to text that the requester wrote. Such text occurs
-  // only in the summary of a message to sign, and in the summary of a policy change.
+  // `inWords` replaces parts of a text, such as `And(` with `(all of `. It must not alter what the requester
+  // wrote. For the operations `sign` and `approvals` (a policy change), `only` may quote the requester.
   const isWrittenByDaemon = only === undefined || (operation !== 'sign' && operation !== 'approvals');
   return headingOf(
     isWrittenByDaemon ? inWords(only ?? summary, request) : only,
@@ -78,7 +78,7 @@ const earlierRejections = (request: ConsoleRequest): DomContent =>
     ),
   );
 
-/** Shows which parties will sign. A decision at this console counts even if this party is not one of them. */
+/** Shows the quorum that is proposed to sign, and the parties that will receive the signature. */
 function signers({ quorum, receivers = [], isAnyQuorum }: ConsoleRequest): DomContent {
   if (quorum === undefined) return undefined;
   const named = `${list(quorum)}, for ${list(receivers)}`;
@@ -88,8 +88,8 @@ function signers({ quorum, receivers = [], isAnyQuorum }: ConsoleRequest): DomCo
 function stateText({ state, waitingFor, until, explanation }: ConsoleRequest): DomContent {
   if (state === 'running') return 'The request is running.';
   if (state !== 'waiting') return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
-  // While approvals are missing, do not list the parties that are waiting. `approvalStatus` already shows who
-  // must approve under each rule.
+  // While this party waits for approvers, omit "Not approved yet by" and its list of parties.
+  // `approvalStatus` already shows which approvers each rule needs.
   if (explanation?.decision === 'waiting') return undefined;
   return `${explanation?.decision === 'approved' ? 'Approved here. ' : ''}Not approved yet by ${list(waitingFor)}.`;
 }

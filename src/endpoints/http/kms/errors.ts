@@ -29,7 +29,7 @@ const TYPES: Partial<Readonly<Record<ErrorCode, { readonly type: string; readonl
   REJECTED: { type: 'AccessDeniedException' },
   USAGE: { type: 'ValidationException' },
   CONTENT: { type: 'ValidationException' },
-  // For example, another party has different attributes for the key, or a different key with that name.
+  // The parties disagree, for example about a key's attributes, or about which key a name refers to.
   DISAGREEMENT: { type: 'KMSInvalidStateException' },
   UNREACHABLE: LATER,
   TIMEOUT: LATER,
