@@ -10,7 +10,7 @@ for (const client of [undefined, 'shop'])
     const announcer = new Announcer({
       clock: new TestClock(),
       signal: new AbortController().signal,
-      statements: { share: () => {} },
+      statements: { sendApprovals: () => {} },
       isUp: () => true,
       post: () => {},
     } as never);
