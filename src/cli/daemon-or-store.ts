@@ -29,9 +29,9 @@ export async function withDaemonOrStore<T>(
   body: (party: PartyKeys) => Promise<T>,
 ): Promise<T> {
   const socket = await findDaemon(access.options, access.self).catch((error) => {
-    // `isEmergency` is set by `keys freeze`. That command must work even if the search for the daemon fails,
-    // for example because the settings are damaged. So go on as if no daemon were running, and open the state
-    // folder directly. That is safe: a running daemon locks the folder, so opening it would fail.
+    // `keys freeze` sets `isEmergency`. It must work even if the search for the daemon fails, for example
+    // because the settings are damaged. So go on, and open the state folder directly. If a daemon is running
+    // after all, its lock on the folder makes that fail safely.
     if (access.isEmergency) return undefined;
     throw error;
   });

@@ -6,8 +6,8 @@ import { MAX_DURATION_MILLIS, MAX_PERIOD_DAYS, parseDuration, parsePeriod } from
 import { rule } from './json-file.js';
 
 /**
- * The parsed type of a setting that contains paths. The schema of such a setting is a function `F` of the
- * folder against which relative paths are resolved. Example: `SchemaOutput<typeof pathField>` is `string`.
+ * The parsed type of a setting that contains paths. `F` is a function that takes the base folder for relative
+ * paths, and returns the setting's schema. Example: `SchemaOutput<typeof pathField>` is `string`.
  */
 export type SchemaOutput<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
 

@@ -30,8 +30,8 @@ const MAX_TYPE_LENGTH = 255;
 const START = 'DSSEv1 ';
 
 /**
- * Whether `message` begins like a PAE. Variants of the prefix, such as another case, need not be recognised.
- * A verifier builds the PAE itself, and always writes exactly this prefix.
+ * Whether `message` begins like a PAE. An exact match is enough: a verifier builds the PAE itself, so it
+ * never accepts a signature over a variant such as `dssev1`.
  */
 export const startsLikeDsse = (message: Uint8Array): boolean => latin1(message, START.length) === START;
 
@@ -136,9 +136,9 @@ function decodePayload(type: string, payload: Uint8Array): DecodedPayload {
   return {
     summary: `an envelope (DSSE) of type ${excerpt(type)} with ${excerpt(text)}`,
     fields: [{ name: 'payload', value: json === undefined ? visible(decodeText(payload)) : jsonLines(json) }],
-    // Approval rules check `facts.type`. For an in-toto statement, it holds the statement's `predicateType`,
-    // which is a URI. This payload is not a statement. If its type looks like a URI, it could match a rule
-    // that was written for statements. So such a type is left out.
+    // Leave out a payload type that looks like a URI. Approval rules check `facts.type`, and in-toto
+    // statements put a URI there (their `predicateType`). Otherwise this payload could match a rule that is
+    // meant for statements.
     facts: { type: type.includes(':') ? undefined : type },
   };
 }

@@ -30,8 +30,8 @@ export function networkNamed(text: string): NetworkName | undefined {
 }
 
 /**
- * The `network` field of requests and of stored records. The field is omitted for mainnet. That keeps the
- * requests and records of a mainnet key identical to those of ecdsa-mpc versions that do not know the field.
+ * The `network` field of requests and of stored records. The field is omitted for mainnet, so that mainnet
+ * data keeps the format of older versions, which do not know the field.
  */
 export interface OnNetwork {
   readonly network?: TestNetwork;

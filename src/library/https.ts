@@ -299,8 +299,8 @@ function exchange(url: string, options: RequestOptions, body: string | undefined
     sent.on('timeout', () => sent.destroy(new Error(`silent for ${IDLE_TIMEOUT_MILLIS / 1000} seconds`)));
     sent.on('error', (error: NodeJS.ErrnoException) => {
       // A server may close a keep-alive connection just as it is being reused. Send the HTTP request again in
-      // that case. The SDK's calls are safe to repeat. For example, a repeated `sign` call gets the signing
-      // request that the first call has created.
+      // that case. This is safe: if a `sign` call arrives twice, the daemon reuses the outcome of the first
+      // one.
       if (!isAnswered && sent.reusedSocket && error.code === 'ECONNRESET')
         resolve(exchange(url, options, body));
       else reject(error);

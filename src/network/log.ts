@@ -8,7 +8,9 @@ import { Throttle } from './throttle.js';
  */
 export interface LogFields {
   readonly peer?: PartyName;
-  /** The daemon's endpoint, such as the API or the console, through which a client has caused this line. */
+  /**
+   * For a line that a client has caused: the endpoint that the client used, such as the API or the console.
+   */
   readonly door?: string | undefined;
   readonly address?: string;
   readonly reason?: string;

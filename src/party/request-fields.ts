@@ -123,8 +123,8 @@ export const refused = (message: string): MpcError =>
   new MpcError('DISAGREEMENT', message, { hint: 'start every party with the same configuration and keys' });
 
 /**
- * Thrown if this party does not know the key of a request, or does not know the initiator as a holder of that
- * key.
+ * Thrown if this party does not know the key of a request. Also thrown if, according to this party, the
+ * initiator is not a holder of that key.
  */
 export class NotHolderError extends MpcError {
   constructor(message: string) {

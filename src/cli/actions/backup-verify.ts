@@ -85,8 +85,8 @@ function expectation(curve: Curve, { publicKey, shareOf, publicShare }: BackupVe
 }
 
 /**
- * Whether the sharing belongs to the public key in `fileOrHex`. If that public key is not valid on the
- * sharing's curve, returns false instead of throwing, because the folders may hold keys on several curves.
+ * Whether the sharing belongs to the public key in `fileOrHex`. A public key on another curve gives false and
+ * no error, because the backup folders may hold keys on several curves.
  */
 function isKey({ curve, publicKey }: Sharing, fileOrHex: string): boolean {
   try {

@@ -156,9 +156,9 @@ function keyOf(text: string, which: string): Pick<Cosigner, 'publicKey' | 'chain
 }
 
 /**
- * Extends a descriptor that covers only the receiving addresses (`/0/*`) or only the change addresses
- * (`/1/*`), so that it covers both. This is needed because wallets export these as two separate descriptors,
- * and some export only the first.
+ * Extends a descriptor to cover both the receiving addresses (`/0/*`) and the change addresses (`/1/*`), if
+ * it covers only one of the two. Wallets export a separate descriptor for each, and some wallets export only
+ * `/0/*`.
  */
 function withBothBranches(cosigners: readonly Cosigner[]): readonly Cosigner[] {
   const allEndWith = (step: number): boolean =>

@@ -45,9 +45,9 @@ const recipientWalletText = ({ wallet, index }: RecipientWallet): string =>
  */
 const HIGH_FEE = 100_000n;
 /**
- * Approvers get a warning if the address index of a change output exceeds the highest address index of the
- * inputs by more than this. The wallet might not find such change: it scans its addresses in order, and gives
- * up after 20 to 1,000 unused addresses in a row.
+ * Approvers get a warning if change goes to an address index that is more than this far above the inputs'
+ * highest index. The wallet might not find such change: it scans its addresses in order, and gives up after
+ * 20 to 1,000 unused addresses in a row.
  */
 const FAR_INDEX_GAP = 100;
 /** An input counts as tiny if another input is more than this many times as large. */

@@ -36,7 +36,7 @@ export interface DecodedCall extends InnerCall, SummaryPhrase, Pick<CallEffect, 
   readonly payer: string | undefined;
   /** The risk flags of the call itself. `riskFlags` also has the flags of the wrappers around the call. */
   readonly own: readonly RiskFlag[];
-  /** The error, if the call cannot be decoded. In that case `what` is a warning. */
+  /** The error, if the call cannot be decoded. The call's text in the summary (`what`) is then a warning. */
   readonly fault?: MpcError | undefined;
 }
 
@@ -87,9 +87,10 @@ const permitsAll = (step: DecodedCall): boolean =>
   );
 
 /**
- * Returns the unlisted recipients and spenders of a call. If the configuration does not say which argument is
- * the recipient, all address arguments count, except placeholders for the native coin. A call that revokes an
- * allowance has no recipients.
+ * Returns the unlisted recipients and spenders of a call. A call that revokes an allowance has none.
+ *
+ * If the recipient (`to`) is unknown, each address argument counts as a recipient. The exception is a
+ * placeholder address that stands for the native coin (`COIN_ADDRESS`).
  */
 function unlistedRecipientsOf(step: DecodedCall, scene: CallContext): readonly string[] {
   const { function: name, to, amount, account = scene.signer } = step.facts;
@@ -106,9 +107,8 @@ type CallOutflow = Outflow & { readonly step: DecodedCall };
 /**
  * Returns the outflows of the calls, including attached native coin. Unlimited allowances are left out.
  *
- * Coin that is attached to a `multicall` is visible to all its inner calls, but is paid only once. These
- * calls have the same `purse` number, so the calls are grouped by `purse`, and the coin is counted once for
- * each group.
+ * If 1 ETH is attached to a `multicall`, each inner call reports that 1 ETH, although it is paid only once.
+ * Such inner calls have the same `purse` number, so the coin is counted once for each `purse`.
  */
 export function outflowsOf(steps: readonly DecodedCall[], scene: CallContext): CallOutflow[] {
   const asset = coinName(scene.chain, scene.context);
@@ -134,10 +134,11 @@ const asPermitted = (each: CallOutflow): CallOutflow =>
     : each;
 
 /**
- * Selects the calls that the summary names in addition to the largest outflows. One call is selected for each
- * category of risk, such as delegations or unlimited allowances. With a single ranking for all categories, a
- * requester could add many calls of one category to push another category out of the summary. If several
- * calls of a category are equally risky, the largest is selected.
+ * Selects the calls that the summary names in addition to the largest outflows.
+ *
+ * Each category of risk, such as delegations or unlimited allowances, gets its own place in the summary.
+ * Otherwise a requester could hide a delegation behind many calls of another category. Among equally risky
+ * calls of a category, the largest is selected.
  */
 function notableCalls(
   steps: readonly DecodedCall[],
@@ -154,8 +155,8 @@ function notableCalls(
     bySize.find((step) => losesItems(step, scene)),
   ].filter((step) => step !== undefined);
   const dangers = [
-    // Select two calls that have unlisted recipients: one without an amount, and one with an amount. A call
-    // without an amount, such as an NFT transfer, would lose if both were ranked together by size.
+    // Select two calls that have unlisted recipients: one without an amount, and one with an amount.
+    // Otherwise any payment would hide an NFT transfer, which has no amount and so ranks last by size.
     limited.find(({ facts }) => facts.amount === undefined),
     limited.find((step) => step.facts.amount !== undefined && sizeOf(step) > 0n),
   ].filter((step) => step !== undefined);

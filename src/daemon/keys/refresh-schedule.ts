@@ -1,11 +1,10 @@
 /**
- * Implements the setting `refreshEvery`. A key is *due* when its shares are older than the *period*, which is
- * the value of that setting. The daemon then requests a refresh. This is an ordinary request, on which each
+ * Implements the setting `refreshEvery`, whose value is called the *period*. A key is *due* when its shares
+ * are older than the period. The daemon then requests a refresh. This is an ordinary request, on which each
  * party decides as usual.
  *
- * Keys whose refresh needs approvers go into one request, and the other keys go into a second request. This
- * party has at most one unfinished request of each sort. A key is left out if a holder's approval policy
- * denies its refresh.
+ * This party has at most two such requests at a time: one for keys whose refresh needs approvers, and one for
+ * the other keys. A key is left out if a holder's approval policy denies its refresh.
  *
  * The wall clock decides only which keys are due. All pauses use the monotonic clock.
  */
@@ -29,8 +28,8 @@ const CHECK_MILLIS = { least: 200, most: 60_000 } as const;
 
 /**
  * The holders of a key take turns in the order of their names, so that they do not all request the same
- * refresh. Each holder waits this much longer than the previous one, so that the previous holder's request
- * has time to arrive. If a quarter of the period is shorter, that is used instead.
+ * refresh. A turn lasts this long, but at most a quarter of the period. That gives one holder's request time
+ * to reach the next holder.
  */
 const TURN_MILLIS = 3_000;
 
@@ -65,11 +64,11 @@ export interface RefreshScheduleOptions {
    * not finished.
    */
   readonly underWay: () => ReadonlySet<string>;
-  /** Whether `peer` has no share of the key that matches this party's share. */
+  /** Whether the share of `peer` is missing, or does not match this party's share of the key. */
   readonly differs: (peer: PartyName, key: string) => boolean;
   /**
-   * Returns the reason why some holder might not get a new backup after a refresh of the key, or undefined if
-   * there is none.
+   * Returns why a holder might get no new backup after a refresh of the key. Returns undefined if no such
+   * problem is known.
    */
   readonly whyNoBackups: (key: ListedKey) => string | undefined;
   readonly warn: (reason: string) => void;
@@ -112,8 +111,8 @@ export class RefreshSchedule implements Disposable {
    */
   #readySince = new Map<string, number>();
   /**
-   * The ids of the keys in this party's unfinished refresh request that needs approvers. The refresh of keys
-   * that need no approvers does not wait for that request.
+   * The ids of the keys whose refresh this party has requested, and which need approvers. The ids stay here
+   * until that request ends. Keys that need no approvers can be refreshed in the meantime.
    */
   #awaitingApprovers = new Set<string>();
   #restUntil = 0;
@@ -201,10 +200,9 @@ export class RefreshSchedule implements Disposable {
     // request, this party would immediately ask them again.
     for (const key of old)
       if (underWay.has(printId(key.keyId))) this.#postpone(key, period / 30, period, false);
-    // Sort the keys by the time of their next attempt, so that keys which have just failed come last. The
-    // order matters, because one call handles only the keys that have the same holders as the first due key.
-    // Without sorting, a key that always fails could always be first, and keys with other holders would never
-    // be refreshed.
+    // Put keys that have just failed last. The first due key decides which set of holders is served (see
+    // `holdersOf` below). If a key that always fails stayed first, keys with other holders would never be
+    // refreshed.
     const retryAt = (key: ListedKey): number => this.#retryOf(key)?.at ?? 0;
     const possible = old
       .filter((key) => now >= retryAt(key) && this.#whyCannotRefresh(key) === undefined)

@@ -15,11 +15,10 @@ import type { ReceivedRequest } from '../validate-request.js';
 
 /**
  * The allowance: how many requests of one peer may be written to the audit log without having succeeded. Each
- * request uses one unit. A successful request gives back its own unit and one more. In addition, one unit is
- * given back every `FORGIVE_MILLIS`.
+ * request uses one unit. A successful request frees two units. One unit is also freed every `FORGIVE_MILLIS`.
  *
- * A client gets another unit only while it uses fewer units than are still free. So one client can take at
- * most half of the allowance, and the rest is left for other clients.
+ * A client must wait once it uses as many units as are still free. So one client can take at most half of the
+ * allowance, and the rest is left for other clients.
  */
 export const ALLOWANCE = 50_000;
 export const FORGIVE_MILLIS = 4000;
@@ -61,8 +60,8 @@ class RequesterPace {
   used = 0;
   failures = 0;
   /**
-   * How many more failures of this client will count as consecutive failures. Each decoded request raises
-   * this number by one, up to `MAX_FAILURES_AT_ONCE`, and each counted failure lowers it.
+   * How many more failures may be added to `failures`. Each decoded request raises this number by one, up to
+   * `MAX_FAILURES_AT_ONCE`. Each added failure lowers it by one.
    */
   countable = 0;
   readAt = Number.NEGATIVE_INFINITY;
@@ -147,8 +146,8 @@ class PeerPacer {
     if (!requester?.countable) return;
     requester.countable -= 1;
     requester.failures += 1;
-    // Measure the delay from the time at which the client's last request was decoded, and not from the
-    // current time. If the request waited long before it failed, the client has already been delayed enough.
+    // Start the delay when the client's last request was decoded (`readAt`), and not at the failure. A
+    // request that took long to fail has already delayed the client.
     const millis = Math.min(requester.failures * FAILURE_MILLIS, MAX_FAILURE_MILLIS);
     requester.notBefore = Math.max(requester.notBefore, requester.readAt) + millis;
   }
@@ -267,8 +266,8 @@ export class PeerPacing {
   }
 
   /**
-   * Called when a request that this party has approved is done. The initiator's report of success is not
-   * enough reason to call this, because a peer could send false reports to get its allowance back.
+   * Called when a request has succeeded. Call this only if this party has approved the request. Otherwise a
+   * peer could get its allowance back by falsely reporting successes.
    */
   succeeded({ from, facts }: PacedRequest): void {
     this.#paces.get(from)?.succeeded(facts.client);

@@ -87,9 +87,8 @@ export function readClients(store: Keystore): readonly Client[] {
   using content = store.readOwn('clients');
   if (content === undefined) return [];
   const { clients } = decodeAs(anyFormat, content.bytes, CONTENT_MAX_BYTES, Infinity);
-  // Fill in the fields that version 1 of the file lacks. That version does not record whether the operator
-  // chose `kinds`. Assume the stricter case, in which `kinds` also restricts the keys that the client creates
-  // (`limitsMade`).
+  // Fill in the fields that version 1 of the file lacks. `limitsMade` gets the stricter value, because
+  // version 1 does not record whether the operator wanted that restriction.
   return clients.map((client) => ({
     made: [],
     begun: [],
@@ -119,8 +118,8 @@ export const newClient = z.strictObject({
   /** The keys to grant, each given by its name or by the first digits of its id. */
   keys: z.array(z.string().max(80)),
   /**
-   * The message types that the client may sign. The default is all types that the granted keys sign. If this
-   * field is omitted, the client may also sign every type that is allowed by a key which the client creates.
+   * The message types that the client may sign. If omitted, the client may sign all types that the granted
+   * keys allow. A key that the client creates later can then be used for all of that key's types.
    */
   kinds: kindsField.optional(),
   may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),

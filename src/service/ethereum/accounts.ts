@@ -31,9 +31,11 @@ export interface EthereumAccount {
 }
 
 /**
- * The accounts that a client wants to use, which it selects with `?key=` and `?path=` in the URL. An empty
- * `keys` selects all of the client's keys. If `paths` is empty, the derivation paths in the client's
- * permissions are used. If the permissions have no paths either, the keys are used without derivation.
+ * The accounts that a client selects with `?key=` and `?path=` in the URL.
+ *
+ * - If `keys` is empty, all of the client's keys are used.
+ * - If `paths` is empty, the derivation paths in the client's permissions are used. If there are none, the
+ *   keys are used without derivation.
  */
 export interface AccountSelection {
   readonly keys: readonly string[];

@@ -2,10 +2,9 @@
  * Remembers which requests of one initiator must never start again, because signing has begun or because they
  * have reached a final state. This file calls all such requests "begun".
  *
- * The newest requests are stored by id. For all older ones there is a single cutoff time: every request that
- * was created up to that time counts as begun. Memory use therefore stays small however many requests there
- * are. The cutoff never moves back and does not depend on this party's clock. So even if that clock jumps, a
- * begun request cannot start again.
+ * To limit memory use, only the newest requests are stored by id. A cutoff time (`forgotten`) covers the
+ * older ones: every request that was created up to that time counts as begun. The cutoff never moves back,
+ * even if this party's clock jumps.
  */
 import { type AuditEventOf, FAILED_STATES, MAX_REJECTIONS } from './record.js';
 
@@ -83,8 +82,8 @@ export class BegunRequests {
    * Adds a request. If the request is already stored, its final state changes only if `end` is `signing` or
    * `done`.
    *
-   * `made` is the creation time. It defaults to 0, because the oldest audit logs (format 1) record no
-   * creation time. That is safe, because this version cannot create requests of that format.
+   * `made` is the creation time. The oldest audit logs (format 1) lack it, so it defaults to 0. That is safe,
+   * because requests of that format cannot be sent again in this version.
    */
   add(id: string, made = 0, end: FinalEnd = 'done'): void {
     const name = idPrefixOf(id);
@@ -92,9 +91,8 @@ export class BegunRequests {
     else if (end === 'signing' || !this.#createdAt.has(name)) this.#ends.set(name, end);
     this.#createdAt.set(name, made);
     if (this.#createdAt.size <= MAX_BEGUN) return;
-    // When dropping requests, go by their creation times, and not by the order in which they were added. The
-    // cutoff moves to the latest creation time among the dropped requests. A request that was added long ago
-    // may have a creation time in the future, if the initiator's clock was ahead. Dropping it would move the
+    // Drop the requests with the oldest creation times, and not those that were added first. An early entry
+    // may be dated in the future, if the initiator's clock was ahead. Dropping that entry would move the
     // cutoff into the future, and all new requests would be refused until then.
     const latest = [...this.#createdAt].toSorted(([, one], [, other]) => other - one);
     this.forget(latest[KEPT_AFTER_TRIM]![1]);

@@ -72,8 +72,8 @@ interface LoggedAttempt {
 interface LoggedRequest {
   facts: ComparedFields;
   /**
-   * The values of the decoded fields in {@link RECIPIENT_FIELDS}, for all messages. Set only if the logs
-   * record decoded fields.
+   * The recipients of all messages (see {@link RECIPIENT_FIELDS}). Set only if the logs record decoded
+   * fields.
    */
   payees?: Map<string, string>;
   /** The location of the first record that mentions the request. */
@@ -92,7 +92,7 @@ interface LoggedRequest {
    */
   done?: RecordLocation;
   signed?: LoggedAttempt | undefined;
-  /** Whether a holder was notified that other parties signed without it. */
+  /** Whether some holder was told that the request was signed without its help. */
   isSignedByOthers?: boolean;
 }
 
@@ -101,8 +101,8 @@ export class LogComparison {
   /** The counts for the requests that {@link settle} has evaluated. */
   readonly signatures = { made: 0, confirmed: 0, undecided: [] as string[] };
   /**
-   * The errors that {@link settle} has found. In each case, one log records a signature by a quorum, but the
-   * log of a member of that quorum says that the member did not take part.
+   * The errors that {@link settle} has found. Example: alice's log says that alice and bob made a signature,
+   * but bob's log says that bob did not take part.
    */
   readonly faults: LogProblem[] = [];
   readonly #gaps = new Map<PartyName, { count: number; id: string; since: string; until: string }>();
@@ -224,9 +224,9 @@ export class LogComparison {
 }
 
 /**
- * Some commands sign without a daemon, and write their own types of record. Converts such a record into the
- * equivalent record of a request. A command has no request id, but all its signers record the same
- * presignatures. The first presignature is therefore used as the id.
+ * Converts the record of a command that signs without a daemon into the equivalent record of a request. A
+ * command has no request id. Its first presignature serves as the id, because all signers record the same
+ * presignatures.
  */
 function asRequestRecord(
   record: AuditRecord & { event: 'command' | 'command-signed' },
@@ -239,10 +239,9 @@ function asRequestRecord(
 /**
  * Returns the fields of a record that must be equal in all logs.
  *
- * The epoch is compared only in `signing` records. Other records hold the epoch in which the party finished
- * the request, and honest parties can differ in that. For example, alice finishes a request, but exits before
- * she can notify the others. Another refresh then raises the epoch. Later alice finishes the request again,
- * together with the others. The logs then have two different epochs for the request.
+ * The epoch is compared only in `signing` records, because honest parties can finish one request in different
+ * epochs. For example, alice finishes a request, but exits before she can notify bob. A refresh then raises
+ * the epoch, and bob finishes the request only after that.
  */
 function comparableFacts(record: AuditRecord, { attempts }: LoggedRequest): ComparedFields {
   const facts = comparedFieldsOf(record);
@@ -268,9 +267,9 @@ const RECIPIENT_FIELDS = ['to', 'contract', 'names'];
 const LIST_DEPENDENT_FLAGS = ['calls', 'other-scripts'];
 
 /**
- * Returns the messages of a record and the contract calls inside them, each with a title. Only entries with
- * equal titles are compared. A call's title includes the number of calls, because a party with another
- * configuration may decode a different number of calls from the same message.
+ * Returns the messages of a record and the contract calls inside them. Each gets a title, such as "call 2 of
+ * 3 in message 1". Only entries with equal titles are compared. So calls are not compared if two parties,
+ * with different configurations, find different numbers of calls in a message.
  */
 const messagesAndCallsOf = ({ facts, readings: decodings }: AuditRecord & { event: 'facts' }) =>
   facts.flatMap((each, at) => {
@@ -374,8 +373,8 @@ const hasSigned = ({ parts, signed }: LoggedRequest, party: PartyName): boolean 
   signed?.signers.has(party) ?? hasReleasedPartial(parts.get(party));
 
 /**
- * `party` is a member of the quorum that produced a signature. Describes how the log of `party` contradicts
- * that signature. Returns undefined if there is no contradiction.
+ * Describes how the log of `party` contradicts the recorded signature, or returns undefined if it does not.
+ * `party` must be in the quorum that produced the signature.
  */
 function contradictionOf(logged: LoggedRequest, party: PartyName): string | undefined {
   const part = logged.parts.get(party);
@@ -386,8 +385,7 @@ function contradictionOf(logged: LoggedRequest, party: PartyName): string | unde
 }
 
 /**
- * Whether the signature may exist. False only if every party that was to receive the signature has logged
- * that signing failed.
+ * Whether the signature may exist. False only if all its intended receivers have logged that signing failed.
  */
 const mayBeSigned = (logged: LoggedRequest): boolean =>
   attemptsOf(logged).some(
@@ -396,12 +394,12 @@ const mayBeSigned = (logged: LoggedRequest): boolean =>
   );
 
 /**
- * Whether the log of `party` lacks records that it must have for a request. The other logs can prove that a
- * record is missing, because every party records certain steps before it tells other parties of them:
+ * Whether the log of `party` lacks records that it must have for a request. The other logs can prove this,
+ * because a party writes these records before its peers can act on them:
  *
  * - An initiator records its request before it sends the request to other parties.
- * - An initiator records its partial signature before it notifies holders that they were not needed.
- * - No partial signature is released before all signers have recorded their approval.
+ * - An initiator records that it has signed before it tells the remaining holders that they are not needed.
+ * - All signers record their approval before any partial signature is released.
  */
 function lacksRecords(logged: LoggedRequest, party: PartyName): boolean {
   const part = logged.parts.get(party);

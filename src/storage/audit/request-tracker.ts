@@ -2,10 +2,10 @@
  * Tracks the state of each request through one file of an audit log, and checks the order of the request's
  * records. The writer and the verifier of the log both apply these rules:
  *
- * - A request is *open* from its first record until it ends. It can be made again afterwards only if signing
- *   has not begun, and it has not ended in a final state.
- * - This party decides on it once for each proposal. A proposal is a quorum that the initiator suggests.
- * - Its signing begins at most once, with presignatures that no other request has used.
+ * - A request is *open* from its first record until it ends.
+ * - An ended request may start again, unless its signing has begun or its end is final (see `finalEndOf`).
+ * - The initiator may propose several quorums in turn. This party decides once on each proposal.
+ * - The signing of a request begins at most once, with presignatures that no other request has used.
  */
 
 import type { PartyName } from '../../core/errors.js';
@@ -114,9 +114,9 @@ const OPERATIONS: Readonly<Partial<Record<AuditEvent['event'], string>>> = {
 export class RequestTracker {
   readonly #unfinished = new Map<string, TrackedRequest>();
   /**
-   * The requests that must never start again, by initiator. When a set reaches its size limit, it forgets its
-   * oldest ids, and from then on refuses all requests of that age. So each initiator has its own set. With
-   * one shared set, an initiator that sent many requests could get the requests of other initiators refused.
+   * The requests that must never start again, with one set for each initiator. A full set drops its oldest
+   * ids, and then refuses all requests that are as old as those. If the set were shared, one initiator could
+   * fill it and so get the requests of other initiators refused.
    */
   readonly #begun = new Map<PartyName, BegunRequests>();
   readonly #presignatures = new Set<string>();
@@ -215,9 +215,9 @@ export class RequestTracker {
   }
 
   /**
-   * Returns the reason why `event` must not be written next, if there is one. Unlike {@link problemOf}, this
-   * also refuses a signing after an approver's rejection. {@link problemOf} must accept that order, because
-   * logs of early versions may contain it.
+   * Returns the reason why `event` must not be written next, if there is one. This is stricter than
+   * {@link problemOf}: it also refuses a `signing` record after an approver's rejection. Logs of early
+   * versions may contain that sequence, so {@link problemOf} must accept it.
    */
   problemOfWriting(event: AuditEvent): string | undefined {
     const decisions = event.event === 'signing' ? this.#unfinished.get(event.id)?.approvals : undefined;
@@ -254,9 +254,8 @@ export class RequestTracker {
     if (event.event === 'decided') return open.isApproved ? `decides on ${id} a second time` : undefined;
     if ((OPERATIONS[event.event] ?? operation) !== operation)
       return `is ${event.event}, and ${id} asks for ${operation}`;
-    // A durable request may have an unknown outcome even without a `signing` record. For example, the
-    // initiator's state folder was restored from an old copy, which lacks that record. A peer then reports
-    // that the initiator had already sent its partial signature.
+    // A durable request may have an unknown outcome (`undecided`) even without a `signing` record. That
+    // record is lost if the initiator signs and is then restored from an older copy of its state folder.
     if (event.event === 'undecided' && (open.isDurable || open.commitState !== 'uncommitted'))
       return undefined;
     if (event.event === 'committed' && operation === SIGN) return `is committed, and ${id} asks for ${SIGN}`;
@@ -336,8 +335,8 @@ export class RequestTracker {
     } else {
       if (['done', 'signed'].includes(event.event) && open.commitState === 'partial-released')
         this.#signatures += 1;
-      // A request without a nonce comes from an older log (before format 4, see record.ts). Such a request
-      // never becomes final here, because the versions that wrote those logs let the initiator send it again.
+      // A request without a nonce comes from an old log (before format 4, see record.ts). Do not treat its
+      // end as final, because those old versions let the initiator send the request again.
       const end = open.request.nonce === undefined ? undefined : finalEndOf(event);
       if (end !== undefined) this.#forbidRestart(open.request, end);
       this.#unfinished.delete(event.id);
@@ -389,12 +388,12 @@ type RequestReference = Pick<UnfinishedRequest['request'], 'from' | 'id' | 'made
 /**
  * Returns the fields of the request that `event` must not contradict.
  *
- * Normally these include the quorum. But if the request leaves open which quorum signs (`receiver` is set),
- * two events may name a new quorum:
+ * Normally these include the quorum. But a request with the field `receiver` has no fixed quorum. Two events
+ * may then name a new quorum:
  *
  * - `proposed`, always.
- * - `signing`, if the approval policy or the requester approved the request. An approval by the operator, by
- *   the approval hook or by the setting `"approval": "auto"` is valid for one quorum only.
+ * - `signing`, if the approval policy or the requester (`asker`) approved the request. Any other approval,
+ *   such as the operator's, is valid for one quorum only.
  */
 function fixedFieldsFor({ event }: AuditEvent, { request, facts, by }: TrackedRequest): ComparedFields {
   if (request.receiver === undefined) return facts;
