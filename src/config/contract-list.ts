@@ -52,8 +52,8 @@ export const contractList = z.array(contractSchema);
  * Checks the listed contracts. A contract is looked up by chain and address, so it must be listed only once.
  * Its name must not imitate the symbol of a token at another address.
  *
- * The messages name a field like `contracts[0].address`. If `prefix` is given, it replaces `contracts[0].`.
- * For example, the prefix `--` gives the command-line flag `--address`.
+ * Each problem names the faulty field, such as `contracts[0].address`. `prefix` replaces the part
+ * `contracts[0].`, so the prefix `--` gives the command-line flag `--address`.
  */
 export function* contractProblems(
   catalog: Omit<Catalog, 'wallets'>,

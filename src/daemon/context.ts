@@ -39,9 +39,9 @@ export interface DaemonContext extends Recording {
     >;
   readonly store: Keystore;
   /**
-   * The journal: an encrypted key-value store for state that must survive a restart. A change to the journal
-   * is on disk when `synced` resolves. The change reaches the disk no later than any audit record that is
-   * written after it.
+   * The journal: an encrypted key-value store for state that must survive a restart. A change is on disk when
+   * `synced` resolves. If you change the journal and then write an audit record, the record cannot reach the
+   * disk before the change.
    */
   readonly journal: Pick<Journal, 'table'>;
   readonly keys: KeyRing;

@@ -108,9 +108,8 @@ export class Connection {
     this.#ended = true;
     this.#socket.end();
     this.#socket.resume();
-    // This timer is deliberately not `unref`ed, so it keeps the process alive until the socket has closed. A
-    // broken socket may not keep the process alive by itself. Without the timer, a CLI command that waits for
-    // `closed` could exit before it prints its result.
+    // Do not `unref` this timer: it must keep the process alive until the socket has closed. A broken socket
+    // does not always do that. The process could then exit while a CLI command still awaits `closed`.
     this.#linger = setTimeout(() => this.#socket.destroy(), LINGER_MILLIS);
   }
 

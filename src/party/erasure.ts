@@ -40,9 +40,9 @@ export class ShareEraser {
   }
 
   /**
-   * Erases the shares that `sharing` replaces, although not all holders have proved that they have their
-   * shares. This is used after a recovery from backups. The recovered parties must form a quorum, their
-   * operators must trust each other, and `sharing` must be one that all of them hold.
+   * Like {@link replaced}, but without proofs from the holders. This is for a recovery from backups, in which
+   * the proofs were lost. This party and the peers that its operator trusts must hold enough shares of
+   * `sharing` to sign.
    */
   overruled(sharing: Sharing): void {
     this.#confirm(sharing, undefined, { why: 'replaced', by: 'operator' });
@@ -58,9 +58,11 @@ export class ShareEraser {
   }
 
   /**
-   * Erases a deleted key after its waiting period. `by` says on whose authority: the peers that agree that
-   * the period is over, or this party's `operator`. The operator may also erase a key that nobody has
-   * deleted, as long as the key's recovery from a backup is unfinished.
+   * Erases a deleted key after its waiting period. `by` is either `operator`, or the peers that agree that
+   * the period is over.
+   *
+   * The operator may also erase a key whose recovery from a backup is unfinished, even if nobody has deleted
+   * it.
    */
   deleted(keyId: Uint8Array, by: readonly PartyName[] | 'operator'): void {
     const key = this.#store.key(keyId);

@@ -34,8 +34,8 @@ export type StepMillis = Partial<Record<StepName | 'connect' | 'total', number>>
 export type PartyEvent =
   | BatchKeyEvent
   /**
-   * This party was recovered from backups that use the recovery key `noted`. Its operator has nevertheless
-   * chosen the recovery key `recipient`, with `backup setup`. Both values are fingerprints.
+   * The operator has chosen the recovery key `recipient` with `backup setup`. But this party was restored
+   * from backups that use another recovery key, `noted`. Both values are fingerprints.
    */
   | {
       readonly event: 'recovery-key-overruled';
@@ -180,7 +180,10 @@ export type PartyEvent =
       /** Set if the key was imported. The whole private key has then existed on one machine. */
       readonly imported?: true | undefined;
     }
-  /** The participants have found the newest sharing of the stored key that all of them hold. */
+  /**
+   * The participants have agreed which sharing of the stored key to use: the newest one that all of them
+   * hold.
+   */
   | {
       readonly event: 'settled';
       readonly party: PartyName;
@@ -313,8 +316,8 @@ export type DaemonEvent =
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
       /**
-       * Set if the requester left the choice of the quorum open. The value is the party that receives the
-       * signatures, or `all`. `quorum` is then only the initiator's first proposal.
+       * Set if the requester did not name a quorum. The field `quorum` is then only the initiator's first
+       * proposal. `receiver` is the party that gets the signatures, or `all`.
        */
       readonly receiver?: string | undefined;
       /**
@@ -348,8 +351,8 @@ export type DaemonEvent =
       /** All rules, if several rules together allow the request. */
       readonly rules?: readonly string[] | undefined;
       /**
-       * The names that the key gets or loses through the request. Set if the approval policy allows the
-       * request.
+       * The key's old and new name, if the request changes the name. Set only if the approval policy allows
+       * the request.
        */
       readonly names?: readonly string[] | undefined;
       readonly reason?: string | undefined;

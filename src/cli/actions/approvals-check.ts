@@ -34,9 +34,9 @@ export function readPolicyFile(file: string): ApprovalPolicy {
 }
 
 /**
- * Prints a note if the file has unusual white space, which was probably added or lost when the file was
- * copied. White space counts for the policy's hash. It is not corrected here, because other parties may
- * already use the file as it is, and all parties need the same hash.
+ * Prints a note if the file has unusual white space, probably from copying. White space changes the policy's
+ * hash, which must be the same at all parties. The file is not corrected, because other parties may already
+ * use it as it is.
  */
 export function noteStrayWhiteSpace(file: string, { text }: ApprovalPolicy): void {
   const lines = text.replace(/\n$/, '').split('\n');

@@ -60,9 +60,8 @@ interface ShareDestination {
   /** Whether the store already has the backup's share, or a share that has replaced it. */
   readonly has: (backup: Backup) => boolean;
   /**
-   * Looks for signs that the recovery key was replaced. `files` are the backups of one signing key. One of
-   * them may be a later backup of a share that is already stored, encrypted to a recovery key that the store
-   * does not know. If so, this function records that recovery key in the store.
+   * Detects that the recovery key was replaced. `files` are the backups of one signing key. If a stored share
+   * has a newer backup with an unknown recovery key, that recovery key is recorded in the store.
    */
   readonly note?: (files: readonly BackupFile[], compute?: Compute) => Promise<void>;
   readonly store: (opened: DecryptedBackup) => void;
@@ -275,8 +274,9 @@ async function recoverAll(
     if (!hasShare(each))
       destination.store({ ...each, share, manifest: backups.manifest, newer: newer.get(backup) });
     opened.add(toHex(recordOf(backup.subject)));
-    // A key may have backups of several epochs. Report the key as recovered only once the share that is most
-    // likely the current one has been stored.
+    // A key may have backups of several epochs. Report the key as recovered only when the share of the
+    // current epoch is stored. The manifest names that epoch. Without a manifest, assume the newest backup's
+    // epoch.
     const { epoch } = backups.manifest?.sharing ?? backups.newest[0]!.backup.subject;
     const hasThatShare = backups.newest.some((file) => epochOf(file) === epoch && hasShare(file));
     if (!hasThatShare || recovered.has(backups.keyId)) return;
@@ -312,9 +312,9 @@ async function recoverAll(
     for (const each of allOf(backups).filter((file) => !hasShare(file))) {
       const [cannotOpenReason, error] = [reasonCannotOpen(each.backup, key), errors.get(each.backup)];
       const reason = error ? withHint(error) : cannotOpenReason;
-      // An old folder may contain backups that are encrypted to a former recovery key (`cannotOpenReason`).
-      // It may also contain backups that name parties which have left the cluster (error `CONFIG`). If such a
-      // backup is not among the newest of its key, report it as skipped, not as a failure.
+      // A backup that a newer one has replaced (`earlier`) is only skipped, and is no failure, in two cases:
+      // it uses a former recovery key (`cannotOpenReason`), or it names a party that has left the cluster
+      // (`CONFIG`).
       const isOld = earlier.includes(each) && (cannotOpenReason !== undefined || error?.code === 'CONFIG');
       (isOld ? skipped : left).push({
         file: each.file,
@@ -327,10 +327,8 @@ async function recoverAll(
 }
 
 /**
- * A comparator for the order in which keys get their names back from their manifests. The order matters if
- * two manifests have the same key name, because only the first key gets that name. Keys in use come before
- * keys that are deleted or whose creation was not finished. Among equals, the key with the newer manifest
- * comes first.
+ * Sorts keys for restoring their names. If two manifests have the same key name, only the first key gets it.
+ * Deleted and half-created (`pending`) keys come last. Otherwise the key with the newer manifest comes first.
  */
 function byClaimToName({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups): number {
   const isUnused = (manifest: BackupManifest | undefined): number =>

@@ -94,12 +94,12 @@ async function shortened(
 ): Promise<readonly DurableDescription[]> {
   if (options.verbose) return requests;
   const names = new Map<string | undefined, string | undefined>();
-  // Fetch the key names. The daemon lists keys in pages, sorted by key id. Sorting the requests by key id too
-  // lets one page supply the names for many requests.
+  // Fetch the key names. The daemon lists keys in pages, sorted by key id. Ask in the same order, so that one
+  // page can supply the names for many requests.
   for (const { key } of requests.toSorted((a, b) => ((a.key ?? '') < (b.key ?? '') ? -1 : 1))) {
     if (key === undefined || names.has(key)) continue;
-    // The page starts with the first key id that sorts after `after`. An id without its last digit sorts just
-    // before the full id, so the page includes the wanted key.
+    // A page starts behind the id `after`. To include the wanted key, drop the last digit of its id: `ab1`
+    // sorts before `ab12`.
     const { keys } = await askDaemon('keys', { after: key.slice(0, -1) }, options, context);
     names.set(key, undefined);
     for (const { keyId, name } of keys) names.set(keyId, name);

@@ -42,9 +42,8 @@ export class MultisigWallet {
   readonly descriptor: MultisigDescriptor;
   readonly #keys: OwnKeys;
   /**
-   * A cache with one item for each branch of the wallet. Branch 0 has the receiving addresses, and branch 1
-   * has the change addresses. An item holds the branch's parent key for each cosigner. Deriving an address
-   * index from that parent key gives the cosigner's key for that address.
+   * The cosigners' parent keys, cached for each branch of the wallet: 0 for receiving addresses, and 1 for
+   * change addresses. A cosigner's key for the address with index 5 is child 5 of its parent key.
    */
   readonly #parents: (readonly ExtendedKey[] | undefined)[] = [];
 
@@ -99,9 +98,9 @@ export class MultisigWallet {
   }
 
   /**
-   * Checks whether a cosigner's key is the signing key or is derived from it. If so, returns a list with one
-   * item: the cosigner's key and its path from the signing key. Otherwise returns an empty list. The path in
-   * the descriptor is tried first, and then the path in the PSBT.
+   * Returns the cosigner's key and its derivation path, if that key is the request's signing key or is
+   * derived from it. Otherwise returns an empty list. The path in the descriptor (`origin`) is tried first,
+   * and then the path in the PSBT (`named`).
    */
   #asOwn({ publicKey, origin }: DerivedCosigner, derivations: Derivations): MultisigAddress['own'] {
     const named = derivations.find(([other]) => equalBytes(other, publicKey))?.[1];

@@ -36,8 +36,8 @@ export const listedSignature = (
   contract?.functions.map(signatureOf).find((each) => each.selector === selector);
 
 /**
- * Whether an account calls its own address. Two cases do not count: an `initCode` (`init`), and a top-level
- * call (`entry`) without data, which is just a payment to oneself.
+ * Whether an account calls its own address. Two cases do not count: an `initCode` (`init`), and a plain
+ * payment to oneself, which is a top-level call (`entry`) without data.
  */
 export const isSelfCall = ({ to, account, way, data }: RawCall): boolean =>
   to === account && way !== 'init' && (way !== 'entry' || data.length > 0);
@@ -85,9 +85,9 @@ function withFunction(scene: CallContext, address: string, abi: string): CallCon
 }
 
 /**
- * Decodes a delegatecall. The target's code runs on the storage and balance of the calling account, and not
- * on those of the target. So if the catalog says that the target's function makes a payment, that does not
- * hold here. The result therefore reports no asset, amount or recipient to the approval rules.
+ * Decodes a delegatecall. The code of `to` runs on the storage and balance of the calling account. So a
+ * function that is listed as a payment may do something else here. The result therefore has no asset, amount
+ * or recipient.
  */
 function decodeDelegatecall({ to, data }: RawCall, scene: CallContext): CallEffect {
   if (data.length === 0 || tokenAt(scene.context.tokens, scene.chain, to) !== undefined)

@@ -39,8 +39,8 @@ export interface UnpackedUserOperation {
 const PAYMASTER_HEAD = 20 + 16 + 16;
 
 /**
- * Returns the fee of a user operation, the values that approvers see, and the calls. Throws a `CONTENT` error
- * if `initCode` or `paymasterAndData` is truncated.
+ * Returns the fee of a user operation, the fields that approvers see, and the calls (`moves`). Throws a
+ * `CONTENT` error if `initCode` or `paymasterAndData` is truncated.
  */
 export function unpack(operation: UserOperation, scene: CallContext): UnpackedUserOperation {
   const { sender, initCode, callData, preVerificationGas, paymasterAndData: paymasterBytes } = operation;

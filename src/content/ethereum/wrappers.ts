@@ -19,8 +19,8 @@ export interface CallWrapper {
   /**
    * The category of the contract function:
    *
-   * - `account`: a smart account uses the function to execute its calls.
-   * - `library`: the function is also accepted as the target of a delegatecall.
+   * - `account`: a smart account (a wallet that is a contract) uses the function to execute its calls.
+   * - `library`: the only category that is also decoded in a delegatecall.
    * - `other`: any other wrapper.
    */
   readonly sort: 'account' | 'library' | 'other';
@@ -52,9 +52,8 @@ const field = (name: string, value: bigint | boolean | string): DisplayField => 
 });
 
 /**
- * Unwraps a `multicall`. Each inner call goes to the same contract as the `multicall`, and has the same
- * caller. The native coin that is attached to the `multicall` (`value`) is not divided: each inner call sees
- * the whole amount.
+ * Unwraps a `multicall`. Each inner call inherits the target (`to`), the sender (`account`) and the attached
+ * coins (`value`). The coins are not divided: each inner call sees the whole amount.
  */
 const multicall = (
   calls: readonly Bytes[],

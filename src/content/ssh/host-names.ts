@@ -78,9 +78,8 @@ const identityOf = (names: ServerNames): ServerNames =>
   withoutIpAddresses(names).length > 0 ? withoutIpAddresses(names) : names;
 
 /**
- * The order in which {@link serversOf} processes lines: lines with plain (unhashed) names first, and within
- * each kind, lines with more names first. For example, `a,b` comes before `a`. The server of `a,b` then
- * exists already, and the line `a` can be merged into it.
+ * The order in which {@link serversOf} processes lines. Lines with hashed names come last. Otherwise, lines
+ * with more names come first: `a,b` comes before `a`, so that `a` can be merged into the server of `a,b`.
  */
 const longestFirst = (a: ServerNames, b: ServerNames): number =>
   Number(a.some(isHashed)) - Number(b.some(isHashed)) ||
@@ -88,9 +87,8 @@ const longestFirst = (a: ServerNames, b: ServerNames): number =>
   b.length - a.length;
 
 /**
- * The maximum number of hashes to compute for the lines of one host key. Comparing one hashed name with one
- * plain name takes one hash. If there are more such pairs than this limit, no pair is compared, and each
- * hashed name counts as a separate server.
+ * The maximum number of hashes to compute for one host key. Each pair of a hashed name and a plain name costs
+ * one hash. With more pairs than this, none are compared, and each hashed name counts as a separate server.
  */
 const MAX_HASHES = 64 * 64;
 
@@ -125,8 +123,8 @@ export function serversOf(lines: readonly string[]): readonly ServerNames[] {
   const byName = new Map<string, Set<KnownServer>>();
   for (const entry of entries.toSorted((a, b) => longestFirst(a.names, b.names))) {
     const identity = identityOf(entry.names).map(normalize);
-    // Find a server that has all names in `identity`. Such a server is in the `byName` set of each of these
-    // names, so it is enough to search the smallest set.
+    // Find a server that has all names in `identity`. It is enough to check the servers of one of these
+    // names, so take the name with the fewest servers.
     const candidates = identity
       .map((name) => byName.get(name) ?? new Set<KnownServer>())
       .reduce((a, b) => (b.size < a.size ? b : a));
@@ -169,9 +167,8 @@ const isAtEveryPort = memoized((hosts: KnownHosts, fingerprint: string, host: st
 });
 
 /**
- * A limit on the work of {@link withoutPorts}, which scans all of `known_hosts` for each host that is written
- * as `[HOST]:PORT`. If one key has more such hosts than this, approval rules must name these hosts with their
- * ports.
+ * If one host key has more hosts in the form `[HOST]:PORT` than this, approval rules must include the port.
+ * The limit exists because {@link withoutPorts} scans all of `known_hosts` for each such host.
  */
 const MAX_HOSTS_WITH_PORTS = 64;
 

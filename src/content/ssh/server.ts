@@ -16,7 +16,10 @@ import { isSignatureOf } from './verify.js';
 import { fingerprintOf, SshCursor } from './wire.js';
 
 export interface SshServer extends Pick<DecodedFields, 'servers'> {
-  /** The server's names as approval rules see them, or its fingerprint. See `DecodedFields.host`. */
+  /**
+   * The server's names from `known_hosts`, or the fingerprint of its host key. Approval rules are matched
+   * against this value.
+   */
   readonly host: string;
   /** The description of the server for a summary. */
   readonly words: string;
@@ -48,9 +51,8 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: KnownHosts =
       words: `an unknown server, ${fingerprint}`,
       fields: [{ name: title, value: 'not among the known hosts' }, ...keyFields],
     };
-  // An approval rule may name the server by the fingerprint of its host key, but only if no other server has
-  // that key. Otherwise the rule would allow logins at all servers with the key, although its author may know
-  // only one of them.
+  // An approval rule may name a server by the fingerprint of its host key, but only if no other server has
+  // that key. Otherwise a rule that is meant for one server would also allow logins at the others.
   const fingerprintAlias = servers.length === 1 && !servers[0]!.some(isHostPattern) ? [fingerprint] : [];
   const first = lines.find((line) => !isHashed(line)) ?? certified[0];
   const isShared = servers.length > 1 && new Set(entries).size > 1;

@@ -2,12 +2,12 @@
  * Completes this party's recovery from backups with the help of its peers, and helps the peers with their own
  * recoveries (docs/security/protocol.md §12). A recovering party asks for two things:
  *
- * - A *report* on each recovered key, with its sharings and attributes (name, message types and state). The
- *   backup may be outdated, so the key is blocked until `recovery-step.ts` accepts the reports and *releases*
- *   it.
+ * - A *report* on each recovered key: its sharings and attributes (name, message types and state). The backup
+ *   may be outdated, so the key is blocked at first. `recovery-step.ts` decides from the reports when to
+ *   *release* (unblock) it.
  * - The *spend totals*: the amounts signed in the last 24 hours, which count against daily limits. Every
- *   party with a new state folder asks for them, because the folder may replace a lost one. False totals can
- *   only restrict signing, so each peer's totals are accepted as they are.
+ *   party with a new state folder asks for them, because it may have lost an earlier folder. They are not
+ *   verified: a peer that lies can only make this party sign less.
  *
  * A peer's report counts only after the peer has sent all its *statements*, which are signed decisions such
  * as freezes. Otherwise this party could release a key before it learns that the key is frozen.
@@ -44,7 +44,9 @@ export class Recovery {
   readonly #recoveryState: RecoveryState;
   /** The reports of the other holders, by key id in hex and then by peer. */
   readonly #reports = new Map<string, Map<PartyName, RecoveryReport>>();
-  /** For each key id in hex, the id of this party's current sharing when it last asked for reports. */
+  /**
+   * For each key id in hex, the id of the sharing that this party was using when it last asked for reports.
+   */
   readonly #sharingWhenAsked = new Map<string, string>();
   /**
    * For each key id in hex, the peers that have asked about the key. Each peer is mapped to the last report
@@ -61,8 +63,8 @@ export class Recovery {
    */
   readonly #awaitingName = new Map<string, Uint8Array>();
   /**
-   * The signing policies of this party's keys when the lost spend totals were last estimated. The estimate
-   * depends on the policies, so a new policy requires a new estimate.
+   * The signing policies that were used for the last estimate of the lost spend totals (see
+   * `#useSpendTotals`). If a key gets another policy, the estimate must be repeated.
    */
   #policies: ReadonlySet<string> = new Set();
   #awaitedSpendTotals: readonly PartyName[] = [];
@@ -89,9 +91,9 @@ export class Recovery {
   }
 
   /**
-   * Corrects the recorded time of the recovery if it is in the future. That happens if the clock was ahead
-   * during the recovery. Daily limits can count as used up until a day after the recorded time, so a wrong
-   * time could block payments for weeks.
+   * Corrects the recorded time of the recovery if it is in the future, because the clock was ahead. After a
+   * recovery, payments with a daily limit can be blocked until a day after that time. With a wrong time, this
+   * could last for weeks.
    */
   followClock(): void {
     const { latest, settled } = boundsOf(this.#context.clock);
@@ -158,8 +160,8 @@ export class Recovery {
   /** Handles the spend totals that `peer` has sent. Only one answer per peer is accepted. */
   spendTotalsReceived(peer: PartyName, { sums: spendTotals }: ControlBody<'remembered'>): void {
     if (!this.#askedForSpendTotals.delete(peer)) return;
-    // An amount counts against daily limits until one day after its time `until`. Cap `until`, so that a peer
-    // cannot make an amount count for longer than {@link SPEND_TOTALS_MILLIS} after the recovery.
+    // An amount counts against daily limits for one more day after `until`. Cap `until`. Otherwise a peer
+    // could make an amount count far into the future.
     const latest = this.#recoveryState.folder!.at + SPEND_TOTALS_MILLIS - 86_400_000;
     const entries = spendTotals.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
     this.#recoveryState.recordPeerSpendTotals(peer, entries);
@@ -221,10 +223,9 @@ export class Recovery {
     const id = printId(keyId);
     const key = this.#recoveryState.isRecovering(id) ? this.#stored(keyId) : undefined;
     if (key === undefined) return undefined;
-    // Ignore the report of a peer that has sent a freeze which this party cannot verify. Such a freeze may
-    // still be genuine: its approver may have been removed from the approval policy since. Using the report
-    // could then release a key that should be frozen. There is no such risk if an approver's freeze already
-    // blocks the key at this party.
+    // Ignore a peer's report if the peer has sent a freeze that this party cannot verify. The freeze may be
+    // genuine, but from an approver who was later removed. The report could then release a key that should be
+    // frozen. This does not matter if an approver has already frozen the key here.
     const isReportUsable = (peer: PartyName): boolean =>
       this.#peersWithAllStatements.has(peer) &&
       (freezesOf(this.#context.store).byApprovers(id).length > 0 ||
@@ -241,9 +242,9 @@ export class Recovery {
   }
 
   /**
-   * Returns the next step of the key's recovery. If that step would give the key a name that another key has,
-   * returns a `wait` step instead. But there is no need to wait if the other key is about to lose the name
-   * (see `#isOutdated`).
+   * Returns the next step of the key's recovery. A `take` step stores the attributes that peers have
+   * reported, including the name. If another key (`namesake`) has that name, returns `wait` instead, unless
+   * that key is about to lose the name.
    */
   #stepOf(evidence: RecoveryEvidence): RecoveryStep {
     const step = nextStep(evidence);
@@ -300,8 +301,8 @@ export class Recovery {
     const { store, post } = this.#context;
     const keys = keyIds.flatMap((key) => {
       const stored = this.#stored(key);
-      // If the key is missing and some stored key is damaged, the two could be the same key. So send no
-      // report, instead of wrongly reporting that this party has no share.
+      // A key that seems missing may be in one of the damaged files (`faults`). So send no report, instead of
+      // wrongly reporting that this party has no share.
       if (stored === undefined && store.faults.length > 0) return [];
       const report = reportFor(peer, store, stored);
       const askingPeers = this.#askingPeers.get(printId(key));

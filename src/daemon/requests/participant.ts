@@ -56,7 +56,8 @@ export interface ParticipantOptions {
   readonly approval: Approval;
   readonly failed: FailureListener;
   /**
-   * Called when a request is back to waiting after an attempt, so that the rules are evaluated for it again.
+   * Called when an attempt is over and the request is waiting again. The approval rules must then be checked
+   * again.
    */
   readonly review: (id: string) => void;
   /** Called with an error that must shut the daemon down. */
@@ -148,10 +149,9 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Handles a `reserve` message, which begins or ends the reservation of a key for exclusive use (see
-   * {@link PeerAttempts.reserve}). While this daemon is stopping, it ignores a message that begins a
-   * reservation. It could only refuse, and a refusal would end the request at the initiator, even a durable
-   * request.
+   * Handles a `reserve` message, which reserves a key for exclusive use (`on`) or frees it. While this daemon
+   * is stopping, it ignores new reservations. It must not refuse them: the initiator would then end the
+   * request, even a durable one.
    */
   async reserve(from: PartyName, id: string, message: ControlBody<'reserve'>): Promise<void> {
     if (!(this.#isStopping && message.on)) await this.attempts.reserve(from, id, message);
@@ -199,8 +199,8 @@ export class Participant implements Disposable {
    */
   withdraw(id: string, reason = '', refusal?: Refusal): boolean {
     const open = this.find(id);
-    // After a restart, the approval exists only in the audit log until the request has been received and
-    // decoded again.
+    // After a restart, a request is known only from the audit log (`dormant`). Until the request has been
+    // received and decoded again, look for the approval in the log.
     const isNotDecodedYet =
       open === undefined ? this.dormant.find(id) !== undefined : open.step === 'received';
     const logged = isNotDecodedYet ? this.#context.audit.unfinished().get(id) : undefined;
@@ -239,13 +239,12 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Returns the request `id` in the form that reviews.ts needs in order to evaluate the rules for it again.
-   * Returns undefined unless the request is decoded and waiting.
+   * Returns what reviews.ts needs to check the request `id` against the approval rules again. Returns
+   * undefined unless the request is decoded and waiting.
    */
   reviewed(id: string): ReviewableRequest | undefined {
     const open = this.find(id);
-    // Wake `#decodeUnderCurrentPolicy`. It may be waiting for a change of the approval policy that this party
-    // had missed, and that change may just have arrived.
+    // Wake `#decodeUnderCurrentPolicy`, which may be waiting for a newer approval policy.
     open?.condition.changed();
     if (
       open?.valid === undefined ||
@@ -333,10 +332,9 @@ export class Participant implements Disposable {
     const { id, from, made } = asked;
     if (this.#reportIfEnded(from, id)) return undefined;
     const logged = this.dormant.find(id);
-    // The audit log remembers only a limited number of past requests. If a request is older than the
-    // remembered ones, this party cannot tell whether it has already run, and so refuses it. The requests of
-    // a batch operation (an operation on many keys) are exempt, because the batch operation lets each of them
-    // run only once.
+    // The audit log remembers only a limited number of past requests. Refuse an older request, because it may
+    // already have run. This does not apply within a batch operation (`lot`), which itself prevents a second
+    // run.
     const isForgotten =
       logged === undefined && asked.facts.lot === undefined && made <= audit.begun(from).forgotten;
     const expiry = expiryOf(asked, this.#context);
@@ -376,9 +374,8 @@ export class Participant implements Disposable {
     const rejection = begun.rejections.get(id);
     if (rejection !== undefined)
       this.#context.statements.send(from, [{ type: 'rejection', id, approval: rejection }]);
-    // A rejected request can still be open in the audit log. The rejection may have arrived after this party
-    // passed the gate, or the daemon may have restarted before the request could end. Do not report such a
-    // request as ended.
+    // Do not report a rejected request as ended while the audit log lists it as unfinished. The rejection may
+    // have arrived after the gate, or just before a restart.
     if (end === 'rejected' && audit.unfinished().has(id)) return false;
     if (end === 'signing' && this.attempts.reportReleasedPartial(from, id)) return false;
     post(from, 'withdrawn', {
@@ -427,9 +424,8 @@ export class Participant implements Disposable {
       signal.throwIfAborted();
       open.decoded(valid);
       recordFacts(this.#context, valid);
-      // If the partial signature is already released, the request needs no new decision. Approve it for
-      // whichever quorum the initiator proposes. That is safe, because the stored partial signature can be
-      // sent again only to the quorum for which it was created.
+      // If the partial signature is already released, approve without a new decision, whichever quorum is
+      // proposed. That is safe: the stored partial signature is only ever sent to its original quorum.
       if (open.commitState === 'partial-released') return this.#approved(open, true);
       if (this.#rejectsAsSuccessor(open)) return;
       if (this.#keepsApproval(open)) return this.#approved(open, false);
@@ -440,9 +436,8 @@ export class Participant implements Disposable {
           this.#requests.batchOperations.decisionOn(valid) ??
           this.#options.approval(approvalRequest(valid), signal);
         this.#reportIfWaiting(open);
-        // The initiator may have sent `begin` together with the request. The handler of that message is then
-        // waiting for this decision. Wake the handler, so that it gives up at once if the decision needs an
-        // approver.
+        // Wake `waitForDecision` in `begin`, which may be waiting for this decision. It should stop waiting
+        // at once if an approver is needed.
         open.condition.changed();
         decision = await deciding;
       }
@@ -522,20 +517,18 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Returns true if the operator approved this request for the same quorum before a restart, so that the
-   * approval still applies.
+   * Returns true if an approval from before a restart still applies: the operator gave it, and the quorum is
+   * the same.
    *
-   * Otherwise this party must decide again, and the audit log must be able to accept the new decision. So if
-   * the log shows an earlier approval or another quorum, this method writes a `proposed` record, which resets
-   * the logged decision.
+   * Otherwise this party must decide again. If the audit log has an earlier approval or another quorum, this
+   * method first resets that entry with a `proposed` record.
    */
   #keepsApproval({ request: { id, made, facts, operation } }: PeerRequest): boolean {
     const { audit, record, clock, policyApprovals } = this.#context;
     const logged = audit.unfinished().get(id)!;
     const isSame = logged.request.quorum?.join() === facts.quorum?.join();
-    // Do not keep the approval if the request's creation time (`made`) is in the future. The lifetime of such
-    // a request is counted from when it is opened here, and so starts again at each restart. The approval
-    // might then never expire.
+    // Do not keep the approval if the request's creation time (`made`) is in the future. Such a request gets
+    // a new lifetime at each restart, so the approval might never expire.
     if (
       isSame &&
       logged.by === 'user' &&

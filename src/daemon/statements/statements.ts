@@ -1,12 +1,12 @@
 /**
- * The set of statements, of which every daemon keeps a copy (docs/security/protocol.md §12). A *statement* is
- * a signed decision of an approver or operator, such as an approval, a freeze or the suspension of an
- * approver. Because statements are signed, any peer may deliver them. A peer cannot revoke a statement by
- * leaving it out.
+ * Every daemon keeps a copy of the statements (docs/security/protocol.md §12). A *statement* is a signed
+ * decision of an approver or operator, such as an approval, a freeze or the suspension of an approver.
+ * Because statements are signed, any peer may deliver them. A stored statement stays valid even if a peer
+ * stops sending it.
  *
  * A party relays each statement that is new to it. On each new connection, it sends all its statements except
- * approvals, which are sent together with their request. A statement that cannot be accepted at the moment is
- * *deferred*: it is kept in memory, and retried after each relevant change and once a minute.
+ * approvals. An approval is sent together with its request. A statement that cannot be accepted at the moment
+ * is *deferred*: it is kept in memory, and retried after each relevant change and once a minute.
  *
  * This folder verifies, stores and relays statements:
  *
@@ -38,11 +38,11 @@ import { SuspensionReports } from './suspension-reports.js';
 const RETRY_MILLIS = 60_000;
 
 /**
- * The limit on the total size of one peer's deferred statements. For suspensions and freezes, the limit is
- * four times as high. `MESSAGE_BYTES` is the size at which an outgoing message counts as full. Both sizes are
- * lengths of JSON text.
+ * The limit on the total size of one peer's deferred statements, as JSON. For suspensions and freezes, the
+ * limit is four times as high.
  */
 export const MAX_DEFERRED_BYTES = 1024 * 1024;
+/** An outgoing message is full when its statements reach this size, as JSON. */
 const MESSAGE_BYTES = 128 * 1024;
 const sizeOf = (statement: Statement): number => JSON.stringify(statement).length;
 
@@ -144,9 +144,9 @@ export class Statements {
     const rules = this.#rules[statement.type];
     this.#adding(() => {
       const isNew = rules.take(statement, sender);
-      // Relay before applying. Applying an approver's rejection makes this party refuse the request, and the
-      // initiator must get the rejection before that refusal. If the initiator saw only the refusal, it would
-      // ask another quorum.
+      // Relay before applying. When this party applies an approver's rejection, it tells the initiator that
+      // it will not take part. The rejection must arrive first. Otherwise the initiator would just try
+      // another quorum.
       if (isNew) this.#relay([statement], sender);
       rules.apply?.(statement, isNew);
     });
@@ -177,8 +177,8 @@ export class Statements {
    * Sends a peer that has just connected all statements that concern it. Approvals are included only if the
    * caller passes them in `approvals`.
    *
-   * Rejections are sent before suspensions. An approver may have rejected a policy change or an unfreeze, and
-   * been suspended afterwards. A peer that received the suspension first would ignore that rejection.
+   * Rejections are sent before suspensions. Suppose that ann rejects a policy change, and is suspended later.
+   * A peer that got the suspension first would ignore her rejection.
    */
   linkUp(peer: PartyName, approvals: readonly Statement[] = []): void {
     const { decisions, prohibitions } = this;
@@ -195,9 +195,9 @@ export class Statements {
   }
 
   /**
-   * Handles a `statements` message. Returns true if this party has now received all suspensions and freezes
-   * that `peer` has for it. That is so if the message ends the peer's complete list of statements, and this
-   * party has dropped no suspension or freeze for lack of room.
+   * Handles a `statements` message. `first` and `last` mark the start and the end of the peer's complete list
+   * of statements. Returns true at the end of that list, unless this party had to drop one of the peer's
+   * suspensions or freezes.
    */
   received(peer: PartyName, { statements, first, last }: ControlBody<'statements'>): boolean {
     const freezes = freezesOf(this.#context.store);
@@ -275,8 +275,8 @@ export class Statements {
 
   #relay(statements: readonly Statement[], sender = this.#context.self): void {
     const { isUp } = this.#context;
-    // Queue an approval even for a peer whose connection is interrupted. Otherwise the peer could miss the
-    // approval: if the connection resumes where it stopped, the request and its approvals are not sent again.
+    // Queue an approval even if the peer's connection is down. The connection may resume where it stopped,
+    // and then nothing would send the approval again.
     for (const statement of statements)
       for (const peer of this.#rules[statement.type].audience(statement, sender))
         if (peersIn(this.#context).includes(peer) && (isUp(peer) || statement.type === 'approval'))

@@ -63,9 +63,8 @@ class ExpiringTokens<T> {
   ) {}
 
   /**
-   * Stores `value` under a new token, and returns the token. At most `maxInGroup` values of one group are
-   * kept: if the group is full, its oldest value is removed. `isInGroup` selects the values in the new
-   * value's group.
+   * Stores `value` under a new token, and returns the token. `isInGroup` selects the stored values that count
+   * against the limit `maxInGroup`. If the limit is reached, the oldest of those values is removed.
    */
   add(value: T, maxInGroup: number, isInGroup: (other: T) => boolean = () => true): string {
     const others = [...this.#kept].filter(([, each]) => isInGroup(each.value));

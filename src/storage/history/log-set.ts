@@ -15,9 +15,9 @@ export async function firstRecord(path: string): Promise<(AuditRecord & { party:
 /**
  * Expands the given files and folders into a list of log files, oldest first.
  *
- * Files with the same first record are copies of one file, and only the longest copy is listed. `heads` has
- * the hash of the last record of each other copy. The caller can then check that the longest copy contains
- * those records too.
+ * Files with the same first record are copies of one file, and only the longest copy is listed. For each
+ * omitted copy, `heads` has the hash of its last record. The caller can then check that the longest copy
+ * contains that record too.
  */
 export async function logFilesOf(given: readonly string[]): Promise<{ paths: string[]; heads: string[] }> {
   const refused = (path: string, what: string): MpcError =>

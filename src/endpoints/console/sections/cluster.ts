@@ -21,8 +21,8 @@ export type ChartSpan = keyof typeof SPANS;
 /** The maximum number of requests that are read for one chart. */
 const MAX_REQUESTS = 20_000;
 /**
- * A chart stays cached for its computation time multiplied by this factor. So browser windows that keep
- * asking for a chart cannot keep the daemon busy.
+ * A chart that took 1 second to compute stays cached for 20 seconds. Otherwise browser windows that keep
+ * asking for it could keep the daemon busy.
  */
 const CACHE_FACTOR = 20;
 

@@ -66,8 +66,8 @@ export interface ProposalPreview {
   readonly fields: readonly DisplayField[];
   readonly marks: DecodedMessage['marks'];
   /**
-   * Warnings about the edit. They name the parts of a contract's ABI that were skipped, or say why a new
-   * passkey might belong to somebody other than the approver.
+   * Warnings about the edit, for example that parts of a contract's ABI were skipped, or that the owner of a
+   * new passkey is uncertain.
    */
   readonly remarks: readonly string[];
 }
@@ -87,9 +87,9 @@ export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'p
   const { self, policyApprovals, statements } = service.context;
   const { policy } = policyApprovals.file;
   const askOperator = 'ask an operator to propose the change at the command line';
-  // Refuse unless this party uses the approval policy to decide on policy changes. Otherwise this party would
-  // approve its own request automatically, and its peers might approve it automatically too. The change would
-  // then need no approver.
+  // Refuse unless this party enforces the approval policy for policy changes (the operation `approvals`).
+  // Otherwise this party would approve the proposal automatically. Its peers might do the same, and then no
+  // approver would be asked.
   if (policy === undefined || !policyApprovals.decides('approvals'))
     throw forbidden(`the approval policy is not enforced at ${self}`, askOperator);
   if (person === undefined)
@@ -109,9 +109,9 @@ export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'p
       `no rule lets approvers accept a change proposed by ${self}: ${whyNot(verdict.judgement)}`,
       'ask an operator',
     );
-  // `asks` lists the parties that the approver operates. An approver cannot approve the requests of those
-  // parties. A proposal at this console becomes a request of this party. So an operator of this party may
-  // propose here, because they cannot approve their own proposal.
+  // Nobody may approve their own proposal. `asks` lists the parties that the approver operates, and the
+  // approver cannot approve their requests. A proposal here becomes a request of this party, so its operators
+  // may safely propose here.
   if (known.asks.includes(self)) return { person, policy };
   // Refuse an approver who operates only other parties. For example, if ann operates alice and proposes at
   // bob's console, the proposal is a request of bob. She could then approve her own proposal.
