@@ -16,8 +16,8 @@ import type { ApprovalPolicy, PasskeySite } from './policy.js';
 type Consoles = Pick<Settings, 'console' | 'formerConsole'>;
 
 /**
- * Looks up this party's console address in `site`, and returns the setting that has this address: `console`
- * or `formerConsole`. `site` is the approval policy, or the policy's field `next`.
+ * Returns the setting (`console` or `formerConsole`) whose address `site` lists for this party. `site` is the
+ * approval policy, or the policy's field `next`.
  */
 export const consoleAt = (
   settings: Consoles,
@@ -47,7 +47,7 @@ export function checkConsole(self: PartyName, address: ConsoleAddress): void {
 }
 
 /**
- * Returns an error if the policy lists a console address for this party that the settings do not have. In
+ * Returns an error if the policy expects this party's console at an address that is not in the settings. In
  * that case nobody can approve at this party.
  */
 export function consoleMismatch(
@@ -65,8 +65,8 @@ export function consoleMismatch(
 
 /**
  * Returns the console address that a daemon reports to its peers. Normally this is its current address.
- * During the first setup or a move, the daemon reports its new address instead, so that the parties can agree
- * on it. The new address is not reported if browsers would refuse its certificate.
+ * During the first setup or a move, it is the new address (`fresh`), so that the parties can agree on that
+ * address. The new address is not reported if browsers would refuse its certificate.
  */
 export function reportedOrigin(
   settings: Consoles,

@@ -12,13 +12,12 @@ import { SELF_VARIABLE, type SharedOptions } from './options.js';
 import { hasStateFolder, ownerOf, stateFolder } from './party-files.js';
 
 /**
- * How files identify the party if the environment variable is not set:
+ * Which files identify the party if the environment variable is not set:
  *
- * - `none`: files are ignored.
- * - `key`: private TLS keys and state folders count equally. If they belong to several parties, none is
- *   chosen.
- * - `all`: like `key`, but a state folder can overrule the TLS keys of other parties (see `byFiles`). State
- *   folders are also searched if there is no valid cluster file.
+ * - `none`: no files.
+ * - `key`: private TLS keys and state folders. If they belong to several parties, no party is chosen.
+ * - `all`: the same files, but alice's TLS key and state folder together overrule bob's TLS key (see
+ *   `byFiles`). Also, state folders count even without a valid cluster file.
  */
 export type Evidence = 'none' | 'key' | 'all';
 
@@ -74,9 +73,9 @@ function byFiles(options: SharedOptions, evidence: Evidence): PartyName | undefi
   if (owner !== undefined) return owner;
   const { parties, withKey } = knownParties(options, evidence);
   const withState = parties.filter((name) => exists(stateFolder({ ...options, state: undefined }, name)));
-  // A machine may have the TLS keys of several parties, for example because they were all created on it. So
-  // if a party has both its TLS key and its state folder here, go by the state folders alone. Do not do that
-  // with `--state`, because the command then uses none of the state folders in `withState`.
+  // A machine may have the TLS keys of several parties, for example because all keys were created on it. So
+  // if some party has both its TLS key and its state folder here, only the state folders count. This does not
+  // apply with `--state`, because the command then uses another state folder.
   const ignoresTlsKeys =
     evidence === 'all' && state === undefined && withState.some((name) => withKey.includes(name));
   const here = [...withState, ...(ignoresTlsKeys ? [] : withKey)];
@@ -116,9 +115,9 @@ function knownParties(
 }
 
 /**
- * Returns the parties to which the folders in `--state` and `--settings` seem to belong. A folder that does
- * not exist yet is judged by its name. For example, `--state state/bob` points to bob, so the command must
- * not guess alice.
+ * Returns the parties that seem to own the folder in `--state`, and the folder of the file in `--settings`.
+ * If a folder records no owner, its name counts. For example, `--state state/bob` points to bob even before
+ * that folder exists.
  */
 function namedByPaths({ state, settings }: SharedOptions, parties: readonly PartyName[]): PartyName[] {
   const folders = [state, settings && dirname(settings)].filter((folder) => folder !== undefined);

@@ -44,9 +44,9 @@ type KeyCommandHandlers = {
 type BackupFields = Partial<Record<'backup' | 'backups', { readonly to: string } | undefined>>;
 
 /**
- * Throws `CONFIG` if the call would encrypt a backup to an outdated recovery key. A party that was restored
- * from backups may have an old copy of its settings. The recovery key in the settings counts as outdated if
- * the newest of those backups are encrypted to a different key.
+ * Throws `CONFIG` if a backup would be encrypted to an outdated recovery key. This can happen at a party that
+ * was restored from backups, with an old copy of its settings. The recovery key in the settings is outdated
+ * if the newest restored backups use another one.
  */
 function checkRecipient(store: Keystore, params: BackupFields, { options, self }: PartyAccess): void {
   const to = (params.backup ?? params.backups)?.to;
@@ -114,8 +114,8 @@ export async function withStoredKeys<T>(
         const approval = loadSetting(source, 'approval');
         const backup = SHARE_CREATING_OPERATIONS.has(name) ? loadSetting(source, 'backup') : undefined;
         const autoBackup = backup && new AutoBackup(backup, cluster, self);
-        // `party` is used for operations with peers, which need the networking code. That code is imported
-        // lazily below, so that other commands do not load it.
+        // The options for an operation with peers. The networking code for it is imported lazily below, so
+        // that other commands do not load that code.
         const party = {
           ...partyOptions({ self, cluster, emit }, options, context),
           store,

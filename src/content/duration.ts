@@ -19,9 +19,9 @@ export function durationText(seconds: number): string {
 }
 
 /**
- * Formats the length of an X.509 validity period. Such a period includes its last second. So to issue a
- * certificate for one day, many CAs set the end to 23:59:59 after the start. If the length is one second
- * short of whole hours, this function adds that second, and shows `1 day`.
+ * Formats the length of an X.509 validity period. Many CAs end a one-day certificate 23:59:59 after its
+ * start, because the period includes its last second. So a length that is one second short of whole hours is
+ * rounded up, here to `1 day`.
  */
 export const periodText = (seconds: number): string =>
   durationText(seconds % HOUR === HOUR - 1 ? seconds + 1 : seconds);
@@ -40,8 +40,8 @@ export const CLOCK_TOLERANCE = 5 * MINUTE;
 export const withoutTolerance = (seconds: number): number => Math.max(0, seconds - CLOCK_TOLERANCE);
 
 /**
- * Returns the value `days` that approval rules check for a validity period. It is the period's length minus
- * the tolerance, rounded up to whole days. Any length above zero counts as at least one day.
+ * Returns the length of a validity period in days, as approval rules see it (`days`). The tolerance is
+ * subtracted first, and the rest is rounded up. Any length above zero counts as at least one day.
  */
 export const lifetimeDays = (seconds: number): number =>
   seconds > 0 ? Math.max(1, Math.ceil(withoutTolerance(seconds) / DAY)) : 0;

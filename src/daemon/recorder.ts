@@ -2,9 +2,11 @@
  * Writes the audit log and the journal of a daemon. The journal is a key-value store for state that must
  * survive a restart.
  *
- * Syncs to disk run in the background, and each one covers all audit records and journal changes so far. Code
- * that reports a record or a change to a peer or a user must first wait for the sync. The journal is always
- * written first, so that an audit record is never on disk without the journal changes that preceded it.
+ * Syncs to disk run in the background. Each sync covers all audit records and journal changes so far. Wait
+ * for the sync before telling a peer or a user about a record or a change.
+ *
+ * The journal is written before the audit log. So if an audit record is on disk, all earlier journal changes
+ * are too.
  */
 import { asMpcError, type MpcError } from '../core/errors.js';
 import type { AuditLog } from '../storage/audit/log.js';
@@ -19,10 +21,11 @@ export interface Recording {
     'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy' | 'policyRequest'
   >;
   /**
-   * Appends a record to the audit log. Later control messages from this daemon to its peers wait until the
-   * record is on disk, except for the message that reports a hanging disk. If the record cannot be written,
-   * this function throws and shuts the daemon down, because the daemon must not do anything that it cannot
-   * record.
+   * Appends a record to the audit log. Until the record is on disk, the daemon holds back its control
+   * messages to its peers. (It can still tell them that its disk hangs.)
+   *
+   * If the record cannot be written, this function throws and shuts the daemon down. The daemon must not do
+   * anything that it cannot record.
    */
   readonly record: Recorder['record'];
   /** See {@link Recorder.synced}. Await it before sending a partial signature or an answer to a user. */
@@ -75,8 +78,8 @@ export class Recorder {
   }
 
   /**
-   * Resolves when all audit records and journal changes so far are on disk. Callers resume in the order of
-   * their calls. Rejects if the write fails, which also shuts the daemon down.
+   * Resolves when all audit records and journal changes so far are on disk. If several callers wait, the
+   * earliest one continues first. Rejects if the write fails, which also shuts the daemon down.
    */
   synced(): Promise<void> {
     return this.#next ?? this.#running ?? Promise.resolve();

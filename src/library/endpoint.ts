@@ -25,8 +25,8 @@ export interface Endpoint {
 }
 
 /**
- * The hint in the error that is thrown if the daemon stays unreachable while the SDK waits for a durable
- * request.
+ * The hint for the error that the SDK throws if it loses the daemon while waiting for a durable request, and
+ * cannot reconnect.
  */
 export const WAIT_AGAIN = 'the request goes on: when the daemon is back, call `service.wait` with its id';
 

@@ -12,8 +12,8 @@ export const ENDPOINTS = new WeakMap<object, Endpoint>();
  * the daemon's list of keys does not contain the key.
  */
 export async function lacksMessageType(key: { readonly id: string }, kind: string): Promise<boolean> {
-  // `keys` lists the keys whose ids sort after its argument. To make the list include this key, pass the
-  // key's id without its last digit, which sorts just before the id.
+  // `keys(after)` lists the keys whose ids sort after `after`. The id without its last digit sorts just
+  // before the full id, so the list includes this key.
   const listed = await ENDPOINTS.get(key)?.keys(key.id.slice(0, -1));
   return listed?.keys.some(({ keyId, kinds }) => keyId === key.id && !kinds.includes(kind)) ?? false;
 }

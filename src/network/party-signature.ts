@@ -32,8 +32,8 @@ export type SignatureStatus = 'current' | 'replaced' | 'invalid';
 
 export interface PartyIdentity {
   /**
-   * Signs `digest`. The data from which the caller computes `digest` must include a label for its purpose.
-   * Otherwise a signature for one purpose could be used for another.
+   * Signs `digest`. The caller must include a label for the purpose in the data that it hashes. Otherwise a
+   * signature for one purpose could be used for another.
    */
   readonly sign: (digest: Uint8Array) => PartySignature;
   /**
@@ -115,8 +115,8 @@ export function verifyPartySignature(
 ): SignatureStatus {
   const certificate = signingCertificate(signed, digest);
   if (certificate === undefined) return 'invalid';
-  // First check that the certificate was valid when it was issued. Ignore the fingerprints in the cluster
-  // file for that, because they may already name a newer certificate.
+  // First check the certificate as of its start date. Ignore the fingerprints in the cluster file for this
+  // check, because they may already belong to a newer certificate.
   const unpinned = parties.map(({ name }) => ({ name }));
   const atIssue = evaluateCertificate(certificate, [authority], unpinned, new Date(certificate.validFrom));
   if (atIssue.fault !== undefined || atIssue.names[0] !== signed.party) return 'invalid';

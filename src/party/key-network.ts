@@ -1,6 +1,6 @@
 /**
- * The Bitcoin network of a key. The network is stored in each sharing of the key. It is therefore part of the
- * hash that identifies the sharing, and backups and resharings preserve it.
+ * The Bitcoin network of a key, such as mainnet or signet. The network is stored in each sharing of the key,
+ * so backups and resharings preserve it. It is also part of the hash that identifies the sharing.
  */
 import { MAIN_NETWORK, type NetworkName, type OnNetwork } from '../core/bitcoin-networks.js';
 import { MpcError } from '../core/errors.js';

@@ -50,8 +50,10 @@ export async function cancelWithSuccessors(
 
 /**
  * Handles a cancellation that came too late to prevent the signature. If the daemon was going to send the
- * signed transaction to an Ethereum node, this function stops the sending. If the transaction has never left
- * this daemon, the cancellation counts as successful. In all other cases, this function throws.
+ * signed transaction to an Ethereum node, this function stops the sending.
+ *
+ * Returns normally if the transaction has never left this daemon, because the cancellation has then had its
+ * effect. Throws in all other cases.
  */
 function stopSending({ context, daemon }: SuccessorParts, id: string, tooLate: MpcError): void {
   const store = transactionsOf(context);
@@ -59,6 +61,7 @@ function stopSending({ context, daemon }: SuccessorParts, id: string, tooLate: M
   if (tooLate.code !== 'USAGE' || !transaction?.head.sends) throw tooLate;
   if (isOpen(transaction) || isPending(transaction)) store.stop(transaction);
   const { state, hash, nonce, offered } = transaction.head;
+  // `offered` is true if the signed transaction may have been sent to a node.
   if (state === 'withdrawn' || (!offered && daemon.durable.entry(id)?.state === 'done')) return;
   if (state === undefined && isOpen(transaction))
     throw new MpcError('USAGE', `${tooLate.message}; the daemon will not send the transaction`, tooLate);

@@ -50,8 +50,8 @@ export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string
 
 /**
  * Describes what the input's final witness holds besides a signature, for an error message. Returns undefined
- * if it holds nothing else, as in a plain key-path spend. An annex has to be looked for here, because no
- * other field of a partially signed transaction (PSBT) can carry one.
+ * if it holds nothing else. The final witness is the only field of a partially signed transaction (PSBT) that
+ * can reveal an annex.
  */
 function moreInWitness({ finalScriptWitness = [] }: PsbtInput): string | undefined {
   if (finalScriptWitness.length < 2) return undefined;

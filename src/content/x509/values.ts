@@ -110,9 +110,10 @@ export function isShortest(content: Uint8Array): boolean {
 /**
  * Returns the names of the bits that are set in a BIT STRING.
  *
- * DER requires the string to end with its last set bit. But some CAs write trailing zero bits, so two such
- * forms are accepted: a string that fills whole bytes, and a string of exactly nine bits, which is the full
- * length of the extension "key usage".
+ * DER forbids trailing zero bits, but some CAs write them. They are accepted in two cases (`isWhole`):
+ *
+ * - The string fills whole bytes.
+ * - The string has nine bits, one for each flag of the extension "key usage".
  *
  * The padding bits after the end of the string must be zero, because some verifiers read them too.
  */

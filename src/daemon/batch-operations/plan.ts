@@ -82,8 +82,8 @@ const POLL_MILLIS = 100;
 export async function planBatchOperation(planning: PlanningContext): Promise<BatchOperationPlan> {
   const { context, daemon, params, tally, signal } = planning;
   const removed = removedBy(params, context.cluster);
-  // If the command removes parties, wait for the peers to connect first. The peers are asked which keys the
-  // removed parties may hold, and their answers determine which keys are selected.
+  // If the command removes parties, the peers help to select the keys: they report which keys the removed
+  // parties may hold. So wait for the peers to connect first.
   if (removed.length > 0) await waitForPeers(planning, context.store.list());
   const removal = await daemon.holdings.removalOf(removed, signal);
   const foreign = new Set([...removal.foreign.values()].flat());
@@ -168,8 +168,8 @@ function requestFor(
 
 /**
  * Throws `UNREACHABLE` if a party that this key needs is not connected. The key is then left out of the
- * batch. A batch needs the approval of all parties that any of its keys needs. So if this key stayed in the
- * batch, the unreachable party would block all other keys too.
+ * batch. Otherwise the whole batch would wait for the approval of that party, and the other keys would be
+ * blocked too.
  */
 function checkReady({ context: { self, isUp } }: PlanningContext, { parties }: BatchEntry): void {
   const culprits = parties.filter((name) => name !== self && !isUp(name));

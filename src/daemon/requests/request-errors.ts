@@ -11,8 +11,8 @@ import { MAX_REASON } from '../control-messages.js';
 import type { EndReason, EndState } from './states.js';
 
 /**
- * Returns the error for a request that timed out before the parties in `missing` approved it. If all of these
- * parties are connected, the error gets `hint`. Otherwise it gets a hint about the missing connection.
+ * Returns the error for a request that timed out before the parties in `missing` approved it. `hint` is used
+ * only if all of these parties are connected. Otherwise the error's hint is about the lost connection.
  */
 export function timedOut(
   what: string,
@@ -51,9 +51,9 @@ export function expired(
 }
 
 /**
- * If `cause` is a storage failure, converts it into an `UNDECIDED` (outcome unknown) error for the caller of
- * the request `id`. The outcome is unknown because the request may have reached the disk despite the failure,
- * and may continue after a restart. Returns any other `cause` unchanged.
+ * Converts a storage failure (`FILE`) into an `UNDECIDED` (outcome unknown) error about the request `id`. The
+ * request may have reached the disk despite the failure, and would then continue after a restart. Returns any
+ * other `cause` unchanged.
  */
 export const afterStorageFailure = (cause: unknown, id: string | undefined): unknown =>
   id !== undefined && cause instanceof MpcError && cause.code === 'FILE'
@@ -70,16 +70,15 @@ export const tooLong = (): MpcError =>
   });
 
 /**
- * Returns the hint for an `initiator` that has resumed a request after a restart, and then finds that `peer`
- * knows more about the request than the initiator does.
+ * Returns the hint for the case that a restarted `initiator` knows less about its own request than `peer`
+ * does.
  */
 export const oldCopyHint = (initiator: PartyName, peer: PartyName): string =>
   `see the audit log of ${peer}; the state folder of ${initiator} may be an old copy`;
 
 /**
- * Returns the reason for ending a signing request with an unknown outcome, after the initiator has restarted.
- * It applies if `peer` has sent a partial signature in a signing attempt that the initiator does not
- * remember.
+ * Returns the reason for ending a signing request as "outcome unknown". Use it if `peer` has already sent a
+ * partial signature, but the restarted initiator (`from`) does not remember that signing attempt.
  */
 export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyName): EndReason => ({
   error: new MpcError('UNDECIDED', `${peer} says that the request may be signed already`, {

@@ -42,8 +42,8 @@ export class RunningOperations {
   }
 
   /**
-   * Lists an operation as running until the result is disposed. Call the result's `progress` to update the
-   * entry.
+   * Lists an operation as running until the returned object is disposed. Call that object's `progress` to
+   * report how far the operation has come.
    */
   enter({
     id,

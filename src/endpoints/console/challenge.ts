@@ -50,12 +50,11 @@ export function checkOwnName(person: string, signedInApprover: string | undefine
 }
 
 /**
- * Returns the challenge for a decision on a request, or for the enrolment of a passkey. An approval that is
- * signed with it stays valid for as long as a request can wait (the setting `requestTimeout`).
+ * Returns the challenge for a decision on a request, or for the enrolment of a passkey. A signed approval
+ * stays valid for the duration in the setting `requestTimeout`.
  *
- * Throws `USAGE` if the input is invalid or there is no approval policy. For an enrolment,
- * {@link checkOwnName} runs at this early step, so that the browser does not prompt for a signature that the
- * daemon would refuse.
+ * Throws `USAGE` if the input is invalid or there is no approval policy. For an enrolment, it also runs
+ * {@link checkOwnName}. Otherwise the browser could prompt for a signature that the daemon then refuses.
  */
 export function challengeFor(
   { policyApprovals, statements, settings, clock }: PublicContext,
@@ -72,8 +71,8 @@ export function challengeFor(
     reason: 'id' in input && input.decision === 'rejected' ? reasonOf(input.reason) : undefined,
   } as const;
   const id = 'id' in input ? input.id : enrolmentId(input.person, input.passkey);
-  // An operator can suspend an approver, and lift the suspension later. Each lifting has a random id. An
-  // approval includes these ids, to prove that it was signed after the liftings.
+  // An operator can suspend an approver, and lift the suspension later. Each lifting gets a random id. Nobody
+  // knows that id in advance, so an approval that includes it must have been signed after the lifting.
   const liftings = 'id' in input && input.decision === 'approved' ? statements.prohibitions.liftings() : [];
   const challenge = Buffer.from(approvalChallenge(id, signed, liftings)).toString('base64url');
   return { ...signed, challenge, rpId: policy.rpId };
@@ -112,8 +111,8 @@ export function policyOf({ file: { policy } }: PublicContext['policyApprovals'])
 
 /**
  * Normalises the reason that an approver has typed for a rejection. Invisible characters are escaped, because
- * other parties show and record the reason. That must happen before the approver signs, because the signature
- * covers the reason.
+ * other parties show and record the reason. The approver signs the escaped text, so that it does not have to
+ * change after signing.
  */
 function reasonOf(typed = ''): string | undefined {
   const reason = escapeHidden(typed.trim().replaceAll(/\s+/g, ' ').replaceAll('\\u{', '\\u{5c}u{'));

@@ -38,9 +38,8 @@ export interface ApiEnv {
    * The variables include:
    *
    * - `session`, which executes commands for the authenticated client.
-   * - `signed`, the call's AWS signature, if it has one.
-   * - `ended`, which is set if the call reports that a request, such as a signing request, has ended with an
-   *   error.
+   * - `signed`, the AWS signature that authenticates the HTTP call, if there is one.
+   * - `ended`, which is set if the HTTP response is about a failed request, such as a failed signing request.
    */
   Variables: {
     session: ClientSession;
@@ -69,9 +68,9 @@ export const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
 const JSON_STRUCTURE_BYTES = new Set([0x5b, 0x7b, 0x3a, 0x2c]);
 
 /**
- * Reads a request body of at most `max` bytes. The bytes are charged to `quotaSlot`, which is the call's
- * reservation in the memory quota that all clients share. Throws an `HTTPException` if the body is too long
- * or incomplete, and `UNREACHABLE` if the quota is exceeded.
+ * Reads an HTTP body of at most `max` bytes. The bytes count towards the memory quota of all clients, through
+ * this call's `quotaSlot`. Throws an `HTTPException` if the body is too long or incomplete, and `UNREACHABLE`
+ * if the quota is exceeded.
  */
 export async function bodyOf(
   incoming: IncomingMessage,
@@ -103,8 +102,8 @@ export function parseBodyParams(call: ApiCall): CallParams {
   const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
   if (value === undefined)
     throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/develop/rest-api.md' });
-  // Ignore the field `do`. It names the command on the daemon's control socket, so a body that was written
-  // for that socket contains it. Here the URL path names the command.
+  // Ignore the field `do`, so that JSON written for the daemon's control socket also works here. On that
+  // socket, `do` names the command. Here the URL path does.
   const { do: _, ...params } = parse(paramsSchema, value);
   return params;
 }

@@ -32,7 +32,7 @@ interface Pkcs11Session {
   verifying?: VerifyOperation | undefined;
 }
 
-/** The fields of a response. Only a call that waits for a signature returns a promise. */
+/** The fields of a response. It is a promise only if the call waits for a signature. */
 export type Pkcs11Response = readonly Pkcs11ResponseField[] | Promise<readonly Pkcs11ResponseField[]>;
 
 /**
@@ -249,10 +249,11 @@ export class Pkcs11Application {
 }
 
 /**
- * Reads a mechanism (the PKCS#11 word for an algorithm), its parameters and a key handle. The application
- * encodes its calls with the library p11-kit. Some releases of p11-kit encode "no parameters" as an empty
- * field, and others as a null pointer. So this function does not parse the parameters. It returns all bytes
- * between the mechanism and the key handle, which is the last 8 bytes.
+ * Reads a mechanism (the PKCS#11 word for an algorithm), its parameters and a key handle. The key handle is
+ * the last 8 bytes.
+ *
+ * The parameters are returned as raw bytes, because their encoding varies. Applications connect through the
+ * library p11-kit. Some of its releases send "no parameters" as an empty field, and others as a null pointer.
  */
 function mechanismAndKey(fields: Pkcs11FieldReader): {
   mechanism: number;

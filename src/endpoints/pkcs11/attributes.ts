@@ -49,16 +49,16 @@ const BYTES: readonly AttributeName[] = [
   'EC_POINT',
 ];
 /**
- * The attributes whose values are themselves templates. Releases of p11-kit differ in how they encode a
- * request for such a value. So the daemon fails the whole call instead of parsing the rest of it.
+ * The attributes whose values are themselves templates. A call that asks for such a value fails as a whole.
+ * The daemon cannot parse the rest of that call, because releases of p11-kit encode it differently.
  */
 const NESTED = [0x40000211, 0x40000212, 0x40000213];
 
 const [CKK_EC, CKC_X_509, OCTET_STRING] = [3, 0, 0x04];
 
 /**
- * The label and id of an object. A key's private key, public key and certificate objects all have the same
- * label and id. Both fields are empty for a certificate that belongs to none of the token's keys.
+ * The label and id of an object. The three objects of one key (private key, public key and certificate) have
+ * the same label and id. Both fields are empty for a certificate that belongs to none of the token's keys.
  */
 export interface ObjectLabelAndId {
   readonly label: string;

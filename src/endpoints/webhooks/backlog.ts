@@ -7,9 +7,8 @@ const PAUSES: readonly number[] = Array.from({ length: 13 }, (_, step) =>
 
 export class RetrySchedule {
   /**
-   * A list of maps from message id to the time at which the message is due. The first map holds new messages.
-   * Each further map holds the retries that wait for one of the `PAUSES`. All entries of one map wait equally
-   * long, so its first entry is the next to become due.
+   * One map for new messages, and then one map for each of the `PAUSES`. A map gives the time at which each
+   * message id is due. All messages in one map have the same pause, so the first entry is due first.
    */
   readonly #steps = [0, ...PAUSES].map(() => new Map<string, number>());
 

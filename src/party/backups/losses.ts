@@ -27,15 +27,14 @@ const STAGES = {
   unknown: { lacksTerms: true, isHeld: true },
   /**
    * The key was recovered from a single backup file without a manifest, so it has the default attributes. It
-   * moves to the next stage, `usable`, if the attributes at the other holders allow everything that the
-   * defaults allow. In the stage `usable`, the key signs with the default attributes.
+   * moves to the stage `usable` if the other holders' attributes are no stricter than the defaults. It then
+   * signs with the default attributes.
    */
   single: { lacksTerms: true, isHeld: true },
   usable: { lacksTerms: true, isHeld: false },
   /**
-   * The attributes come from a manifest that was not signed with a share of the current sharing. A thief with
-   * an old share could have signed that manifest. So the attributes are not trusted, even if their revision
-   * number is the highest.
+   * The attributes come from a manifest that may have been signed with an old share, and so possibly by a
+   * thief. They are not trusted, even if they claim to be the newest revision.
    */
   outdated: { lacksTerms: true, isHeld: true },
   /** The attributes come from a manifest, and may have changed since it was written. */
@@ -78,16 +77,16 @@ export const lossesSchema = z.strictObject({
   /** The stage of each recovered key, by key id in hex. */
   keys: z.record(z.string(), z.enum(Object.keys(STAGES) as RecoveryStage[])),
   /**
-   * The peers that the operator named with `--trust` in the last recovery. This party believes what all of
-   * these peers report, even if they are not a quorum.
+   * The peers that the operator named with `--trust` in the last recovery. If all of them report the same,
+   * this party believes it, even if they are not a quorum.
    */
   trusted: z.array(z.string()),
   /** Set if the state folder was found empty. Such a folder may be the replacement for a lost one. */
   folder: z.strictObject(newFolderFields).nullable(),
   /**
-   * The fingerprints of the recovery keys that the newest backups of the recovered shares use.
-   * replaced-key.ts compares them with the recovery key in the settings. The list is cleared once the
-   * settings are known to be right.
+   * The fingerprints of the recovery keys to which the newest recovered backups are encrypted.
+   * replaced-key.ts uses them to detect an outdated recovery key in the settings. The list is cleared once
+   * the settings are known to be right.
    */
   recoveryKeys: z.array(z.string().regex(/^[0-9a-f]{64}$/)),
 });
@@ -120,8 +119,8 @@ const version1 = z
 /** Reads and updates the file `losses`. All methods identify a key by its id in hex. */
 export class RecoveryState {
   /**
-   * Whether `peer` reports that it has no share of the key from the same sharing as this party. A daemon
-   * replaces this function. Without a daemon there are no reports, so the default returns false.
+   * Whether `peer` has reported that it has no share of the key that fits this party's share. A daemon sets
+   * this field. Without a daemon there are no reports, so the default returns false.
    */
   lacksShare: (peer: PartyName, key: string) => boolean = () => false;
   readonly #store: PublicStore;
@@ -197,9 +196,9 @@ export class RecoveryState {
   }
 
   /**
-   * Moves the key from the stage `unverified` to `outdated`. In the stage `unverified`, the attributes come
-   * from the manifest of one particular sharing. That manifest is trusted only while its sharing is the
-   * current one. So call this method before a different sharing becomes current.
+   * Moves the key from the stage `unverified` to `outdated`. Call this before another sharing of the key
+   * becomes current. The attributes come from the manifest of the old sharing, and are then not trusted any
+   * more.
    */
   outdate(key: string): void {
     if (this.stageOf(key) === 'unverified') this.setStage(key, 'outdated');
@@ -237,10 +236,7 @@ export class RecoveryState {
       this.#change({ recoveryKeys: [...this.recoveryKeys, recipient] });
   }
 
-  /**
-   * Records that the settings name the recovery key that the operator wants, by clearing
-   * {@link recoveryKeys}.
-   */
+  /** Records that the operator accepts the recovery key in the settings. Clears {@link recoveryKeys}. */
   acceptRecoveryKey(): void {
     if (this.recoveryKeys.length > 0) this.#change({ recoveryKeys: [] });
   }

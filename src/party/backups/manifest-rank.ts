@@ -2,9 +2,9 @@
  * Decides which of a key's backup manifests to trust (docs/security/protocol.md §10). A manifest is a file
  * that records a key's current sharing and attributes. A party signs it with its share.
  *
- * A valid signature alone proves little. Anyone can invent a sharing in which they know one share, and a
- * thief may have an old share. A manifest counts for more if it is confirmed, which means that it contains a
- * proof from each holder that the holder has stored its share.
+ * A valid signature alone proves little. A forger can invent a sharing, and sign with one of its shares. A
+ * thief may have an old share. So a *confirmed* manifest counts for more: it contains a proof from each
+ * holder that the holder has stored its share.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Sharing } from '../../protocol/key-share.js';
@@ -13,8 +13,8 @@ import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { type BackupManifest, confirmedEpoch, isConfirmed } from './manifest-file.js';
 
 /**
- * Whether `one` has a higher confirmed epoch than `other`. If the epochs are equal, the revision numbers of
- * the attributes decide.
+ * Whether `one` has a higher epoch than `other`. Only the epoch of a confirmed manifest counts. If the epochs
+ * are equal, the revision numbers of the attributes decide.
  */
 export function isNewer(one: BackupManifest, other: BackupManifest): boolean {
   const revisionIn = ({ attributes }: BackupManifest): number => attributes?.number ?? -1;
@@ -22,11 +22,11 @@ export function isNewer(one: BackupManifest, other: BackupManifest): boolean {
 }
 
 /**
- * Whether `sharing` fails to have the same chain code as a confirmed sharing (the second argument). The chain
- * code is the value from which child keys are derived. Returns false if the confirmed sharing has none.
+ * Whether `sharing` lacks the chain code of the second argument, which is a confirmed sharing. Child keys are
+ * derived from the chain code. Returns false if the confirmed sharing has no chain code.
  *
- * Every refresh and resharing keeps the chain code. So a sharing without that chain code cannot descend from
- * the confirmed sharing. It was created by version 0.1.0, or it belongs to another import of the key.
+ * Every refresh and resharing keeps the chain code. So if `sharing` lacks it, `sharing` cannot descend from
+ * the confirmed sharing. It comes from version 0.1.0, or from another import of the key.
  */
 export const lacksChainCodeOf = (sharing: Sharing, { history }: Sharing): boolean =>
   history !== undefined && !(sharing.history && equalBytes(history.chainCode, sharing.history.chainCode));
@@ -56,8 +56,8 @@ export function trustedManifest<M extends BackupManifest>(
 }
 
 /**
- * Returns the reason why the manifest must be ignored in favour of what the state folder has stored for the
- * key. Returns undefined if the manifest may be used.
+ * Returns a reason to ignore the manifest, if it conflicts with the shares in the state folder (`key`).
+ * Returns undefined if the manifest may be used.
  */
 export function whyOverruled(manifest: BackupManifest, key: StoredKey | undefined): string | undefined {
   const others = key?.sharings.filter(({ sharing }) => !isSameSharing(sharing, manifest.sharing)) ?? [];
@@ -69,9 +69,8 @@ export function whyOverruled(manifest: BackupManifest, key: StoredKey | undefine
   if (own === undefined) return undefined;
   if (own.sharing.epoch >= manifest.sharing.epoch || lacksChainCodeOf(manifest.sharing, own.sharing))
     return `it does not follow the share of epoch ${own.sharing.epoch} in the state folder`;
-  // `onceWhole` means that the key was imported. For such a key, a higher epoch does not prove that the
-  // manifest is newer. The key may have been deleted and imported again with the same chain code, and its
-  // epochs then start again.
+  // For an imported key (`onceWhole`), a higher epoch does not prove that the manifest is newer. The key may
+  // have been deleted and imported again. The epochs then start again, and the chain code may be the same.
   return own.sharing.history?.onceWhole
     ? 'it may belong to an earlier import of its key, so the other holders must confirm its shares'
     : undefined;

@@ -2,9 +2,8 @@
  * The operation that replaces the approval policy (docs/approvals/approvers.md). Each participant evaluates
  * the change under the rules of the current approval policy.
  *
- * Each participant also signs a gate record, which says that it has committed to the change (see
- * majority.ts). The approvals and the gate records later prove the change to parties that did not take part
- * or were disconnected.
+ * Each participant also signs a "gate record", which says that it has committed to the change (see
+ * majority.ts). A party that missed the change later gets the approvals and the gate records as proof.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';

@@ -1,6 +1,9 @@
 /**
  * The actions of an authenticated client. They are used by the REST API, the AWS KMS API and the other HTTPS
  * endpoints.
+ *
+ * A "call" is one API call by the client. It may create a "request", such as a signing request, which can
+ * outlive the call. A request is "open" until it ends.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -93,8 +96,9 @@ export class ClientSession {
   }
 
   /**
-   * Returns the holders at which the key is frozen. Returns an empty list if this party can still sign: the
-   * key is not frozen here, and the holders without a freeze form a quorum.
+   * Returns the holders at which the key is frozen. Returns an empty list if the freezes do not stop this
+   * party from signing. That is so if this party has no freeze, and the holders without a freeze form a
+   * quorum.
    */
   frozenAt(key: StoredKey): readonly string[] {
     const frozen = describeFrozen(this.#store, key);
@@ -163,8 +167,8 @@ export class ClientSession {
 
   /**
    * Whether any key of this party has this name, even a key that the client cannot see. Throws `FORBIDDEN`
-   * unless the client has the permission `keygen`. Such a client could find this out anyway, by trying to
-   * create a key with the name.
+   * unless the client has the permission `keygen`. A client with that permission learns nothing new here: it
+   * could also try to create a key with the name.
    */
   isNameTaken(name: string): boolean {
     checkPermission(this.client, 'keygen');
@@ -209,8 +213,8 @@ export class ClientSession {
    * at `index` is returned. Returns undefined if the request has not ended within {@link ANSWER_MILLIS}, for
    * example because it waits for approval.
    *
-   * The endpoint passes `once` to handle retries. `once` either calls `ask` to create the request, or returns
-   * an earlier request.
+   * `once` lets the endpoint avoid a second request when the client retries. For a retry, `once` returns the
+   * earlier request. Otherwise it runs `ask` to create the request.
    */
   async sign(
     { keyId }: StoredKey,
@@ -221,7 +225,10 @@ export class ClientSession {
     return (await this.answerTo(request))?.signatures?.[index];
   }
 
-  /** Returns the client's request with this id, if it is durable, open or still remembered. */
+  /**
+   * Returns the client's request with this id. A request that is not durable can be found only while it is
+   * open, and for a short time afterwards.
+   */
   request(id: string): ClientRequest | undefined {
     const { service, requests } = this.#context;
     const { accessKeyId } = this.client;
@@ -278,9 +285,9 @@ export class ClientSession {
   }
 
   /**
-   * For a client that wants a signature of the SHA-256 hash of `message`, returns the item to put into the
-   * signing request. If the key signs raw digests, the item is that hash. Otherwise the item is the message,
-   * with its detected message type. Throws `CONTENT` if the message fits none of the key's message types.
+   * Returns the item to put into a signing request, when a client wants a signature of the SHA-256 hash of
+   * `message`. If the key allows raw digests, the item is that hash. Otherwise the item is the message, with
+   * its detected message type. Throws `CONTENT` if the message fits none of the key's message types.
    */
   async identify(key: StoredKey, message: Uint8Array): Promise<AnnouncedMessage> {
     checkPermission(this.client, 'sign');
@@ -288,9 +295,9 @@ export class ClientSession {
     if (kinds.includes('digest'))
       return { item: { kind: 'digest', message: base64(messageDigest(message)) }, index: 0 };
     const text = base64(message);
-    // Try the client's own message types first. Also try the key's other types, although the client may not
-    // sign them. The later permission check can then name the forbidden type, which is more helpful than an
-    // error that no type fits.
+    // Try the message types that the client may sign first, and then the key's other types. If one of the
+    // other types fits, the permission check will later refuse that type by name. This helps the user more
+    // than the error that no type fits.
     const all = new Set([...kindsOf(this.client, key), ...kinds]);
     const kind = await identifyKind(message, [...all], (each) =>
       this.#decode(key, { kind: each, message: text }).then(digestsOf),
@@ -394,9 +401,8 @@ export class ClientSession {
   #user(): User & Disposable {
     const { context, clients } = this.#context.service;
     const ending = anyOf(context.signal, clients.removalOf(this.client));
-    // Refuse the call if the signal is already aborted. The exception is a daemon that is stopping because
-    // its storage has failed (`FILE`). The call may repeat an earlier one, and the service can then still
-    // tell the client the id of the earlier request.
+    // Refuse the call if the signal is already aborted, unless the cause is a storage failure (`FILE`). After
+    // such a failure, a client that repeats a call should still learn the id of its earlier request.
     if (ending.signal.aborted && asMpcError(ending.signal.reason).code !== 'FILE') {
       ending[Symbol.dispose]();
       throw ending.signal.reason;

@@ -1,10 +1,10 @@
 /**
  * Detects an Ethereum transaction whose receipt reports success (status 1), although a call inside it has
- * failed. That happens with a Safe (a smart contract wallet) and with the ERC-4337 EntryPoint. Both execute a
- * call on behalf of the sender, catch its failure, and report the failure in an event.
+ * failed. That happens with a Safe (a smart contract wallet) and with the ERC-4337 EntryPoint. Both contracts
+ * execute a call on behalf of the sender. If the call fails, they only emit a failure event.
  *
- * Any contract can emit such an event. So an event counts only if it comes from a contract that the
- * transaction has asked to execute a call.
+ * Any other contract could emit the same event. So the transaction is decoded, to find the contracts that
+ * execute its inner calls. Only the events of those contracts count.
  *
  * A *wrapper* is a contract function whose arguments contain further calls, such as `execTransaction` of a
  * Safe.
@@ -76,17 +76,16 @@ export async function hasInnerFailure(
   if (!logs.some((log) => decoders.some((outcomeOf) => outcomeOf(log) === 'failure'))) return false;
   const library = await loadLibrary();
   const { to, value, data } = library.Transaction.fromHex(signed).raw;
-  // An empty `context` is enough. The decoders of wrappers use it only to look up the names that approvers
-  // see, and nothing is displayed here.
+  // An empty `context` is enough. It only provides names to show to approvers, and nothing is shown here.
   const callContext: CallContext = { chain, signer: '', account: '', context: {} as DecoderContext, library };
   const call: RawCall = { to, value, data: fromHex(data.replace(/^0x/, ''))!, account: '', way: 'entry' };
   const executions = executionsIn(call, callContext, MAX_DEPTH);
   return executions.some(({ contract, outcomeOf }) => {
     const asked = executions.filter((each) => each.contract === contract && each.outcomeOf === outcomeOf);
     const outcomes = logs.filter(({ address }) => address === contract).map(outcomeOf);
-    // A failure event alone proves nothing. The recipient of a payment can make the same Safe execute one
-    // more transaction, which may fail although the payment succeeded. So also require that the contract
-    // reports fewer successes than the number of executions in `asked`.
+    // A failure event alone proves nothing. Suppose that a Safe pays someone, and the recipient then makes
+    // the same Safe execute another transaction, which fails. The payment has still succeeded. So a success
+    // event must also be missing for one of the executions in `asked`.
     return (
       outcomes.includes('failure') && outcomes.filter((each) => each === 'success').length < asked.length
     );

@@ -66,9 +66,8 @@ const CARRIED_EVENTS: ReadonlySet<AuditEvent['event']> = new Set(['continued', '
 /** The open audit log of one party. Appends records, and tracks the state of the requests in them. */
 export class AuditLog implements Disposable {
   /**
-   * The source of the records' timestamps. A daemon sets this field to the clock that it uses for its
-   * decisions. `audit verify` evaluates each decision again at the time given in its record, and could reach
-   * another result if the two clocks differed.
+   * The clock for the records' timestamps. A daemon must use the same clock here as for its decisions. `audit
+   * verify` repeats each decision with the recorded time, and could otherwise reach another result.
    */
   clock: Pick<Clock, 'now'> = systemClock;
   readonly #file: AppendOnlyFile;
@@ -142,10 +141,9 @@ export class AuditLog implements Disposable {
    * Whether a crash can explain the invalid line at offset `start`. `hashes` are the hashes of the valid
    * records before that line.
    *
-   * The blocks of a write reach the disk in any order, so a torn write can contain zero bytes. But zero bytes
-   * can also come from other damage. They count as a torn write only if the log is intact up to the start of
-   * the last write. The file `last-write` marks that point: it holds the hash of the last record before the
-   * write.
+   * A torn write can contain zero bytes, because its blocks reach the disk in any order. Zero bytes before
+   * the last write must be other damage. The file `last-write` tells the two cases apart: it holds the hash
+   * of the record just before the last write (`before`).
    */
   #isTorn({ bytes, isWhole }: FileLine, start: number, hashes: readonly string[]): boolean {
     using file = new BlockFile(this.#file.path);
@@ -161,8 +159,8 @@ export class AuditLog implements Disposable {
   #repair(bytes: number): void {
     using file = new BlockFile(this.#file.path);
     const torn = file.read(file.size - bytes, bytes);
-    // If the bytes to remove include complete lines, first save them in a separate file. They may only look
-    // like a torn write, and really be damaged records of signatures that were made.
+    // If the bytes to remove include complete lines, first save them in a separate file. They might not be a
+    // torn write at all, but the damaged records of real signatures.
     if (torn.includes('\n'))
       putInPlace(join(dirname(file.path), `torn-write-${this.#head.n}-${Date.now()}`), torn, SECRET);
     this.#file.cut(this.#file.length - bytes);
@@ -210,7 +208,7 @@ export class AuditLog implements Disposable {
 
   /**
    * Whether the pairwise setup with this id (hex) must never be used again, but may still be on the disk.
-   * That happens if a peer failed a security check of the setup, and erasing the setup failed.
+   * That happens if a peer fails a security check, and this party then cannot erase its setup with that peer.
    */
   isVoid(setup: string): boolean {
     return this.#requests.isVoid(setup);
@@ -226,11 +224,11 @@ export class AuditLog implements Disposable {
 
   /**
    * Appends the record of `event`. The next {@link sync} writes it to the disk. Unprintable characters in the
-   * event's `reason` are replaced by question marks. The first event of a log must be `opened`, and so must
-   * the first event after `closed`.
+   * event's `reason` are replaced by question marks. A log must begin with the event `opened`. After
+   * `closed`, the next event must be `opened` again.
    *
-   * If the file is full, this method first calls `beforeWriting`. It then writes the pending records without
-   * waiting for a sync, and starts the next file.
+   * If the file is full, this method calls `beforeWriting`, writes the pending records at once, and starts
+   * the next file.
    *
    * Throws `BUG` and writes nothing if `audit verify` would report the event as an error.
    */
@@ -270,9 +268,9 @@ export class AuditLog implements Disposable {
   }
 
   /**
-   * Whether the next file must be started. Only new records count towards the limit, not the records that
-   * were carried over. If the carried records are larger than {@link FULL_BYTES}, their size becomes the
-   * limit. Otherwise each file could consist mostly of repeated records.
+   * Whether the next file must be started. Records that were carried over do not count towards the limit. If
+   * they take more than {@link FULL_BYTES}, the limit rises to their size. Otherwise each file could consist
+   * mostly of carried records.
    */
   #isFull(): boolean {
     const limit = this.#carriedBytes > FULL_BYTES ? this.#carriedBytes : this.fullBytes;

@@ -1,8 +1,12 @@
 /**
- * Makes a passphrase change safe against crashes. All re-encrypted files are first written to a subfolder.
- * The new header (`keystore.json`) is written there last, and its presence commits the change. The next
- * process that locks the state folder finishes the work. If the change was committed, that process moves the
- * files into place. Otherwise it erases them.
+ * Makes a passphrase change safe against crashes. A change has these steps:
+ *
+ * 1. All re-encrypted files are written to the subfolder `STAGING`.
+ * 2. The keystore's new header file (`keystore.json`) is written there. This commits the change.
+ * 3. The files are moved into place.
+ *
+ * After a crash, the next process that locks the state folder does step 3. If the change was not committed,
+ * that process erases the new files instead.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,8 +22,8 @@ const stagedFiles = (folder: string): string[] | undefined =>
   listFolder(folder).includes(STAGING) ? listFolder(join(folder, STAGING)) : undefined;
 
 /**
- * The path of the header that is in force. That is the header in the subfolder, if a committed change has not
- * been finished yet.
+ * The path of the header file that applies. Between the commit and the end of a passphrase change, this is
+ * the file in the subfolder.
  */
 export const headerPath = (folder: string): string =>
   join(folder, stagedFiles(folder)?.includes(HEADER_FILE) ? STAGING : '', HEADER_FILE);
