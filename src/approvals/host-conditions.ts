@@ -1,7 +1,9 @@
 /**
- * The conditions that an approval rule can put on the server of an SSH login. A login identifies its server
- * only by the host key, and several servers may share one host key. The login is then valid at all these
- * servers, so the rule must name all of them. If a server has several names, any one of them is enough.
+ * The conditions with which an approval rule limits SSH logins to certain servers.
+ *
+ * A login identifies its server only by the host key. If several servers share that key, the login is valid
+ * at all of them, so the rule must name all of them. If a server has several names, the rule needs only one
+ * of its names.
  */
 import { isHashed, isHashOf, isHostPattern } from '../content/ssh/host-names.js';
 import {
@@ -16,16 +18,16 @@ import {
 import { type ConditionContext, ofEach, oneText } from './condition.js';
 import { joinedAbridged } from './wording.js';
 
-/** Compares like `asHost`, but treats `*` as an ordinary character. */
+/** Compares host names like `asHost`, but treats `*` as an ordinary character, not as a wildcard. */
 const literally: ValueComparison = { allowed: asHost.allowed, forms: asHost.forms };
 
-/** Whether a rule names a server. `server` is a comma-separated list of the server's names. */
+/** Whether the rule's list (`wanted`) names a server. `server` is the server's names, separated by commas. */
 function isNamed(server: string, wanted: readonly string[], lists: NamedLists): boolean {
   const isWanted = (name: string): boolean => {
     if (isHashed(name)) return itemsOf(wanted, lists).some((text) => isHashOf(name, text));
-    // A name in `known_hosts` can itself be a pattern, and can match more than the same pattern in a rule. In
-    // `known_hosts`, `*.example.com` also matches `a.b.example.com`. In a rule, it matches only names such as
-    // `a.example.com`. So if `name` is a pattern, the rule must contain exactly the same text.
+    // If `name` is itself a pattern, the rule must contain exactly the same text. The reason is that `*`
+    // matches more in `known_hosts` than in a rule: `*.example.com` matches `a.b.example.com` only in
+    // `known_hosts`.
     return allows(wanted, name, lists, isHostPattern(name) ? literally : asHost);
   };
   return allows(wanted, server, lists, literally) || server.split(',').some(isWanted);
@@ -47,9 +49,8 @@ function serverCondition<K extends 'host' | 'claimedHost'>(fact: K, title: strin
           yield `the ${title} is not known`;
           return;
         }
-        // The rule also matches if it contains exactly the text of `host`. That text lists all names that
-        // `known_hosts` has for the host key. If all these names are hashed, the text is the host key's
-        // fingerprint.
+        // The rule also matches if it contains exactly the text of `host`. That text is either names from
+        // `known_hosts`, or the fingerprint of the host key.
         if (allows(wanted, host, lists, literally)) return;
         // The sample requests in a policy's `tests`, and older audit logs, have no `servers` field. In those
         // cases, `host` lists the servers, separated by spaces.

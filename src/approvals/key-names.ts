@@ -19,13 +19,14 @@ export interface KeyNames {
 }
 
 /**
- * Returns the key names of a request, as this party sees them. `stored` holds the key's attributes at this
- * party, and is undefined if this party has no share. `after` is the name that the request gives the key:
- * `null` for no name, or undefined if the request does not change the name.
+ * Returns the key names of a request, as this party sees them.
  *
- * A party that becomes a new holder in a resharing has no stored name, so it trusts the name in the request.
- * This is safe, because the resharing also needs a quorum of the existing holders. Each existing holder
- * refuses if the name in the request differs from the name that it has stored.
+ * - `stored`: the key's attributes at this party, or undefined if this party has no share.
+ * - `after`: the key's name after the request. It is `null` for no name, and undefined if the request sets no
+ *   name.
+ *
+ * A new holder in a resharing trusts the name in the request. This is safe, because a quorum of the existing
+ * holders must take part too, and each of them refuses a wrong name.
  */
 export function namesOf(
   stored: Pick<KeyAttributes, 'name'> | undefined,
@@ -43,18 +44,17 @@ export function namesOf(
 }
 
 /**
- * Whether the rule is for deleting keys, and lists specific keys in its `key` field. Deleting a key frees its
- * name for another key. If a rule mentions that name, the deletion normally also needs the approvals of a
- * policy change. A deletion rule that lists the key is the exception: its authors have already agreed that
- * the name may become free.
+ * Whether the rule is for deleting keys, and names them in its `key` field. A deletion frees the key's name
+ * for another key, so it can need the same approvals as a policy change. Under such a rule it does not,
+ * because the rule's authors have already agreed that the name may become free.
  */
 export const freesOwnNames = (rule: Rule): boolean =>
   OPERATION_ROWS[rule.operation].keyName === 'freed' && rule.key !== undefined;
 
 /**
- * Returns the names in `names` that occur in the `key` field of any rule. If a key gains or loses such a
- * name, the request must satisfy two rules: `rule`, and a rule for policy changes (the operation
- * `approvals`). The result is empty if {@link freesOwnNames} is true for `rule`.
+ * Returns those `names` that the `key` field of any rule mentions. A request that adds or removes such a name
+ * must satisfy both `rule` and a rule for policy changes. The result is empty if {@link freesOwnNames} is
+ * true for `rule`.
  */
 export function guardedNames(
   { rules }: ApprovalPolicy,

@@ -1,9 +1,8 @@
 /**
  * Detects an outdated recovery key in the settings, for commands that run without a daemon.
  *
- * A party that was restored from backups may have an old copy of its settings. If the newest of those backups
- * are encrypted to a different recovery key than the settings name, the key in the settings may have been
- * replaced.
+ * A party that was restored from backups may have an old copy of its settings. Suppose that the settings name
+ * recovery key A, but the newest restored backups are encrypted to key B. Then A may have been replaced by B.
  */
 import { loadSetting } from '../config/settings.js';
 import { MpcError, type PartyName } from '../core/errors.js';

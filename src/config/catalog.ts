@@ -45,9 +45,8 @@ export function catalogFieldsAt([field, , part]: readonly PropertyKey[]): string
 /**
  * Yields the problems of a catalog that its schemas cannot detect.
  *
- * This function does not check the checksums of token addresses. An approval policy that is already in force
- * may have wrong checksums, and must still load. Callers that want that check also call `tokenProblems` in
- * token-list.ts.
+ * The checksums of token addresses are not checked, because an existing approval policy with wrong checksums
+ * must still load. To check them, call `tokenProblems` in token-list.ts.
  */
 export function* catalogProblems(catalog: Catalog): Generator<ConfigProblem> {
   for (const field of ['chains', 'contracts', 'wallets'] as const)

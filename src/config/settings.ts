@@ -83,8 +83,8 @@ export interface SettingsSource {
   /** The file that `--settings` names. Default: `settings.json` in the state folder, if there is one. */
   readonly file?: string | undefined;
   /**
-   * True to skip the check of the file `backup.to`, which holds the public recovery key. Set this if the
-   * caller is about to replace that file, or does not use it.
+   * True to skip the check of the public recovery key, the file that the setting `backup.to` names. Set this
+   * if the caller is about to replace that file, or does not use it.
    */
   readonly replacesRecoveryKey?: boolean;
 }
@@ -137,9 +137,9 @@ const backupSchema = (folder: string) =>
   });
 
 /**
- * Returns the schema of a settings file in `folder`. In this schema, `approval` must be a string. A file may
- * instead have an object there, which describes an approval hook. For such a file, {@link settingsOf}
- * validates `approval` with {@link commandSchema}.
+ * Returns the schema of a settings file in `folder`. This schema accepts only a string for `approval`. If
+ * `approval` is an object (an approval hook), {@link settingsOf} validates it with {@link commandSchema}
+ * instead.
  */
 export const settingsSchema = (folder: string) =>
   z.strictObject({

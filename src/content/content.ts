@@ -172,12 +172,12 @@ export async function decodeMessage(
       'the message has 32 bytes: its signature could be a payment on Bitcoin, which signs the hash of a hash',
       'sign a longer or shorter message; sign Bitcoin payments as type bitcoin',
     );
-  // Ed25519 signs the message itself, without hashing it first. A message of 32 or 64 bytes could be the hash
-  // of a payment or a file. Another system could then accept the signature for that payment or file. So these
-  // lengths are refused, with two exceptions:
+  // Ed25519 signs the message itself, without hashing it first. So refuse a message of 32 or 64 bytes: it
+  // could be the hash of a payment or a file, and another system could accept the signature for that payment
+  // or file. There are two exceptions:
   //
-  // - types that sign arbitrary bytes anyway (`anything`),
-  // - SSH messages and JWTs. Their formats fix so many bytes that nobody can find a hash that fits them.
+  // - Types that sign arbitrary bytes anyway (`anything`).
+  // - SSH messages and JWTs. So many of their bytes are prescribed that nobody can find a hash of that form.
   const isStructured = name === 'ssh' || name === 'jwt';
   if (curve === 'Ed25519' && !kind.anything && !isStructured && [32, 64].includes(message.length))
     throw refusal(
@@ -236,7 +236,8 @@ export function checkKinds(names: readonly MessageTypeName[], curve: CurveName):
 }
 
 /**
- * Field values are aligned in one column. A field name that is longer than this does not move that column.
+ * Field values are aligned after the longest field name. Names that are longer than this limit are ignored
+ * for the alignment.
  */
 const MAX_COLUMN = 26;
 

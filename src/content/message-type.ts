@@ -35,10 +35,7 @@ export interface SigningKey {
 /** The inputs of a decoder besides the message. */
 export interface DecoderContext extends Partial<Catalog> {
   readonly key: SigningKey;
-  /**
-   * The derivation path that the signing request names. Without a path, `key` signs, and not a key that is
-   * derived from it.
-   */
+  /** The derivation path that the signing request names. Without a path, `key` itself signs. */
   readonly path?: Path | undefined;
   /**
    * A map from address to name, built from the address lists in the approval policy. The addresses are
@@ -153,9 +150,9 @@ export interface DecodedFields {
    */
   readonly host?: string | undefined;
   /**
-   * Like `host`, for a login whose signed data does not name the server. The requester claims that the login
-   * is for this server, and supplies the server's signature on the session id. That signature does not prove
-   * the claim: whoever has the server's private key can sign the id of any session.
+   * Like `host`, for a login whose signed data does not name the server. The value is only the requester's
+   * claim. The requester supplies the server's signature on the session id, but that is no proof: a malicious
+   * server can sign the id of any session.
    */
   readonly claimedHost?: string | undefined;
   /**
@@ -192,8 +189,8 @@ export interface DecodedFields {
 export type Arguments = Readonly<Record<string, readonly string[]>>;
 
 /**
- * One contract call inside a message. A "wrapper" is a call that only contains other calls, such as a batch.
- * The calls inside a wrapper are inner calls, but the wrapper is not.
+ * One contract call inside a message. A call that only contains other calls, such as a batch, is a "wrapper".
+ * A wrapper gets no `InnerCall` of its own.
  *
  * A Solana message that moves several assets has one inner call for each asset.
  */
@@ -203,9 +200,8 @@ export interface InnerCall {
   /** The risk flags of the call and of the wrappers around it. */
   readonly riskFlags: readonly RiskFlag[];
   /**
-   * Calls of one message that have the same `purse` number can all spend the same native coin, as the calls
-   * in a `multicall` can. Each of these calls reports the amount in `facts.value`, but the message attaches
-   * that amount only once.
+   * Calls with the same `purse` number share one amount of attached native coin. If a `multicall` has 1 ETH
+   * attached, each of its calls reports 1 ETH in `facts.value`, but only 1 ETH is paid in total.
    */
   readonly purse?: number | undefined;
 }
@@ -231,8 +227,8 @@ export interface DecodedMessage {
    */
   readonly summary: string;
   /**
-   * A short form of a long summary, with only the warnings and the largest payments. If a list of requests
-   * has to truncate the summary, the list shows this text in front of the summary.
+   * The most important parts of a long summary: the warnings and the largest payments. If the summary must be
+   * truncated, this text is shown first.
    */
   readonly gist?: string | undefined;
   /** The display fields, which show the whole content of the message, in reading order. */
@@ -246,16 +242,16 @@ export interface DecodedMessage {
   readonly title?: string | undefined;
   readonly facts: DecodedFields;
   /**
-   * A reduced version of `facts`, for rules that have no `allow` field. (That field lists the risk flags that
-   * a rule permits.) Such rules were written for plain payments and token permits. If they saw all decoded
-   * fields, they could match other messages by accident.
+   * A reduced version of `facts`, for rules that permit no risk flags (they have no `allow` field). Such
+   * rules are meant for plain payments and token permits. With all of `facts`, they could match other
+   * messages by accident.
    */
   readonly basicFacts?: DecodedFields | undefined;
   /** The risk flags of the message, including those of its inner calls. By default there are none. */
   readonly riskFlags?: readonly RiskFlag[] | undefined;
   /**
-   * The inner calls. If present, the list is not empty. A rule that has an `allow` field then evaluates each
-   * call separately, and does not evaluate `facts`.
+   * The inner calls; never an empty list. A rule with an `allow` field evaluates each of these calls instead
+   * of `facts`.
    */
   readonly calls?: readonly InnerCall[] | undefined;
   /** The address of the key that signs, on Ethereum or Solana. */
@@ -316,8 +312,8 @@ export interface SignatureSource {
  */
 export interface SignedForm {
   /**
-   * Checks for a message that has no signed form, although other messages of its type do. Returns words that
-   * describe such a message in an error text, and undefined for any other message.
+   * If `message` has no signed form, returns a description of it for the error text. An SSH login is such a
+   * message. Otherwise returns undefined.
    */
   readonly lackedBy?: (message: Uint8Array) => string | undefined;
   /**
@@ -344,9 +340,8 @@ export interface MessageType {
   /** True if a key that signs this type must not sign any other type. */
   readonly alone?: true;
   /**
-   * Whether a lenient verifier could accept `message` as this type, even if this type's decoder would not. If
-   * so, the other types with the same hash function refuse to sign the message, unless they set `anything` or
-   * `alone`.
+   * Whether a lenient verifier could accept `message` as this type, even if the decoder would not. Other
+   * types with the same hash function refuse to sign such a message, unless they set `anything` or `alone`.
    */
   readonly resembles?: (message: Uint8Array) => boolean;
   /**

@@ -86,9 +86,9 @@ export interface Party {
    */
   connect(peers: readonly PartyName[]): Promise<number>;
   /**
-   * Runs `body` within `limits`. `body` gets the context that it needs to open sessions for a key with the
-   * given curve and signing policy. Many calls may run concurrently. If a peer is disconnected, messages to
-   * it wait until it reconnects.
+   * Runs `body` within `limits`. `body` gets a context for opening sessions with the curve and signing policy
+   * of `key`. Many calls may run concurrently. If a peer is disconnected, messages to it wait until it
+   * reconnects.
    */
   runWithSessions<T>(
     key: CurveAndPolicy,
@@ -96,9 +96,8 @@ export interface Party {
     limits?: OperationLimits,
   ): Promise<T>;
   /**
-   * Sends all further peer events to `handler`. Earlier events are lost, so call this method before the first
-   * `await` in the callback that is passed to {@link withParty}. A caller that uses {@link connect} needs no
-   * handler.
+   * Sends all further peer events to `handler`. Earlier events are lost. So the `body` of {@link withParty}
+   * must call this method before its first `await`. A caller that uses {@link connect} needs no handler.
    */
   setPeerHandler(handler: PeerHandler): void;
   /** Returns the current state of the connection to `peer`. */
@@ -133,9 +132,9 @@ export interface Party {
 const WAITING_EVERY_MILLIS = 10_000;
 const ANNOUNCE_EVERY_MILLIS = 2_000;
 /**
- * How long the connections may take to deliver their last messages at shutdown. After a successful run, the
- * wait is long: a peer may still need these messages, and may be briefly disconnected. After a failure or an
- * interruption, the wait is short, because the user does not want to wait.
+ * The time limits for delivering the last messages at shutdown. The limit is long after a success, because a
+ * briefly disconnected peer may still need these messages. It is short after a failure or an interruption, so
+ * that the user does not have to wait.
  */
 const CLOSE_AFTER_SUCCESS_MILLIS = 3_000;
 const CLOSE_AFTER_FAILURE_MILLIS = 500;

@@ -37,8 +37,8 @@ export function scheduleOf(service: Service, warn: (reason: string) => void): Re
           : await service.ask('refresh-all', { keys, again: true, note: NOTE }, requester);
       await asked.outcome;
     },
-    // Returns the keys for which an open request would create new shares. The schedule postpones the refresh
-    // of these keys. A request counts only if its initiator holds the key. Otherwise any party could delay
+    // The schedule postpones the refresh of these keys, because an unfinished request would give them new
+    // shares anyway. Ignore a request whose initiator does not hold the key. Otherwise any party could delay
     // the refresh of any key, just by naming the key in a batch operation.
     underWay: () =>
       new Set(

@@ -47,9 +47,8 @@ export class TimeLimits implements Disposable {
    * Attaches the limits to the request `own`, so that a timeout error can name the parties that the request
    * waits for.
    *
-   * The timers must keep running for as long as the request does. So after this call, disposing of this
-   * object does not stop them. Call the returned function instead when the request has ended. The result is
-   * undefined if there are no timers.
+   * Returns a function that stops the timers, or undefined if there are none. Call that function when the
+   * request has ended. After `watch`, disposing of this object does not stop the timers.
    */
   watch(own: OwnRequest): (() => void) | undefined {
     this.#own = own;

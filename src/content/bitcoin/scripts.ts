@@ -26,7 +26,7 @@ export interface LockingScript {
 
 /** The origin of a key (BIP-32), as a wallet states it. */
 export interface KeyOrigin {
-  /** The fingerprint of the key at which the path begins. */
+  /** The fingerprint of the ancestor key from which `path` starts. */
   readonly fingerprint: number;
   readonly path: Path;
 }

@@ -62,9 +62,8 @@ export const certificate: MessageType = {
     const purposes = new Set([
       ...(holder.purposes.length > 0 ? holder.purposes : [ANY_PURPOSE]),
       ...holder.usages,
-      // Windows accepts a certificate with Microsoft's template `DomainController` as the certificate of a
-      // Kerberos server, so that template counts as a purpose. Any other template in a certificate is only a
-      // label.
+      // Microsoft's certificate template `DomainController` counts as a purpose, because it makes Windows
+      // accept the subject as a Kerberos server. Other templates are only labels.
       ...holder.templates.filter((name) => /DomainController/i.test(name)).map(templatePurpose),
     ]);
     const title = holder.isPrecertificate ? 'precertificate' : 'certificate';
@@ -111,9 +110,8 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
 }
 
 /**
- * Checks the version. A certificate of version 1 or 2 has no extensions, so it cannot state that its subject
- * is not a CA. Some verifiers then let the subject issue certificates. Such a certificate therefore counts as
- * a CA certificate.
+ * Checks the version. A certificate of version 1 or 2 counts as a CA certificate (`caBy`). It has no
+ * extension that could say "not a CA", so some verifiers let its subject issue certificates.
  */
 function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefined): ExtensionContent {
   if (version === V3) return { fields: [] };

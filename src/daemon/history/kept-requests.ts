@@ -39,8 +39,8 @@ export type KeptRequest = z.output<typeof keptSchema>;
 const SWEEP_MILLIS = 3_600_000;
 
 /**
- * The table key contains the time at which the request was stored, rather than an expiry time. So a change of
- * `keepMessages` also applies to requests that are already stored.
+ * The key of a request in the journal table. `since` is the time at which the request was stored. No expiry
+ * time is stored, so a change of `keepMessages` also applies to the stored requests.
  */
 const tableKey = (id: string, since: number): string => `${id} ${since}`;
 
@@ -99,8 +99,8 @@ export class KeptRequests implements Disposable {
 
   /** Deletes the requests that have expired under the current settings. */
   sweep(): void {
-    // `settled` is a cautious version of the current time, so that a wrong clock does not delete requests
-    // early.
+    // `settled` is the earliest time that it can plausibly be. Use it, so that a clock that is ahead does not
+    // delete requests early.
     const { settled } = boundsOf(this.#clock);
     for (const [id, since] of this.#storedAt) {
       if (!this.#hasExpired(since, settled)) continue;

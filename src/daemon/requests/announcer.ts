@@ -29,9 +29,9 @@ const SLICE_MILLIS = 20;
 const RESERVE: RequestLoad = { count: 1_000, bytes: 2 * 1024 * 1024 };
 
 /**
- * Names a queue of held-back requests. Each requester (a client or the operator) has two queues: one for
- * requests that wait for approvers (`isToAll`), and one for the rest. So the first kind cannot block the
- * second. Use of the quota is also counted per queue.
+ * Names a queue of held-back requests. Each requester (a client or the operator) has two queues. One is for
+ * requests that wait for approvers (`isToAll`). The other is for all other requests, so that these are not
+ * stuck behind the waiting ones. Use of the quota is counted per queue.
  */
 type RequesterKey = string;
 
@@ -43,11 +43,11 @@ class PeerQuota {
   readonly #open = new Map<string, { readonly requester: RequesterKey; readonly bytes: number }>();
   readonly #all: RequestLoad = { count: 0, bytes: 0 };
   readonly #requesters = new Map<RequesterKey, RequestLoad>();
-  /** The requests that have not been sent to the peer yet, by requester, oldest first. */
+  /** The held-back requests, by queue, oldest first. */
   readonly kept = new Map<RequesterKey, Set<OwnRequest>>();
   /**
-   * True if a held-back request did not fit because the whole quota is in use. While this is true, requests
-   * that are new to the peer are held back too, so that they do not overtake that request.
+   * True if a held-back request did not fit in the quota. Meanwhile, new requests are held back too, so that
+   * they do not overtake that request.
    */
   isFull = false;
   nextSlice: Disposable | undefined;
@@ -55,11 +55,10 @@ class PeerQuota {
   /**
    * Counts the request towards the quota, unless it is already counted. Returns:
    *
-   * - `taken` if the request is counted and may be sent.
-   * - `full` if the request does not fit in the quota. All queues must wait.
-   * - `share` if the request exceeds a lower limit, so only its own queue must wait. Either it waits for
-   *   approvers and does not fit outside {@link RESERVE}, or its client has too much open
-   *   (`fitsClientQuota`).
+   * - `taken`: the request is counted and may be sent.
+   * - `full`: the request does not fit in the quota. All queues must wait.
+   * - `share`: only this request's queue must wait. Either the request would use {@link RESERVE} and may not,
+   *   or its client has too many open requests.
    */
   take(request: OwnRequest): 'taken' | 'full' | 'share' {
     const { id, bytes, facts } = request.request;
@@ -99,8 +98,8 @@ class PeerQuota {
 
   drop(own: OwnRequest): void {
     if (this.kept.size === 0) return;
-    // A request stays in the queue in which it was held back, even if it begins to wait for approvers later.
-    // So also look in the queue for requests that do not wait for approvers.
+    // The request may have begun to wait for approvers after it was held back. It is then still in the
+    // requester's other queue, so look in both.
     for (const requester of [requesterOf(own), requesterOf(own, false)]) {
       const kept = this.kept.get(requester);
       if (kept?.delete(own) && kept.size === 0) this.kept.delete(requester);
@@ -187,7 +186,7 @@ export class Announcer {
     return quota;
   }
 
-  /** Sends held-back requests, taking one from each requester in turn. */
+  /** Sends held-back requests, taking one from each queue in turn. */
   #sendHeldBack(peer: PartyName): void {
     const { isUp, clock, signal } = this.#context;
     const quota = this.#quotaAt(peer);

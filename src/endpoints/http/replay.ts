@@ -1,15 +1,15 @@
 /**
- * Replay protection for HTTP requests that a client authenticates with an AWS signature. "Signature" in this
- * file always means that AWS signature. It is valid for several minutes. Without TLS, an attacker on the
- * network could send the HTTP request again during that time, and have its command executed twice.
+ * Replay protection for HTTP requests that carry an AWS signature. "Signature" in this file means that AWS
+ * signature. It is valid for several minutes. Without TLS, an attacker could resend the HTTP request during
+ * that time, and have it executed twice.
  *
- * Used signatures are kept in memory. There is one group for each client and timestamp, and timestamps are
- * whole seconds. The journal, which is the daemon's store on disk, records only that a group exists. So a
- * client causes one disk write per timestamp, not one per request.
+ * Used signatures are kept in memory, in one group for each client and second (`SignaturesOfSecond`). The
+ * journal, the daemon's store on disk, records only that the group exists. So a client causes one disk write
+ * per group, not one per request.
  *
- * A group can be in the journal but not in memory, either after a restart or because the memory limit was
- * reached. The daemon then cannot tell which signatures were used, and rejects all signatures of that client
- * with that timestamp. An honest client recovers by signing its request again with a later timestamp.
+ * A group is lost from memory at a restart, or when the memory limit is reached. The daemon then rejects all
+ * signatures that belong to that group, because it cannot tell which were used. An honest client signs its
+ * request again with a later timestamp.
  */
 import { z } from 'zod';
 import type { PublicContext } from '../../daemon/context.js';
@@ -22,17 +22,17 @@ import { AuthenticationError, MAX_SKEW_MILLIS, type RequestSignature } from './a
 const MAX_REMEMBERED = 100_000;
 
 /**
- * How long the journal keeps a group, counted from the group's timestamp. This is twice as long as a
- * signature is valid, in case the daemon's clock is set back.
+ * How long the journal keeps a group, counted from the group's timestamp. It is twice the lifetime of a
+ * signature, as a margin in case the daemon's clock is set back.
  */
 const JOURNAL_RETENTION_MILLIS = 2 * MAX_SKEW_MILLIS;
 
-/** The used signatures of one client that have the same timestamp, in whole seconds. */
+/** A group: the used signatures of one client whose timestamps are in the same second. */
 interface SignaturesOfSecond {
   /**
-   * The keys are the used AWS signatures. `use` stores undefined as the value. `once` stores a promise while
-   * it creates a request to sign a message. It then replaces the promise with the id of that request, or with
-   * undefined if the creation has failed.
+   * Maps each used AWS signature to the id of the signing request that it has created. The value is a promise
+   * while `once` is creating that request. It is undefined if the creation has failed, or if `use` has
+   * recorded the signature.
    */
   readonly uses: Map<string, Promise<void> | string | undefined>;
   /** Resolves when the journal entry for this second is on disk. */
@@ -98,11 +98,11 @@ export class ReplayGuard {
   use(client: string, signed: RequestSignature): void {
     const { clock } = this.#context;
     const since = clock.now().getTime() - (clock.millis() - this.#startedAt);
-    // Reject signatures from before this daemon started. The previous daemon may have been a version without
-    // a journal, and so left no record of them. Round the start time down, as timestamps are whole seconds.
+    // Reject signatures from before this daemon started. The previous daemon may have been an old version
+    // that kept no record of them. Round the start time down, as timestamps are whole seconds.
     //
-    // `once` omits this check, so a client whose clock is behind can have messages signed right after a
-    // restart. For an upgrade from such a version, docs/operate/upgrading.md prescribes a pause instead.
+    // `once` omits this check, so that it works right after a restart even if the client's clock is behind.
+    // docs/operate/upgrading.md prescribes a pause during the upgrade instead.
     if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw replayError();
     const [second, name] = [this.#groupOf(client, signed), nameOf(signed)];
     if (second.uses.has(name)) throw replayError();
@@ -110,12 +110,12 @@ export class ReplayGuard {
   }
 
   /**
-   * Makes sure that an HTTP request creates only one signing request, and returns that signing request. When
-   * the AWS signature is first used, `ask` creates it. When the signature is used again, `find` looks it up.
+   * Makes sure that an HTTP request creates only one signing request, and returns that signing request. At
+   * the first use of an AWS signature, `ask` creates the signing request. At a later use, `find` looks it up.
+   * Throws {@link AuthenticationError} if `find` finds nothing.
    *
-   * Reuse is not an error, because an honest client's identical calls can have the same timestamp, and thus
-   * the same AWS signature. But if `find` finds nothing, the promise rejects with
-   * {@link AuthenticationError}.
+   * A repeated AWS signature is not an error in itself. An honest client produces one if it sends the same
+   * HTTP request twice in one second.
    */
   async once<R extends IdentifiedRequest>(
     client: string,
@@ -136,8 +136,8 @@ export class ReplayGuard {
   }
 
   /**
-   * Creates the signing request and records its id under the signature. If `ask` fails, no party has been
-   * asked and no id is recorded. A repetition of the HTTP request then calls `ask` again.
+   * Creates the signing request, and records its id under the AWS signature. If `ask` fails, it has contacted
+   * no party. So no id is recorded, and a repeated HTTP request calls `ask` again.
    */
   #ask<R extends IdentifiedRequest>(
     client: string,

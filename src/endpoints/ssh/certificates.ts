@@ -9,9 +9,8 @@ import { displayPath, readText } from '../../storage/files/files.js';
 
 export class CertificateFiles {
   /**
-   * The files whose problem has been reported. A broken file is reported only once, until it is fixed. The
-   * log is rate-limited, so repeated reports could crowd out the entries that say why a signature was
-   * refused.
+   * The broken files that have been reported. Each is reported only once, until it is fixed. Otherwise the
+   * reports could use up the log's rate limit, and the reasons for refused signatures would not be logged.
    */
   readonly #reportedFiles = new Set<string>();
 

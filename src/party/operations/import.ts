@@ -156,9 +156,9 @@ export const importKey: CallableOperation<
       throw refused(`${importer} imports the key, and would get no share of it`);
     const stored = store.key(keyId);
     const held = stored && inForce(stored);
-    // Refuse a key that this party already holds, unless the stored key may come from an interrupted import.
-    // That may be so if the key is pending, or if it was imported with the same parameters. The operation
-    // then finishes the interrupted import.
+    // Refuse a key that this party already holds. The exception is a key that may come from an interrupted
+    // import: it is pending, or was imported with the same parameters. The operation then finishes that
+    // import.
     if (
       held &&
       !isPending(held) &&
@@ -212,8 +212,8 @@ export const importKey: CallableOperation<
             isWanted: isAsked,
           })) ?? (await shareImportedKey(context, asked, attributes)),
       );
-      // In `setUpKey`, all parties also report that they have seen the sharing confirmed. Report success only
-      // after `setUpKey`, because a user who sees success may destroy the original private key.
+      // Report success only after `setUpKey`, in which all parties state that the sharing is confirmed. The
+      // order matters, because a user who sees success may destroy the original private key.
       await setUpKey(context, sharing);
       emit({ event: 'key', party: keys.self, ...describeSharing(sharing), imported: true });
       return { sharing };
@@ -230,9 +230,8 @@ const OTHER_SCHEME_CURVE: Readonly<Partial<Record<CurveName, CurveName>>> = {
  * Throws `USAGE` in two cases:
  *
  * - An Ed25519 key comes with a chain code.
- * - One private key would make both ECDSA signatures (`secp256k1`) and Schnorr signatures (`BIP-340`). That
- *   is so if the request is for one of these schemes, and this party already holds the private key, or its
- *   negation, for the other.
+ * - This party already holds the private key, or its negation, for the other signature scheme. One key must
+ *   not make both ECDSA signatures (`secp256k1`) and Schnorr signatures (`BIP-340`).
  */
 function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store: KeyHolder['store']): void {
   if (name === 'Ed25519' && chainCode !== null)

@@ -166,12 +166,12 @@ export async function setUpKey(context: KeyContext, sharing: Sharing): Promise<v
   if (setup === undefined) (await keys.setUp(context, sharing, parties))[Symbol.dispose]();
 }
 
-/** The criteria for a key that can be completed. */
+/** Says which stored key `completePendingKey` may complete. */
 export interface CompletionCriteria {
   readonly operation: 'keygen' | 'import';
   /**
-   * The id of the key, if it is known in advance, as in an import. With an id, this party helps to confirm
-   * the key even if the key is already confirmed here. The key may still be pending at a peer.
+   * The id of the key, if it is known in advance, as in an import. With an id, the search also finds a key
+   * that this party has already confirmed, because that key may still be pending at a peer.
    */
   readonly keyId?: Uint8Array;
   /** The key's Bitcoin test network. Omitted for mainnet. */
@@ -197,8 +197,8 @@ export async function completePendingKey(
     wanted.isWanted(sharing) &&
     fits(session, sharing);
   /**
-   * Searches the stored keys that have the requested attributes. Returns their sharings that satisfy both
-   * `is` and `isWanted`.
+   * Returns the wanted sharings that also pass the filter `is`. Looks only at keys that have the requested
+   * attributes.
    */
   const findSharings = (is: (info: ListedSharing) => boolean): SharingInfo[] =>
     keys.store

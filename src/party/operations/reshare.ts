@@ -5,11 +5,11 @@
  *
  * Terms in this file:
  *
- * - A sharing is confirmed once all its holders have proved that they have stored their shares. It is then in
- *   force, and replaces the earlier sharings.
- * - A party notes a new sharing by storing its public data, without a share (`successors`).
- * - A party brings its share if it contributes its current share to the resharing.
- * - A newcomer is a party that brings no share but gets a new one.
+ * - A sharing is *confirmed* once all its holders have proved that they have stored their shares. It is then
+ *   *in force*, and replaces the earlier sharings.
+ * - A party *notes* a new sharing: it stores the sharing's public data in `successors`, without a share.
+ * - A party *brings* its share: it contributes its current share to the resharing.
+ * - A *newcomer* is a party that brings no share but gets a new one.
  */
 
 import { z } from 'zod';
@@ -72,9 +72,9 @@ const request = z.strictObject({
   /** The sharing in force. */
   sharing: recordField,
   /**
-   * The key attributes for the newcomers. The current holders keep their own attributes. The schema does not
-   * allow the state `pending-deletion`. With that state, an initiator could make a newcomer erase its share,
-   * although nobody has approved a deletion.
+   * The key attributes for the newcomers. The current holders keep their own attributes. The state
+   * `pending-deletion` is not allowed. Otherwise an initiator could make a newcomer erase its share without
+   * an approved deletion.
    */
   terms: attributesSchema.extend({ state: stateField, deletedAt: z.null() }),
   policy: policyField,
@@ -91,7 +91,7 @@ const request = z.strictObject({
 });
 type ReshareRequest = z.output<typeof request>;
 
-/** The fields of a request that an entry of a batch operation shows. */
+/** The request fields that a batch operation lists for each key that it reshares. */
 export const resharingFields = request.pick({ terms: true, policy: true, lost: true, newcomers: true }).shape;
 
 const result = resultOf(
@@ -140,9 +140,9 @@ export const reshare: CallableOperation<
       throw new MpcError('UNREACHABLE', `${missing.join(', ')} cannot be reached, and would get a share`, {
         hint: 'see why: ecdsa-mpc status',
       });
-    // A key that is pending deletion normally cannot be reshared (`keptState` throws). Make an exception for
-    // removing a party. Cancelling the deletion needs all holders, so the user must be able to remove a
-    // holder that blocks the cancellation.
+    // `keptState` throws for a key that is pending deletion. Skip it if the resharing only removes a party.
+    // Otherwise one holder could block the cancellation of the deletion, which needs all holders, and nobody
+    // could remove that holder.
     const isRemoval = added.length === 0 && possible.some((name) => !leaves(policy).includes(name));
     const state = isRemoval && stored.terms.state === 'pending-deletion' ? 'disabled' : keptState(stored);
     // Also include the parties of earlier interrupted resharings, because they may have shares.
@@ -300,8 +300,8 @@ const fieldsOf = (rows: readonly (readonly [string, readonly string[]])[]): read
 
 /** Returns all sharings of a key that this party has stored or noted. */
 export const knownSharingsOf = ({ sharings, successors }: StoredKey): readonly KnownSharing[] => [
-  // A sharing that was recovered from a backup counts as confirmed, as long as the key has no sharing that is
-  // really confirmed.
+  // A sharing that was restored from a backup counts as confirmed, unless another sharing of the key is
+  // confirmed.
   ...sharings.map(({ sharing, confirmed, origin }) => ({
     sharing,
     confirmed: confirmed || (origin === 'backup' && !inForce({ sharings }).confirmed),
@@ -333,8 +333,8 @@ export function outsidersOf(key: StoredKey | undefined, parties: readonly PartyN
 }
 
 /**
- * Returns the sharings of a key that this party reports to the other participants. This party may have been
- * removed from the key by an earlier resharing. The list then includes the sharing that replaced its share.
+ * Returns the sharings of a key that this party reports to the other participants. If an earlier resharing
+ * has removed this party from the key, the list includes the sharing from that resharing.
  */
 export function sharingsToReport(
   store: Pick<Keystore, 'key' | 'lastConfirmed'>,
@@ -347,15 +347,12 @@ export function sharingsToReport(
 }
 
 /**
- * A peer has reported the sharing `reported`. Returns this party's own copy of that sharing's public data, or
- * undefined if this party must not act on the report.
+ * Returns this party's own copy of the sharing that a peer has reported, or undefined if the report must be
+ * ignored. A copy allows this party to erase its earlier shares without a further approval. There is a copy
+ * in two cases:
  *
- * To act on the report means to erase the earlier shares, without a further approval. This party may do so in
- * two cases:
- *
- * - It holds a share of the reported sharing.
- * - It is not a holder in the reported sharing, but it has approved the resharing that created it, and has
- *   noted the sharing.
+ * - This party holds a share of the reported sharing.
+ * - This party is not a holder in that sharing, but noted it during a resharing that this party approved.
  */
 export const ownRecordOf = (
   { sharings, successors }: StoredKey,
@@ -398,9 +395,8 @@ async function reshareKey(context: KeyContext & BackupInputs, asked: ReshareRequ
       },
       store: async (share) => {
         const number = Math.min(attributes.number, maxRevisionAt(clock.now()));
-        // This party brings no share, but still has the key stored from earlier, so it is rejoining the key.
-        // Replace its stored attributes with those from the request, because it may have missed changes in
-        // the meantime.
+        // This party is rejoining the key: it brings no share, but still has the key stored. It may have
+        // missed changes of the attributes, so use the attributes from the request.
         if (stored !== undefined && held === undefined)
           keys.changeAttributes(keyId, { ...attributes, number });
         store.addSharing(share, 'reshare', undefined, { ...attributes, number });

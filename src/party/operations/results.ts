@@ -7,8 +7,8 @@ import type { KeyOutcome, OperationOutcome, ResultFormat } from '../operation.js
 import { describeSharing } from '../sharing-facts.js';
 
 /**
- * The fields of a result. The code must write out every field of `Shape`, even an optional one. An optional
- * field can be set to undefined, and is then omitted from the JSON.
+ * The fields of a result. Every field of `Shape` is required here, even an optional one. To omit an optional
+ * field from the JSON, set it to undefined.
  */
 type ResultFields<Shape extends z.ZodRawShape> = { [K in keyof Shape]: z.output<Shape[K]> };
 

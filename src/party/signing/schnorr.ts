@@ -78,12 +78,11 @@ export const schnorr: SignatureScheme = {
  * Returns the sharings that this party offers to sign with, newest first. The signing session then uses the
  * newest sharing that all signers offer.
  *
- * If no other operation can be using the key, the signers first agree on one sharing in an extra session
- * (docs/security/protocol.md §9, Settling). That session can also complete an interrupted refresh.
+ * Normally the signers first agree on one sharing in an extra session, which can also complete an interrupted
+ * refresh (docs/security/protocol.md §9, Settling).
  *
- * If other operations may be using the key (`shared`), the extra session is skipped, because it would gain
- * nothing. It could not complete a refresh, since that erases secrets which the other operations may need. It
- * could not usefully create a pairwise setup either, since FROST needs none.
+ * That session is skipped if other operations may be using the key (`shared`). A refresh must not be
+ * completed then, because that would erase secrets that those operations may need.
  */
 async function sharingsOffered(context: KeyContext, asked: SigningParameters): Promise<readonly Sharing[]> {
   const { keys, shared } = context;

@@ -35,9 +35,9 @@ const DAMAGE_HINT =
 const WINDOW_BYTES = 64 * 1024;
 
 /**
- * A run of zeros that indicates a torn write. After a power failure, an interrupted write either lacks its
- * end or has zeros instead of some blocks. An intact frame is almost entirely encrypted data, so in practice
- * it never has this many zeros in a row.
+ * A run of zeros that indicates a torn write. A power failure can leave zeros in place of disk blocks that
+ * were not written. An intact frame is mostly encrypted data, so in practice it never has this many zeros in
+ * a row.
  */
 const HOLE = new Uint8Array(12);
 
@@ -112,9 +112,9 @@ export class SegmentReader {
   }
 
   /**
-   * Yields all frames, without their values. Set `mayBeTorn` only for the file to which changes are appended.
-   * If the last frame of that file is torn, it is skipped. No other frame can be torn, because a frame is
-   * written only after all earlier ones are durable.
+   * Yields all frames, without their values. With `mayBeTorn`, a torn last frame is skipped. Set it only for
+   * the file to which changes are appended. Only the last frame can be torn, because a frame is written only
+   * after all earlier frames are safely on disk.
    */
   *frames(mayBeTorn: boolean): Generator<JournalFrame> {
     this.#checkHead();
@@ -178,8 +178,8 @@ export class SegmentReader {
       if (frameHead(rest.subarray(at)) !== undefined) return false;
     const length = frameHead(rest)?.length;
     if (length !== undefined && length !== rest.length) return length > rest.length;
-    // Searching for {@link HOLE} is not enough. A write may have only a few bytes in its first or last disk
-    // block. Losing that block leaves fewer zeros than `HOLE` has.
+    // A lost disk block may leave fewer zeros than {@link HOLE} has, if the write had only a few bytes in
+    // that block. `hasShortHole` detects this case.
     return rest.length < FRAME_HEAD_BYTES || rest.includes(bufferOf(HOLE)) || hasShortHole(rest, offset);
   }
 }

@@ -154,9 +154,9 @@ export async function newHeader(
  * Returns the folder's file encryption key, which the caller must dispose of. Throws `FILE` if the passphrase
  * is wrong.
  *
- * Several variants of the passphrase are tried, starting with its unchanged bytes. Earlier versions of
- * ecdsa-mpc created folders with the unchanged bytes of the passphrase file. This version first removes empty
- * lines and surrounding spaces.
+ * Tries several variants of the passphrase. A new folder uses the passphrase without empty lines and
+ * surrounding spaces. A folder from an earlier version of ecdsa-mpc may use the exact bytes of the passphrase
+ * file.
  */
 export async function unlock(header: KeystoreHeader, passphrase: Secret, folder: string): Promise<Secret> {
   for (const form of passphraseForms(passphrase)) {

@@ -93,11 +93,11 @@ function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: Ke
 }
 
 /**
- * Chooses the message types that a new key may sign. `CreateKey` has no parameter for them, so they are
- * derived from `kinds`, the message types that the client may sign.
+ * Chooses the message types of a new key. `CreateKey` has no parameter for them, so they come from the types
+ * that the client may sign (`kinds`).
  *
- * `limitsMade` is true if the operator has chosen `kinds` explicitly, with `--kinds`. Without such a choice,
- * the key gets only the type `bytes`. So the key signs raw digests only if the operator has chosen `digest`.
+ * This applies only if the operator has set the client's types with `--kinds` (`limitsMade`). Otherwise the
+ * key gets only `bytes`. So a key never signs raw digests unless the operator has chosen `digest`.
  */
 function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): MessageTypeName[] {
   if (!limitsMade) return ['bytes'];
@@ -140,8 +140,8 @@ export async function CreateAlias(
       `${JSON.stringify(AliasName)} cannot be used: after alias/, take up to 40 lower-case letters, digits and hyphens, a letter first, and not only a to f`,
     );
   const key = keyNamed(session, TargetKeyId);
-  // Skip the check for a replayed HTTP request. A replay is harmless here, because the first request has
-  // already taken the name.
+  // Skip the replay check (`checkFresh`). A replay of this HTTP request is harmless, because the original has
+  // already taken the alias.
   const unguarded: KmsAttempt = { ...attempt, checkFresh: async () => {} };
   const result = await answerOnce(session, unguarded, [name, uuidOf(key)], async () => {
     if (session.isNameTaken(name))
