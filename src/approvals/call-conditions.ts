@@ -49,8 +49,8 @@ export const ANY = '*';
 
 /**
  * The types of EIP-712 typed data that the key signs as an owner of a smart account, such as a Safe. The
- * smart account pays for such a message, not the key. So if the decoded fields name no payer, the condition
- * `account` below does not assume that the key pays.
+ * smart account pays for such a message, not the key. So if such a message names no account, the payer counts
+ * as unknown.
  */
 const FOR_SMART_ACCOUNTS: ReadonlySet<unknown> = new Set(['SafeTx', 'SafeMessage', 'PackedUserOperation']);
 
@@ -211,10 +211,9 @@ const byPlainName = memoized((given: Arguments): ReadonlyMap<string, readonly st
  * Returns the values of the argument `name`. If an argument has exactly this name, returns only its values.
  * Otherwise returns the values of all arguments whose {@link plainName} or {@link shortName} matches.
  *
- * An exact match is not preferred if the struct `permitted` has a member of the same name. This protects
- * Permit2 transfers, whose real amount is `permitted.amount`. The requester can add a field with any name
- * (the witness) to such a transfer. A witness called `amount` would otherwise hide the real amount from the
- * rule.
+ * Exception: an exact match does not hide `permitted.NAME`. The real amount of a Permit2 transfer is
+ * `permitted.amount`. Without the exception, a requester could add a harmless field `amount`, and the rule
+ * would check only that field.
  */
 function valuesOf(given: Arguments, name: string): readonly string[] {
   const isExact = Object.hasOwn(given, name) && !Object.hasOwn(given, `permitted.${plainName(name)}`);

@@ -1,6 +1,6 @@
 /**
- * The condition `kind` of an approval rule, which lists the allowed message types. A rule without `kind` does
- * not allow everything. It never matches `digest` (blind signing), and in some cases it does not match `dsse`
+ * The condition `kind` of an approval rule, which lists the allowed message types. If a rule has no `kind`,
+ * all message types are allowed, with two exceptions: `digest` (blind signing), and sometimes `dsse`
  * (attestations).
  */
 import { isSubset, mustBeOne } from './comparisons.js';

@@ -52,8 +52,9 @@ import { pathPattern } from './paths.js';
 export const APPROVALS_FILE = 'approvals.json';
 export const MAX_POLICY_BYTES = 128 * 1024;
 /**
- * The maximum number of rules. The same limit applies to the policy's tests (sample requests). Each test is
- * evaluated against all rules, so the limit bounds the work that a peer can cause by proposing a policy.
+ * The maximum number of rules, and also the maximum number of tests (sample requests) in a policy. Each test
+ * is evaluated against all rules. Without a limit, a peer could overload this party by proposing a huge
+ * policy.
  */
 export const MAX_RULES = 100;
 
@@ -116,7 +117,10 @@ export const testRequestSchema = z.strictObject({
     'use lower-case letters, digits and hyphens',
   ).optional(),
   kind: kindName.optional(),
-  /** The derivation paths of all keys that sign, or that receive the change of a Bitcoin transaction. */
+  /**
+   * The derivation paths of all keys that sign. For a Bitcoin transaction, also the paths of its change
+   * addresses.
+   */
   path: oneOf(
     pathPattern.refine((path) => !path.includes('*'), rule('is a pattern', 'write one path, such as "7/0"')),
   ).optional(),
@@ -191,8 +195,8 @@ export const approvalPolicySchema = z.strictObject({
 export type Passkey = Readonly<z.output<typeof passkeySchema>>;
 export type Approver = Readonly<z.output<typeof approverSchema>>;
 /**
- * A rule, which grants a permission. Each condition of the rule must hold for every message of a request. As
- * an exception, the contract calls inside a message can be divided among several rules (see
+ * A rule, which grants a permission. Each condition of the rule must hold for every message of a request.
+ * Exception: if a message contains several contract calls, a different rule may allow each of them (see
  * call-assignment.ts).
  */
 export type Rule = Readonly<z.output<typeof ruleSchema>>;
@@ -223,7 +227,7 @@ export interface ApprovalPolicy extends Catalog {
    * `normalizedAddress`.
    */
   readonly names: ReadonlyMap<string, string>;
-  /** The recipient addresses that rules contain directly, and not through a list. */
+  /** The recipient addresses that are written directly in rules, and not in `lists`. */
   readonly payees: ReadonlySet<string>;
   readonly rules: readonly Rule[];
   readonly tests: readonly PolicyTest[];

@@ -8,7 +8,7 @@ import { isSubset, shownAll } from './comparisons.js';
 import { condition, ofEach, type RelatedRuleFields } from './condition.js';
 import { oneOf } from './fields.js';
 
-/** The message types for revocation, each with its name in the reasons for a refusal. */
+/** The message types for revocation, each with the name that error texts use for it. */
 export const REVOCATION_KINDS: ReadonlyMap<string, string> = new Map([
   ['crl', 'CRL'],
   ['ocsp', 'OCSP response'],
@@ -49,9 +49,9 @@ export const statuses = {
         const other = facts.statuses?.find((each) => !isSubset([each], wanted));
         if (facts.statuses === undefined) yield 'the statuses are not known';
         else if (other !== undefined) yield `the status ${other} is not ${shownAll(wanted)}`;
-        // A revocation that is dated in the future acts like the status `good` until that date. Compare the
-        // date with this party's clock, not with another date in the message. The requester chooses all dates
-        // in the message.
+        // Until its date, a revocation acts like the status `good`. Use this party's clock to tell whether
+        // that date is in the future. The other dates in the message cannot be trusted, because the requester
+        // chooses them.
         else if (!wanted.includes('good') && isInFuture(facts.revokedFrom, judged.now))
           yield 'a revocation is dated in the future, and some clients treat the certificate as valid until then';
       }),

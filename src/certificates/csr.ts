@@ -148,8 +148,8 @@ export interface SignedCertificate extends CertificateDetails {
 }
 
 /**
- * An existing certificate is replaced if it has at most this many days left. The margin must include the last
- * 30 days, in which users are expected to renew. Otherwise a renewal would just return the old certificate.
+ * An existing certificate is replaced if it has at most this many days left. Users are expected to renew 30
+ * days before expiry. With a margin below that, such a renewal would just return the old certificate.
  */
 const RENEWAL_MARGIN_DAYS = 60;
 
@@ -157,9 +157,9 @@ const RENEWAL_MARGIN_DAYS = 60;
  * Signs the CSRs in `files` with the cluster's CA. Only the party's name and the public key are taken from a
  * CSR.
  *
- * If the party already has a certificate for the same key and host, that certificate is normally returned. A
- * new one is issued if it is about to expire, or if `options` has `out` or `days`. A replaced certificate is
- * kept with a timestamp in its name.
+ * If the party already has a certificate for the same key and host, that certificate is returned, unless it
+ * is about to expire. The options `out` and `days` force a new certificate. A replaced certificate is kept
+ * with a timestamp in its file name.
  *
  * Throws `CERTIFICATE` and writes nothing if a CSR or the CA is invalid. Throws `FILE` if a file cannot be
  * read or written.
@@ -391,8 +391,8 @@ function requestedNamesOf(
     ),
     ...commonNames.map((name) => `common name ${quoted(name, 80)}`),
   ];
-  // Compare the raw DER of the extension with the DER that a CSR of this party must have. The parsed names
-  // are not reliable enough: @peculiar/x509 might skip some names, and an extra name would then go unnoticed.
+  // Compare the raw DER of the extension with the expected DER, and not the parsed names. @peculiar/x509
+  // might skip a name when it parses, so an extra name could go unnoticed.
   const isRequested = ({ name }: ClusterParty): boolean =>
     alternatives.length === 1 &&
     equalBytes(new Uint8Array(alternatives[0]!.value), new Uint8Array(nameExtension(name, x509).value)) &&

@@ -31,8 +31,8 @@ import { looksLikeWif, WRITTEN_NETWORKS, type WrittenNetwork, wifKey } from './w
 
 export interface PrivateKeyFile extends Disposable {
   /**
-   * The 32 bytes of the key. If `curve` is set, they are the scalar, big-endian. Otherwise they are in the
-   * same order as in the file. They are wiped when this object is disposed.
+   * The 32 bytes of the key, which are wiped when this object is disposed. If `curve` is set, they are a
+   * big-endian scalar. Otherwise they have the byte order of the file.
    */
   readonly privateKey: Secret;
   /** The curve, if the file names one. */
@@ -112,9 +112,9 @@ function hintFor(word: string): string {
 }
 
 /**
- * Asks for a passphrase, passes it to `attempt`, and returns what `attempt` has decrypted. The user sees the
- * question "passphrase of `what`". If `attempt` returns undefined, variants of the passphrase are tried, for
- * example without surrounding spaces. Throws `FILE` if no variant works.
+ * Asks for a passphrase, and returns what `attempt` decrypts with it. `what` names the encrypted item in the
+ * question to the user. If `attempt` returns undefined, variants of the passphrase are tried, for example
+ * without surrounding spaces. Throws `FILE` if no variant works.
  */
 async function decryptWithPassphrase<T>(
   ask: Prompt,

@@ -22,9 +22,8 @@ const MAX_NAME = 1024;
 const SPECIFICATION = 'write the statement as https://in-toto.io/Statement/v1 has it';
 
 /**
- * Normalises the name of a JSON member, so that names which a lenient consumer treats as equal become equal.
- * Such consumers ignore case, or also accept the snake_case spelling of Protocol Buffers. For example,
- * `predicateType` and `predicate_type` get the same result.
+ * Normalises the name of a JSON member, so that `predicateType`, `PredicateType` and `predicate_type` give
+ * the same result. Lenient consumers treat such names as equal.
  */
 const normalizedMemberName = (name: string): string => name.toUpperCase().toLowerCase().replaceAll('_', '');
 

@@ -30,8 +30,8 @@ export const ssh: MessageType = {
   about: 'what an ssh-agent is asked to sign: a login, or a signature of git or ssh-keygen',
   hash: 'SHA-256',
   curves: ['P-256', 'Ed25519'],
-  // No input formats, such as hex or base64, are converted. These messages always come from tools such as
-  // ssh, which need a signature on exactly the bytes that they sent.
+  // Do not decode the input from hex, base64 or another format. Tools such as ssh need a signature on exactly
+  // the bytes that they sent.
   forms: undefined,
   signed: {
     lackedBy: (message) =>

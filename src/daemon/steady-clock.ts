@@ -26,8 +26,8 @@ const UNCONFIRMED_MILLIS = 60 * 60_000;
  */
 const SETTLING_MILLIS = 10 * 60_000;
 /**
- * A peer whose clock is ahead can make this party keep stored data for longer (see `latest` in `bounds`).
- * This is the limit on that extra time.
+ * `latest` in {@link SteadyClock.bounds} is at most this far ahead of the current time. This limits how much
+ * longer data is kept because a peer's clock is ahead.
  */
 const MAX_LEAD_MILLIS = 31 * 24 * 60 * 60_000;
 
@@ -40,13 +40,13 @@ export class SteadyClock implements Clock {
    */
   #steppedAt: number;
   /**
-   * The offset of the accepted time. It is undefined at startup, because the first reading of the system
-   * clock must be accepted in the same way as a step.
+   * The offset that this clock uses. It is undefined until the time at startup has been accepted. That time
+   * must pass the same test as a step.
    */
   #offset: number | undefined;
   /**
-   * The lowest and the highest offset that were in use before recent steps. {@link bounds} takes them into
-   * account until the monotonic time `until`.
+   * The lowest and the highest value that `#offset` had before recent steps. {@link bounds} includes these
+   * old offsets until the monotonic time `until`.
    */
   #recent = { lowest: Infinity, highest: -Infinity, until: 0 };
   /**

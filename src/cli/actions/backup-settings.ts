@@ -35,8 +35,8 @@ export interface BackupSetupOptions extends SharedOptions {
 
 interface RecoveryKey {
   /**
-   * The public key as PEM. If the backups are for trustees (several people who open a backup together), the
-   * list of the trustees with their PEM keys.
+   * The public key as PEM. If several people (trustees) must open a backup together, this text lists them
+   * with their PEM keys.
    */
   readonly text: string;
   /** The fingerprint of the recovery key. */
@@ -51,8 +51,8 @@ export interface BackupPlan extends RecoveryKey {
   readonly folder: string;
   readonly setsFolder: boolean;
   /**
-   * True if the settings file cannot be written. In that case the file already names the planned recovery key
-   * and backup folder. If it did not, `planBackups` would have thrown.
+   * True if the settings file cannot be written. `planBackups` allows this only if the file already has the
+   * planned recovery key and backup folder.
    */
   readonly isReadOnly: boolean;
 }

@@ -34,9 +34,8 @@ export function endpointOf(environment: Environment): Endpoint {
 
 /** Returns the message types that the key with this id may sign. */
 export async function kindsOf(endpoint: Endpoint, id: string): Promise<readonly string[]> {
-  // `endpoint.keys` returns one page of keys, sorted by id. The page starts with the first id that sorts
-  // after the argument. An id without its last digit sorts just before the full id, so the page contains the
-  // wanted key.
+  // `endpoint.keys(x)` returns one page of the keys whose ids sort after `x`. To get the key `ab12` on that
+  // page, pass `ab1`.
   const { keys } = await endpoint.keys(id.slice(0, -1));
   const kinds = keys.find(({ keyId }) => keyId === id)?.kinds;
   if (kinds !== undefined) return kinds;

@@ -21,8 +21,9 @@ export function decodeDeployment({ value, data, nonce }: Deployment, scene: Call
 }
 
 /**
- * The address of the CREATE2 factory that Foundry and other tools use. Unlike other contracts, the factory
- * need not be listed in the configuration, because no other code can exist at this address on any chain.
+ * The address of the CREATE2 factory that Foundry and other tools use. Other contracts must be listed in the
+ * configuration before their calls are decoded. The factory is exempt, because no other code can exist at
+ * this address on any chain.
  */
 export const FACTORY = '0x4e59b44847b379578588920cA78FbF26c0B4956C';
 

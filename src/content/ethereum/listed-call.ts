@@ -74,12 +74,13 @@ export function decodeListedCall(
     return roles.to === undefined ? unlistedAddressesText(decoded.leaves, scene) : '';
   };
   const guesses = outflows.filter(({ qualifier }) => qualifier);
-  // If the catalog entry defines no amount, `guesses` holds the payments that were guessed from argument
-  // names. The summary need not add them if it already shows them. That is so if both of these hold:
+  // `guesses` are payments that were guessed from argument names, because the catalog entry defines no
+  // amount. Do not repeat a guess that `mainArgumentsText` already shows in the summary. That requires all of
+  // these:
   //
-  // - There is a single guess, and `details` is empty. Then `mainArgumentsText` shows the amount.
-  // - The recipient is unlisted, so that `mainArgumentsText` shows it too. Or the recipient needs no mention,
-  //   because it is the calling account or the called contract.
+  // - `details` is empty, and there is only one guess.
+  // - The recipient is unlisted, and so is shown too. Or it needs no mention, because it is the calling
+  //   account or the called contract.
   const isGuessSaid = guesses.every(
     ({ to: { name, isOwn, address } }) =>
       details === '' && guesses.length === 1 && (!name || isOwn || address === to),
@@ -206,9 +207,8 @@ function outflowsOf(
 }
 
 /**
- * Converts a payment to the values that approval rules check. If there are no recipients, `to` is omitted and
- * not left empty. An empty list contains no forbidden address, so it would satisfy every rule that restricts
- * recipients.
+ * Converts a payment to the values that approval rules check. Omits `to` if there are no recipients. An empty
+ * `to` would satisfy every rule that restricts recipients, because it contains no forbidden address.
  */
 function paymentFacts({ unit, amounts, payees }: CallPayment): DecodedFields {
   const facts = {

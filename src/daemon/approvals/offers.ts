@@ -52,11 +52,11 @@ export class PolicyOffers {
   }
 
   /**
-   * Returns the text of this party's policy in force, if `peer` needs it. A policy without approvers is not
-   * returned. The peer needs the text in two cases:
+   * Returns the text of the policy that is in force at this party, if that policy has approvers and `peer`
+   * needs it. The peer needs it in two cases:
    *
    * - The peer has no policy.
-   * - This party's operator has replaced the policy by hand, and the peer still has the replaced policy.
+   * - This party's operator has replaced the policy by hand, and the peer still has the previous policy.
    */
   #inForceFor(peer: PartyName): string | undefined {
     const { file } = this.#context.policyApprovals;

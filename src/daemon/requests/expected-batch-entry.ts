@@ -1,7 +1,7 @@
 /**
- * A batch operation refreshes or reshares many keys. It has a list with one entry for each key, and each key
- * is then handled by a request of its own. This file computes the entry for such a request, from the request
- * and this party's keystore. The initiator uses it to build the list, and its peers use it to check the list.
+ * A batch operation refreshes or reshares many keys, with a separate request for each key. The batch has a
+ * list with one entry per request. This file computes such an entry from the request and this party's
+ * keystore. The initiator uses this file to build the list, and its peers use it to check the list.
  */
 import { namesOf } from '../../approvals/key-names.js';
 import { fromHex } from '../../core/bytes.js';
@@ -11,8 +11,8 @@ import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { ValidRequest } from '../validate-request.js';
 
 /**
- * Returns the expected entry for a request. `claimedName` is the name that the batch operation lists for the
- * key. It is used only if neither this party's keystore nor the request determines the name.
+ * Returns the expected entry for a request. `claimedName` is the key's name according to the batch's list. It
+ * is used only if neither this party's keystore nor the request determines the name.
  */
 export function entryOf(
   { id, content, operation, participants }: ValidRequest,

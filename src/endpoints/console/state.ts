@@ -26,7 +26,7 @@ import { progressOf, type RuleProgress } from './progress.js';
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
 
 export interface ShownRequest extends RequestDescription {
-  /** Whether the request leaves open which quorum signs. If so, `quorum` is only a proposal. */
+  /** Whether the request lets any quorum of the key sign. If so, the field `quorum` is only a proposal. */
   readonly isAnyQuorum: boolean;
   /**
    * Whether this party has taken a step for the request that it cannot undo, such as sending its partial
@@ -35,11 +35,11 @@ export interface ShownRequest extends RequestDescription {
   readonly isCommitted: boolean;
   /** The message type of the request's first message. */
   readonly kind: string | undefined;
-  /** The ranges in the first message's summary that have a special meaning, such as amounts. */
+  /** The character ranges in the first message's summary that have a special meaning, such as an amount. */
   readonly marks: readonly Mark[];
   /**
-   * The page normally shows an escape such as `\u{fc}` as the letter that it stands for. This flag turns that
-   * off. It is set if a message itself contains `\u{`, so that the page shows what the requester typed.
+   * Whether the page must show the escape `\u{fc}` as it is, and not as `ü`. True if a message itself
+   * contains `\u{`, because the page must show what the requester typed.
    */
   readonly isSpelt: boolean;
   /** The risk flags of the messages, as sentences. */
@@ -128,8 +128,8 @@ export class ConsoleSnapshot {
   }
 
   /**
-   * Returns the {@link ConsoleState} for one window. `change` is a number derived from the state's hash, so
-   * it differs when the state does. It is never 0.
+   * Returns the {@link ConsoleState} for one window. `change` is a hash of that state as a positive number,
+   * so a different state has a different `change`.
    */
   async stateFor(view: RequestListView): Promise<{ readonly change: number; readonly json: () => string }> {
     const { person, find } = view;

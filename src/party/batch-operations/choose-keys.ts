@@ -39,9 +39,8 @@ export interface ChosenKeys {
  * Selects the keys that the command applies to, and reports skipped and damaged keys to `tally`. Throws
  * `USAGE` or `CONFIG` if the command as a whole is invalid.
  *
- * A key that is pending deletion is skipped, unless `needsRemoval` says that a party must be removed from
- * that key. The deletion can still be cancelled. If the key were skipped, that party would then still hold
- * it.
+ * A key that is pending deletion is skipped, unless a party must be removed from it (`needsRemoval`).
+ * Otherwise that party would still hold the key if somebody cancelled the deletion.
  */
 export function chooseKeys(
   params: BatchOperationParams,
@@ -101,9 +100,9 @@ export const changesHolders = (params: BatchOperationParams): boolean =>
   params.policy !== undefined || leaversOf(params).length + (params.add?.length ?? 0) > 0;
 
 /**
- * Returns the parties that the command names as lost and that may have had a share of this key. The parties
- * in `removed` are assumed to have had a share, even if this party has no record of it. A peer may have such
- * a record.
+ * Of the parties whose shares the command declares lost, returns those that may have had a share of this key.
+ * The parties in `removed` always count as having had a share, because a peer may know of a share that this
+ * party does not.
  */
 export function lostOf(
   params: BatchOperationParams,
@@ -129,9 +128,8 @@ export function whyUnchanged(
   if (formatPolicy(policyAfter(policy, params, cluster)) !== formatPolicy(policy)) return undefined;
   const lost = lostOf(params, key);
   if (lost.length === 0) return 'held as wanted already';
-  // Rely on `hasShare` only if every known sharing is confirmed: all its holders have proved that they have
-  // their shares. An unconfirmed sharing may be left from an interrupted resharing. A party could then report
-  // a share of that sharing, and not of the current one.
+  // Trust `hasShare` only if every known sharing of the key is `confirmed`: all its holders have proved that
+  // they have their shares. Otherwise the reported share could be left over from an interrupted resharing.
   const isSettled = knownSharingsOf(key).every(({ confirmed }) => confirmed);
   return !params.again && isSettled && lost.every(hasShare)
     ? `${lost.join(', ')} already reports a share; --again includes such keys`

@@ -51,9 +51,9 @@ export async function gasOf(
   const asked = nodeFor('gas', node);
   const estimate = await askNumber(asked, 'eth_estimateGas', call);
   if (estimate === PAYMENT_GAS) return estimate;
-  // Add a margin of 20 %, because contract state can change while the request waits for approval. The result
-  // must not exceed the EIP-7825 cap or the block gas limit. But if the node's own estimate exceeds one of
-  // these limits, that limit evidently does not apply to this chain, and is ignored.
+  // Add a margin of 20 %, because contract state can change while the request waits for approval. Cap the
+  // result at the EIP-7825 limit and at the block gas limit. Ignore a cap that is below the node's estimate:
+  // such a cap evidently does not apply to this chain.
   return [TRANSACTION_GAS_CAP, await ofLatestBlock(asked, 'gasLimit')].reduce<bigint>(
     (gas, cap) => (cap !== undefined && cap >= estimate && cap < gas ? cap : gas),
     estimate + estimate / 5n,

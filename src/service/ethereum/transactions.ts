@@ -54,8 +54,8 @@ export interface TransactionsOptions {
   /** The maximum number of transactions that one client may have open (without a result) for one account. */
   readonly most: number;
   /**
-   * Logs an internal error, or reports in the log that a signed transaction has not reached its node. Without
-   * the log, nobody might notice, because no caller may be waiting at that time.
+   * Logs an internal error, or the fact that a signed transaction has not reached its node. Otherwise nobody
+   * might notice, because all callers may have disconnected.
    */
   readonly warn: (error: MpcError) => void;
 }
@@ -83,7 +83,10 @@ export class Transactions {
   readonly #service: ClientsContext['service'];
   readonly #store: TransactionStore;
   readonly #retryDetector: RetryDetector;
-  /** The transactions whose signing request is still being created, by the hash of their call. */
+  /**
+   * The transactions whose signing request is still being created. The map's key is the hash of the JSON-RPC
+   * call (`name`).
+   */
   readonly #beginning = new Map<string, Promise<TrackedTransaction>>();
   /** One lock per account, so that only one transaction at a time chooses a nonce. */
   readonly #accountLocks = new Map<string, Semaphore>();
@@ -106,13 +109,13 @@ export class Transactions {
     const { owner, idempotencyKey, sends, hash, state, offered } = tracked.head;
     if (state === undefined && (isOpen(tracked) || (sends && hash !== undefined))) {
       const durable = this.#service.daemon.durable.repeated(owner, { idempotencyKey });
-      // Restore the id of the signing request, in case the daemon stopped before storing it. Also upgrade the
-      // entries of ecdsa-mpc 0.3.0, which lack `offered` and `state`:
+      // Restore the id of the signing request, in case the daemon stopped before storing it. Also add two
+      // fields that ecdsa-mpc 0.3.0 did not store:
       //
-      // - That version sent a transaction as soon as it was signed. So if the signing request is `done`, a
-      //   node may have the transaction. Set `offered`, which records that.
-      // - That version stored the hash only once a node had the transaction. So a hash means the state
-      //   `sent`.
+      // - `offered` says that a node may have the transaction. Version 0.3.0 sent a transaction as soon as
+      //   its signing request was `done`.
+      // - `state` is `sent` if there is a hash. Version 0.3.0 stored the hash only once a node had the
+      //   transaction.
       if (durable !== undefined)
         this.#store.change(tracked, {
           request: durable.id,
@@ -167,11 +170,11 @@ export class Transactions {
 
   /**
    * Returns the nonce that a tool should use next for the account `from`. `pending` is the node's pending
-   * transaction count. Skips the nonces that the daemon has assigned or is sending.
+   * transaction count. Skips the nonces of the transactions that the daemon is handling.
    *
-   * A nonce that a tool chose itself counts as free until its transaction is signed. If somebody runs the
-   * tool a second time while the first run waits for approval, both runs get the same nonce. At most one of
-   * them can then pay.
+   * If a tool chose a nonce itself (`given`), that nonce counts as free until the transaction is signed.
+   * Suppose that somebody runs the tool again while the first run waits for approval. Both runs then get the
+   * same nonce, so at most one of them can pay.
    */
   nextNonce(node: ChainNode, from: string, pending: bigint, keys: readonly string[]): Promise<bigint> {
     const account = accountOf({ chain: node.chain, from: from.toLowerCase() });
@@ -183,9 +186,8 @@ export class Transactions {
   }
 
   /**
-   * Rejects a payment without a nonce if its JSON-RPC batch already contains an identical one. The client
-   * evidently wants two payments. But if it retried one of them later, the daemon could not tell which one
-   * the retry belongs to.
+   * Rejects a payment without a nonce if its JSON-RPC batch already contains an identical one. If both
+   * payments were made, the daemon could not tell which of them a later retry belongs to.
    */
   #checkBatch(caller: TransactionCaller, name: string): void {
     const names = this.#batches.get(caller) ?? new Set<string>();
@@ -210,8 +212,8 @@ export class Transactions {
       .until(() => !isOpen(tracked) || isUndecided() || tracked.trouble !== trouble, signal)
       .catch(() => {});
     const { request, head, behind } = tracked;
-    // Sending was stopped, but a node may have the transaction. Every call for the same payment gets this
-    // error until the nonce is used, so that an application that retries does not pay twice.
+    // The daemon has stopped sending this transaction, but a node may already have it. Until the chain uses
+    // the nonce, every retry gets this error. Otherwise a retry could pay twice.
     if (isUndecided()) throw new RequestError(request, failureOf(head)!);
     if (head.ended === undefined) {
       if (head.state === undefined) throw stillOpen(request);
@@ -223,9 +225,8 @@ export class Transactions {
     const isHash = head.sends && body !== undefined && 'result' in body;
     await synced();
     whenTold(() => {
-      // Mark the result as delivered only if it is still the current result. The response may have waited for
-      // the other calls of its batch. In that time, a transaction that the node had refused may have been
-      // mined after all.
+      // Mark the result as delivered (`told`) only if it has not changed. It can change while the response
+      // waits for the other calls of the batch: a transaction that the node refused may be mined after all.
       if (tracked.head.ended === head.ended)
         this.#retryDetector.told(tracked, isHash, clock.millis() - arrived);
     });
@@ -282,10 +283,10 @@ export class Transactions {
     // The daemon may later move a transaction to another nonce (`movable`, see `#closeGap`). Two sorts of
     // transactions must keep the nonce that the daemon chose (`filled`):
     //
-    // - A type 4 transaction (EIP-7702). A delegation that the sender has signed is valid with only one
-    //   transaction nonce.
-    // - The retry of a transaction that the node refused. Both must have the same nonce, so that at most one
-    //   of them is mined.
+    // - A type 4 transaction (EIP-7702). If the sender has signed a delegation in it, that delegation is
+    //   valid with only this nonce.
+    // - The retry of a transaction that the node refused. The retry and the original must have the same
+    //   nonce, so that at most one of them is mined.
     const nonceIs =
       params.nonce !== undefined ? 'given' : params.type === 4 || fixed !== undefined ? 'filled' : 'movable';
     const tracked = this.#store.add(
@@ -433,8 +434,8 @@ export class Transactions {
   }
 
   /**
-   * Cancels the signing request of `tracked` at all parties, because the chain has used its nonce. If signing
-   * has already begun, the request cannot be cancelled. The outbox then handles the signed transaction as
+   * Cancels the signing request of `tracked` at all parties, because another transaction has used its nonce.
+   * If signing has already begun, it is too late to cancel. The outbox then handles the signed transaction as
    * usual.
    */
   async #overtaken(tracked: TrackedTransaction, { nonce, hash, isSame }: NonceUse): Promise<void> {
@@ -459,10 +460,9 @@ export class Transactions {
   }
 
   /**
-   * Called when a transaction has ended without using its nonce. A chain accepts nonces only in sequence, so
-   * this gap would block all later transactions. To fill the gap, moves another transaction to the free
-   * nonce. Only `movable` transactions that wait for approval qualify, and the one with the highest nonce is
-   * moved.
+   * Fills the gap that a transaction leaves if it ends without using its nonce. A chain accepts nonces only
+   * in sequence, so the gap would block all later transactions. Of the `movable` transactions that wait for
+   * approval, the one with the highest nonce is moved into the gap.
    */
   async #closeGap(ended: TransactionHead): Promise<void> {
     const { daemon } = this.#service;

@@ -103,8 +103,8 @@ function* linesOf(source: ByteSource, maxBytes: number): Generator<FileLine> {
 }
 
 /**
- * Yields the lines of the file at `path`, which may be a copy with another encoding or other line endings.
- * Throws `FILE` if it cannot be read.
+ * Yields the lines of the file at `path`. Accepts other encodings and line endings too, because the file may
+ * be a copy that another program has saved. Throws `FILE` if the file cannot be read.
  */
 export function* readLines(path: string, maxBytes: number): Generator<FileLine> {
   const handle = withFile(path, READ_HINT, () => fs.openSync(path, 'r'));
@@ -218,17 +218,17 @@ export class AppendOnlyFile implements Disposable {
   }
 
   /**
-   * Like {@link sync}, but does not block the process during the sync, and rejects instead of throwing. Waits
-   * for the promise `first`, and then writes the data that was appended before this call. Do not call this
-   * method again until the returned promise has settled.
+   * Like {@link sync}, but does not block the process during the sync, and rejects instead of throwing.
+   * Writes only the data that was appended before this call. If `first` is given, the write starts after that
+   * promise has resolved. Do not call this method again until the returned promise has settled.
    */
   async syncInBackground(first?: Promise<void>): Promise<void> {
     const waiting = this.#waiting;
     const count = waiting.length;
     if (first !== undefined) await first;
     const handle = this.#checkUsable();
-    // Stop if there is nothing to write, or if another call wrote and synced everything while this one
-    // waited. Such a call shows as a different `#waiting`, because every write replaces that array.
+    // Stop if there is nothing to write. Also stop if the data was written during the `await` above. Every
+    // write replaces the array `#waiting`, so a different array means that this has happened.
     if (count === 0 || waiting !== this.#waiting) return;
     this.#change(() => {}, count);
     this.#syncing = syncData(handle);

@@ -71,8 +71,8 @@ export const COMPACTION_MILLIS = 3_600_000;
  */
 const FIRST_COMPACTION_MILLIS = 60_000;
 /**
- * The delay after a compaction that could not remove expired values. That happens shortly after a start, when
- * the daemon does not yet trust its clock enough to delete data (see `settled` in core/clock.ts).
+ * The delay until the next compaction, if the last one had to keep expired values. Shortly after a start, the
+ * daemon does not yet trust its clock enough to delete them (see `settled` in core/clock.ts).
  */
 const UNSETTLED_MILLIS = 600_000;
 /**
@@ -92,7 +92,8 @@ export class Journal implements Disposable {
   #timer: Disposable | undefined;
   #compacting: Promise<void> | undefined;
   /**
-   * Files are numbered consecutively. This is the highest number that existed when the last compaction began.
+   * The journal's files are numbered consecutively. This is the number of the newest file at the start of the
+   * last compaction.
    */
   #lastFileAtCompaction: number;
 
