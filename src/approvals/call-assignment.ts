@@ -1,7 +1,7 @@
 /**
- * Assigns the *parts* of a request to approval rules. A part is one contract call inside a message (such as a
- * batch), or a whole message that has no inner calls. Each part must be assigned to a rule that allows it.
- * The parts of one rule must together stay within that rule's limits.
+ * Assigns the *parts* of a request to approval rules. If a message contains contract calls, as a batch does,
+ * each call is a part. Any other message is one part. Each part needs a rule that allows it. If a rule gets
+ * several parts, their total must stay within the rule's limits.
  *
  * Only rules that have the field `allow` are considered, because other rules do not see inner calls. The
  * outer message that contains the calls, such as a Safe transaction, needs no rule of its own. A rule that
@@ -50,9 +50,8 @@ export class CallAssigner {
   /** For each part, the rules that would allow it if it were the only part. */
   readonly #matchingRules: ReadonlyMap<RequestPart, readonly Rule[]>;
   /**
-   * For each rule, the conditions that fail when all parts are evaluated together. Only these conditions are
-   * checked again for single parts. The other conditions hold for all parts together, so they also hold for
-   * any subset of the parts.
+   * For each rule, the conditions that fail for the request as a whole. Only these must be checked again for
+   * single parts: a condition that holds for all parts together also holds for any subset.
    */
   readonly #failedConditions = new Map<Rule, typeof CONTENT_ROWS>();
 

@@ -44,7 +44,7 @@ export const liftingSchema = freezeNameSchema.extend({
   noteHash: assertion.policy.nullable(),
   approvals: z.array(passkeyApprovalSchema).min(1).max(64),
   /**
-   * The signatures with which parties confirm that the request has passed their last check (see
+   * Each party's signed confirmation that the request passed its final check before taking effect (see
    * gate-records.ts). Liftings from version 0.3 do not have this field.
    */
   gateRecords: gateRecords.exactOptional(),
@@ -65,8 +65,8 @@ export function freezeChallenge({
 }
 
 /**
- * Verifies a freeze against the passkeys in `policy`. The freeze may contain the hash of any policy, because
- * a freeze survives policy changes. Throws `FORBIDDEN` with the reason if the freeze is invalid.
+ * Verifies a freeze against the passkeys in `policy`. The hash in `freeze.policy` need not match `policy`,
+ * because a freeze survives policy changes. Throws `FORBIDDEN` with the reason if the freeze is invalid.
  */
 export function checkFreeze(policy: ApprovalPolicy, freeze: ApproverFreeze): void {
   try {
@@ -79,8 +79,8 @@ export function checkFreeze(policy: ApprovalPolicy, freeze: ApproverFreeze): voi
 }
 
 /**
- * Returns the line that identifies the freeze in an `unfreeze` request. The line is the only entry in the
- * request's `items`, which go into the request id.
+ * Returns the line of text that identifies the freeze in an `unfreeze` request. It is the request's only
+ * item, so the request id depends on it.
  */
 export function unfreezeItem(name: FreezeName): string {
   const text = textOfName(name);
@@ -107,7 +107,7 @@ export interface VerifiedLiftingApproval extends VerifiedApproval {
 
 /**
  * Returns the approvals of a lifting that were signed with passkeys in `policy`. An approval counts even if
- * it contains the hash of another policy.
+ * it was given while another policy was in force.
  */
 export function approvalsOf(
   policy: ApprovalPolicy,

@@ -26,8 +26,8 @@ const LARGE_BYTES = 192 * 1024 * 1024;
 const MIN_GROWTH_PERCENT = 10;
 
 /**
- * Returns the allowed growth, in percent, for a heap with `bytes` in use. That is the growth with which the
- * heap would reach `LARGE_BYTES`, clamped between `MIN_GROWTH_PERCENT` and `MAX_GROWTH_PERCENT`.
+ * Returns the allowed growth, in percent, for a heap with `bytes` in use. The heap may grow up to
+ * `LARGE_BYTES`, but the result stays between `MIN_GROWTH_PERCENT` and `MAX_GROWTH_PERCENT`.
  */
 const growthOf = (bytes: number): number =>
   Math.min(

@@ -42,8 +42,8 @@ export const jwt: MessageType = {
     const destination = typeof header.url === 'string' ? ` to ${excerpt(header.url)},` : '';
     const proof = proofText(header, claims);
     // A DPoP proof (RFC 9449) is a JWT for a single HTTP request. It normally has no issuer, subject or
-    // expiry, so the summary does not report these claims as missing. A proof that does have such claims
-    // could also be used as an ordinary JWT, so the summary then shows them.
+    // expiry (`isBareProof`), and the summary then does not mention them. If it has any of them, it could
+    // serve as an ordinary JWT, so the summary shows them.
     const isBareProof =
       proof !== '' && [iss, sub, aud, exp, header.url].every((claim) => claim === undefined);
     const claimsText = `${destination} of ${named(issuer)} for ${named(subject)}, valid ${until}`;
@@ -69,14 +69,13 @@ export const jwt: MessageType = {
 
 /**
  * Whether a lenient verifier could mistake `message` for the beginning of a JWT. Most other message types
- * that use SHA-256 refuse such a message, because its signature could be used as the signature of a JWT.
+ * that use SHA-256 refuse such a message. Otherwise a requester could get a JWT signed under another type.
  *
- * The test is as lenient as many verifiers are. It skips characters that are not base64. It also ignores the
- * part after the dot, which some verifiers do not decode (RFC 7797).
+ * Like many verifiers, the test skips characters that are not base64. It also ignores the part after the dot,
+ * which some verifiers do not decode (RFC 7797).
  *
- * The decoded header must begin with a complete JSON member name, or be an empty object. A test for only the
- * first two characters, `{"` or `{}`, would refuse about one valid SSH login in 30,000, because a login
- * starts with a random session id.
+ * The decoded header must begin like `{"name":`, or be `{}`. Testing only two characters would refuse about
+ * one valid SSH login in 30,000, because a login starts with a random session id.
  */
 export function startsLikeToken(message: Uint8Array): boolean {
   const end = message.indexOf('.'.charCodeAt(0));

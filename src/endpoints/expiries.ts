@@ -38,8 +38,8 @@ function emptyOnError<T>(read: () => T[]): T[] {
 }
 
 /**
- * Returns the expiry times of the certificates that the daemon's ssh-agent and PKCS#11 interface offer to
- * applications. If several PKCS#11 certificates have the same subject, only the newest counts.
+ * Returns the expiry times of the certificates that the daemon offers to applications, through its ssh-agent
+ * and through PKCS#11. If several PKCS#11 certificates have the same subject, only the newest counts.
  */
 export function offeredExpiries({ sshAgent, pkcs11 }: Pick<Settings, 'sshAgent' | 'pkcs11'>): Expiries {
   const expiries: Expiries = {};

@@ -61,9 +61,8 @@ export class Outbox {
   }
 
   /**
-   * Prepares for a new connection. `number` is the number of the last message that the peer has received.
-   * After this call, `take` starts again with the message after that one. Returns false if
-   * {@link acknowledge} refuses `number`.
+   * Prepares for a new connection. `number` names the last message that the peer has received, so `take`
+   * continues with message `number + 1`. Returns false if {@link acknowledge} refuses `number`.
    */
   resume(number: number): boolean {
     if (this.acknowledge(number) === undefined) return false;

@@ -37,9 +37,9 @@ export const newestOf = <S extends ListedSharing>(key: WithSharings<S>): S => {
 /**
  * Returns the sharing in force: the confirmed one, or the newest usable one if none is confirmed.
  *
- * To derive child keys, take the chain code from this sharing, and not from the newest one. A key that was
- * created by version 0.1.0 has no chain code until its first refresh. If that refresh is interrupted, the new
- * sharing may later be discarded, together with its chain code.
+ * To derive child keys, use the chain code of this sharing, and not of the newest one. A key from version
+ * 0.1.0 gets its chain code in its first refresh. If that refresh is interrupted, the newest sharing and its
+ * chain code may still be discarded.
  */
 export const inForce = <S extends ListedSharing>(key: WithSharings<S>): S =>
   key.sharings.find(({ confirmed }) => confirmed) ?? newestOf(key);

@@ -177,9 +177,8 @@ async function listKeys(party: PartyKeys): Promise<{ keys: KeyDescription[]; dam
  * Whether the target folder holds a readable backup of the current share of `key`, encrypted to the target's
  * recovery key.
  *
- * If the folder has a valid manifest, the backup must also belong to the sharing that the manifest names.
- * This comparison is skipped if `key.awaitsTerms` is set: the key was restored from a backup, and the other
- * holders have not verified its attributes yet.
+ * If the folder has a valid manifest, the backup must also belong to the manifest's sharing. A restored key
+ * is exempt from this until the other holders have verified its attributes (`key.awaitsTerms`).
  */
 function hasBackup(self: PartyName, key: KeyDescription, target: BackupFolderTarget): boolean {
   const { epoch, backups } = key;

@@ -44,8 +44,8 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
         const client = { socket, signal: context.signal };
         const { id } = await findRequest(digits, options, context);
         const isDurable = (await findDurable(id, options, context)) !== undefined;
-        // `findRequest` does not check that a full id exists, so check that here. For an unknown id, the
-        // `request-state` call below fails, and the user gets the daemon's error message.
+        // If `digits` is a full id, `findRequest` returns it unchecked. If that id is unknown, call
+        // `request-state` anyway, so that the user gets the daemon's error message.
         const isKnown = isDurable || id !== digits || (await isOpenOrEnded(id, options, context));
         return {
           client,

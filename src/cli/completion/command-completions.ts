@@ -31,8 +31,8 @@ export interface CommandCompletions {
 }
 
 /**
- * The words to offer as values of options that declare no `choices`, because they have a custom parser. The
- * table is indexed by the placeholder in the option's declaration, such as `commands` in `--may <commands>`.
+ * The values to offer for options that declare no `choices`. Each key is the placeholder in an option's
+ * declaration, such as `commands` in `--may <commands>`.
  */
 const WORDS: Readonly<Record<string, readonly string[]>> = {
   kinds: MESSAGE_TYPE_NAMES,

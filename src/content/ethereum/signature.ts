@@ -193,7 +193,8 @@ function typeText(type: AbiType): string {
 }
 
 /**
- * Returns the type of every elementary value, by its path without list indexes, such as `orders.receiver`.
+ * Maps the path of every elementary value to its type. A path has no list indexes: it is `orders.receiver`,
+ * not `orders[0].receiver`.
  */
 export function plainTypesOf(parameters: readonly AbiParameter[]): ReadonlyMap<string, string> {
   const types = new Map<string, string>();

@@ -1,4 +1,7 @@
-/** Decodes the public key of a certificate's subject, and detects weak keys. */
+/**
+ * Decodes the public key of a certificate's subject, and detects weak keys. In this file, "holder" means that
+ * subject, and not a party.
+ */
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import type { SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
 import { equalBytes, toHex } from '../../core/bytes.js';

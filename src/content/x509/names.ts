@@ -89,9 +89,8 @@ export const nameText = (name: Name): string => visible(plainName(name));
  * Returns the strings that a subject's distinguished name adds to the decoded field `names`. Attributes that
  * only give a location, such as the country, are left out.
  *
- * A string has the form `O=Example`. Only the common name (`CN`) is normally written without its prefix. A
- * common name that contains `=` keeps the prefix. Otherwise the common name `O=Example` could be mistaken for
- * the attribute `O`.
+ * Each string has the form `O=Example`, but `CN=Ann` is shortened to `Ann`. A common name that contains `=`
+ * keeps its `CN=`. Otherwise `CN=O=Example` would become `O=Example`.
  */
 export const namesInSubject = (subject: Name): readonly string[] =>
   attributesOf(subject)
@@ -129,8 +128,9 @@ const GENERAL_NAME_TYPES = {
 } as const;
 
 /**
- * Matches a value that seems to begin with a prefix such as `UPN=`. For example, `UPN=ann@example.com` is a
- * well-formed email address. It gets the prefix `email=`, so that it cannot imitate a name of the type UPN.
+ * Matches a value that seems to begin with a prefix such as `UPN=`. The well-formed email address
+ * `UPN=ann@example.com` could pass for a Windows user name (UPN). So it is written as
+ * `email=UPN=ann@example.com`.
  */
 const PREFIXED = /^[\w.;]+=/;
 
@@ -184,8 +184,9 @@ export function generalNameText(name: GeneralName): string {
 }
 
 /**
- * Formats up to three names for a summary. Names of user accounts, such as a UPN or SID, come first. A name
- * is quoted if it could otherwise look like several names, or like part of the sentence.
+ * Formats up to three names for a summary. Names of user accounts come first, such as the Windows identifiers
+ * UPN and SID. A name is quoted if it could otherwise look like several names, or like part of the summary's
+ * sentence.
  */
 export function namesText(names: readonly string[], subject: Name): string {
   if (names.length === 0) return 'no name';

@@ -190,7 +190,10 @@ const CLAIMS = [
 interface SingleResponse {
   readonly serial: string;
   readonly claim: (typeof CLAIMS)[number];
-  /** Every status that some verifier could conclude from this SingleResponse. */
+  /**
+   * Every status that some verifier could read from this SingleResponse. A revocation that is dated in the
+   * future, for example, can also be read as `good`.
+   */
   readonly statuses: readonly CertificateStatus[];
   /** The time of the revocation. */
   readonly at: number | undefined;

@@ -18,8 +18,8 @@ const MAX_REASON = 200;
 const STOPPED_WAITING = new MpcError('INTERRUPTED', 'the request does not wait any more');
 
 /**
- * The error that ends a wait when the approval mode changes. That mode is the setting that says who decides
- * on requests. The caller must then ask for a decision again, under the new mode.
+ * The error that ends a wait when the approval mode changes. The approval mode is the setting that says who
+ * decides on requests. After this error, the caller must ask for a decision again.
  */
 export const APPROVAL_MODE_CHANGED = new MpcError('INTERRUPTED', 'the approval mode has changed');
 

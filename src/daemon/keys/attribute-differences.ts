@@ -94,9 +94,8 @@ export class AttributeDifferences {
       if (key === undefined || others.length === 0) return [];
       const parties = others.map(([peer]) => peer).toSorted();
       const newer = others.find(([, { number }]) => number > key.terms.number)?.[0];
-      // Suggest the command that gives the key its present state, such as `keys enable` for an enabled key.
-      // That command changes nothing at this party, but it copies all of this party's attributes to the other
-      // holders.
+      // Suggest a command that changes nothing at this party, such as `keys enable` for a key that is already
+      // enabled. Running it copies all of this party's attributes to the other holders.
       const command = {
         enabled: 'enable',
         disabled: 'disable',

@@ -1,29 +1,27 @@
 /**
- * Handles prohibitions and their liftings. Both are *statements*: signed decisions that daemons relay to each
- * other. A party signs them with its TLS key.
+ * Handles suspensions of approvers, and operators' freezes of keys. Both are called *prohibitions*. The
+ * terms:
  *
- * - A *prohibition* is the suspension of an approver, or an operator's freeze of a key. Its *subject* is that
- *   approver or key.
- * - Its *author* is the party that signed it. Each author gives rising numbers to its prohibitions of a
- *   subject.
+ * - The *subject* of a prohibition is the approver or the key.
+ * - Its *author* is the party that signed it with its TLS key. Each author gives rising numbers to its
+ *   prohibitions of a subject.
  * - A *lifting* ends its author's prohibitions of a subject, up to a given number.
- * - An operator can *overrule* a peer's suspension. The suspension then has no effect at that operator's
- *   party.
+ * - A *statement* is a prohibition or a lifting. Daemons relay statements to each other.
  * - A statement that cannot be accepted yet is *deferred*: it is kept in memory and tried again later.
+ * - An operator can *overrule* a peer's suspension. It then has no effect at that operator's party.
  *
- * An approval from before a suspension must stay invalid after the suspension is lifted. So an approval
- * counts only if the challenge that the approver's passkey has signed includes the ids of the latest liftings
- * for that approver.
+ * An approval from before a suspension must stay invalid after the lifting. So an approval must include the
+ * ids of the latest liftings for its approver. These ids are part of the challenge that the passkey signs.
  *
  * For each author and subject, only the latest prohibition and the latest lifting are stored. So no author
  * can fill the disk, and a replayed statement changes nothing.
  *
- * A signature becomes *unverifiable* when the cluster gets a new certificate authority (CA), or when the
+ * A statement becomes *unverifiable* when the cluster gets a new certificate authority (CA), or when the
  * author leaves the cluster. A prohibition must survive both events. But anybody could invent an unverifiable
  * statement, so its effect is limited:
  *
- * - An unverifiable suspension counts as if the peer that relays it had issued it. That peer could suspend
- *   the approver anyway.
+ * - An unverifiable suspension counts as issued by the peer that relays it. That peer could suspend the
+ *   approver anyway.
  * - An unverifiable lifting ends no prohibition, and is deferred.
  * - An unverifiable freeze has no effect, unless it may be a *former freeze*: one that this party issued
  *   before it lost its state folder. See `#takeFormerFreeze`.
@@ -68,8 +66,8 @@ const BURST = 32;
 const CHANGE_MILLIS = 60_000;
 
 /**
- * The maximum number of unknown subjects for which one author's prohibitions are stored. An approver is
- * unknown if the approval policy does not name them. A key is unknown if it is not stored here.
+ * Limits how many prohibitions of unknown subjects are stored for one author. An approver is unknown if the
+ * approval policy does not name them. A key is unknown if it is not stored here.
  */
 export const MAX_UNKNOWN = { suspension: 256, 'operator-freeze': 10_000 } as const;
 
@@ -114,10 +112,7 @@ export class Prohibitions {
     suspension: new Map(),
     'operator-freeze': new Map(),
   };
-  /**
-   * For each rate limit, the time at which it allows a full `BURST` of changes again. The time is that of the
-   * monotonic clock.
-   */
+  /** For each rate limit, the time (`clock.millis`) at which it allows a full `BURST` of changes again. */
   readonly #refilledAt = new Map<string, number>();
   #preferredApprover = '';
 
@@ -157,9 +152,9 @@ export class Prohibitions {
     policyApprovals.people.moveSuspensions((suspensions) => {
       for (const { person, by, times, state } of suspensions) {
         // Version 0.3 stored no numbers, but counted how often a suspension was repeated (`times`). The
-        // author's party now uses that count as the number of its signed suspension. A party that has
-        // overruled the suspension stores the same count in `overruled`. The two numbers match, so the
-        // suspension stays overruled when its signed form arrives.
+        // author signs the suspension with `times` as its number. A party that has overruled the suspension
+        // stores the same `times` in `overruled`. So the suspension stays overruled when the signed version
+        // arrives.
         const number = state === 'stands' ? Math.max(1, times) : 0;
         const own = by === self && number > 0;
         this.#store(this.#entry('suspension', person, by), {
@@ -193,9 +188,9 @@ export class Prohibitions {
       return signed;
     };
     return this.#all(of, subject).flatMap((entry) => {
-      // Sign this party's statements again, in case its certificate has been replaced. But do so only for
-      // statements that this party has really issued. Any other statement that names this party as its author
-      // may come from somebody who has stolen this party's TLS key.
+      // Sign this party's statements again, in case its certificate has been replaced. Skip a statement that
+      // names this party as its author, but that it has not issued (`isGivenHere`, `lifted`). A thief of this
+      // party's TLS key may have made it.
       if (entry.isGivenHere) entry.prohibition &&= signedAgain(entry.prohibition);
       if (
         entry.author === this.#context.self &&
@@ -204,9 +199,8 @@ export class Prohibitions {
       )
         entry.lifting = signedAgain(entry.lifting);
       const { prohibition, lifting } = entry;
-      // Relay an overruled prohibition only while its signature can be verified. Peers count an unverifiable
-      // suspension as issued by the party that relays it. They would then treat this party as the author of a
-      // suspension that it has overruled.
+      // Do not relay an overruled suspension if it is unverifiable. The peers would count it as issued by
+      // this party, although this party has overruled it.
       const isRelayed =
         prohibition !== null && (isProhibitionInForce(entry) || this.#statusOf(prohibition) !== 'invalid');
       return [
@@ -308,10 +302,9 @@ export class Prohibitions {
       throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
         hint: 'list its approvers: ecdsa-mpc approvals show',
       });
-    // This party may have suspended the approver before it lost its state folder. Peers may have relayed such
-    // suspensions back to it, with signatures that it cannot verify. Collect their numbers, so that the
-    // lifting below covers them. Otherwise these suspensions would stay in force at the peers that had
-    // verified them earlier.
+    // This party may have suspended the approver before it lost its state folder. It knows such suspensions
+    // only as unverifiable copies from its peers. The lifting below must cover their numbers. Otherwise they
+    // would stay in force at the peers.
     const earlier = this.#all('suspension', person)
       .flatMap((entry) => this.#relayedInForce(entry))
       .flatMap(({ author, number }) => (author === self ? this.#capClaimedNumber(number) : []));
@@ -319,9 +312,9 @@ export class Prohibitions {
     for (const entry of this.#all('suspension', person)) {
       if (entry.author !== self && (isOn ? entry.isIgnored : isProhibitionInForce(entry)))
         this.#store(entry, { overruled: entry.number, isIgnored: false });
-      // Also overrule the suspensions that the peer has relayed, including the deferred ones. A relayed
-      // suspension is deferred when the peer has reached `MAX_RELAYED.holding`. Overruling only the stored
-      // suspensions would make room under that limit, and a deferred one would then take effect.
+      // Also overrule the suspensions that the peer has relayed, both stored and deferred. Overruling only
+      // the stored ones would make room under `MAX_RELAYED.holding`, and a deferred one would then take
+      // effect.
       if (!isOn) this.#overrule(entry, this.#deferredClaims(person, entry.author));
     }
     const own = this.#entry('suspension', person, self);
@@ -350,9 +343,8 @@ export class Prohibitions {
   }
 
   /**
-   * Brings this party's signed statements about the key in line with the file `freezes`, by signing a freeze
-   * or a lifting if necessary. That file in the state folder decides whether this party's operator has frozen
-   * the key.
+   * Signs a freeze or a lifting for the key if necessary, so that this party's statements match the file
+   * `freezes`. That file in the state folder decides whether this party's operator has frozen the key.
    */
   keyChanged(key: string): void {
     const { self, store } = this.#context;
@@ -404,8 +396,8 @@ export class Prohibitions {
   }
 
   /**
-   * Updates the stored entry if the author has a new certificate. That is the case if `statement` is signed
-   * under the author's current certificate, and a stored statement is signed under a different one.
+   * Updates the stored entry if `statement` shows that its author has got a new certificate since signing a
+   * stored statement.
    */
   #compareSignatures(statement: SignedStatement): void {
     const entry = this.#entry(prohibitionTypeOf(statement), statement.subject, statement.author);
@@ -418,10 +410,9 @@ export class Prohibitions {
     // certificate.
     if (statement.type === 'lifting' ? isRenewalOf(lifting) : isRenewalOf(prohibition))
       this.#store(entry, statement.type === 'lifting' ? { lifting: statement } : { prohibition: statement });
-    // A new CA has made the stored lifting unverifiable, and the author is using numbers that this lifting
-    // covers. That can happen if the author has lost its state folder, because it cannot verify its old
-    // lifting to learn the number. Discard the old lifting. Otherwise it would wrongly end the author's new
-    // prohibitions.
+    // The author has a certificate from a new CA, and reuses a number that the stored lifting covers. That
+    // can happen after the author has lost its state folder. Discard the stored lifting. Otherwise it would
+    // wrongly end the author's new prohibitions.
     else if (
       lifting !== null &&
       statement.number <= lifting.number &&
@@ -469,9 +460,8 @@ export class Prohibitions {
     const holding = this.#relayedInForce(entry);
     if (holding.length >= MAX_RELAYED.holding)
       throw forbidden(`${sender} has relayed too many suspensions of ${subject}`);
-    // Relayed suspensions have their own rate limit. An honest sender may relay many suspensions that a
-    // dishonest party has invented. Those must not use up the rate limit for the statements that the sender
-    // issues itself.
+    // Relayed suspensions have a separate rate limit. An honest sender may relay many suspensions that a
+    // dishonest party has invented. Those must not delay the sender's own statements.
     this.#count(`relayed by ${sender}`, sender, holding.length > 0);
     const ended = entry.relayed.filter((each) => !holding.includes(each));
     const relayed = [...ended, ...holding, { author, number, isOverruled: false }];
@@ -487,8 +477,7 @@ export class Prohibitions {
    * believed only if all of these are true:
    *
    * - This party has recovered the key from a backup, or does not have the key yet.
-   * - This party has a new state folder, and is still waiting for the sender to finish its report on what
-   *   this party has missed.
+   * - This party has a new state folder, and the sender has not yet finished telling it what it has missed.
    * - The sender has not claimed a former freeze of this key before.
    */
   #takeFormerFreeze({ author, subject, number }: Prohibition, sender: PartyName): boolean {
@@ -519,9 +508,9 @@ export class Prohibitions {
     const [listed] = claims.length === 0 ? [] : store.list([fromHex(key)!]);
     if (listed === undefined) return;
     const own = this.#entry('operator-freeze', key, self);
-    // A key that was generated or imported with the current state folder cannot have a former freeze, so
-    // overrule the claims that it has one. A dishonest peer can make such a claim: it learns the id of a new
-    // key before this party stores the key, and claims are accepted for keys that are not stored yet.
+    // A key that was generated or imported in the current state folder cannot have a former freeze. Overrule
+    // any claim that it has one. A dishonest peer can make such a claim while the key is being created and is
+    // not stored yet.
     if (
       !own.isRecovered &&
       listed.sharings.some(({ origin }) => origin === 'keygen' || origin === 'import')
@@ -549,9 +538,9 @@ export class Prohibitions {
    */
   #freezeAgain(own: ProhibitionEntry, prohibition: Prohibition, peers: readonly PartyName[]): void {
     const { keys, clock } = this.#context;
-    // Write the file `freezes` first (`keys.freezer.freeze`), and store the entry afterwards. In the other
-    // order, a crash could leave a stored entry for a freeze that is not in the file. At the next start,
-    // `keyChanged` would take that as an unfreeze by the operator, and sign a lifting.
+    // Write the file `freezes` (`keys.freezer.freeze`) before storing the entry. Otherwise a crash could
+    // leave an entry whose freeze is not in the file. At the next start, `keyChanged` would conclude that the
+    // operator has unfrozen the key.
     this.#index(Object.assign(own, { number: prohibition.number, prohibition, isGivenHere: true }));
     keys.freezer.freeze(own.subject, clock.now(), peers);
     this.#store(own, {});
@@ -560,10 +549,8 @@ export class Prohibitions {
   /**
    * Verifies and stores a lifting.
    *
-   * If the author's certificate has been replaced since it signed the lifting, the lifting ends no
-   * prohibition. But it still invalidates the approvals from before the lifting. This keeps this party
-   * consistent with the parties that received the lifting earlier, and that already treat those approvals as
-   * invalid.
+   * A lifting that was signed under a replaced certificate ends no prohibition. But it still invalidates
+   * older approvals, as it does at the parties that received it before the certificate was replaced.
    */
   #takeLifting(lifting: Lifting, sender: PartyName): boolean {
     const { of, author, subject, number } = lifting;
@@ -572,9 +559,9 @@ export class Prohibitions {
     const isStored = !isLatest && !isLater(entry.lifting!, lifting);
     if (isStored && number <= entry.lifted) return false;
     const status = this.#statusOf(lifting);
-    // Defer an unverifiable lifting even if it is older than the stored one. It may be the latest lifting
-    // that the sender knows. The sender then accepts only approvals that include the id of that lifting.
-    // Deferring the lifting puts its id into this party's passkey challenges (see `#liftingIds`).
+    // Defer an unverifiable lifting even if it is older than the stored one. The sender may know no later
+    // lifting, and then requires this lifting's id in every approval. Deferring puts that id into this
+    // party's passkey challenges (see `#liftingIds`).
     const isDeferred = status === 'invalid' && !isStored;
     if (!isLatest && !isDeferred && (number <= entry.lifted || status !== 'current')) return false;
     this.#check(lifting, status, sender);
@@ -620,10 +607,9 @@ export class Prohibitions {
     const of = prohibitionTypeOf(statement);
     const mayComeLater = of === 'suspension' ? approverField.safeParse(subject).success : author === self;
     this.#checkSubject(this.#entry(of, subject, author), mayComeLater);
-    // A thief with this party's former TLS key could suspend approvers in this party's name, again and again.
-    // An operator normally stops unwanted suspensions by ignoring their author (`--ignore`), but cannot
-    // ignore their own party. So for such a statement, it is enough that the operator ignores the peer that
-    // sends it.
+    // A thief with this party's former TLS key could keep suspending approvers in this party's name. The
+    // operator cannot stop that by ignoring the author (`--ignore`), because the author is their own party.
+    // So refuse the statement if the operator ignores its sender.
     if (status === 'replaced' && author === self && this.#isIgnored(subject, sender))
       throw forbidden(`the ${type} is signed under a replaced certificate of ${self}`);
   }
@@ -646,9 +632,10 @@ export class Prohibitions {
 
   /**
    * Counts a change against the rate limit of the entry's author. If the limit is exceeded and `mayDefer` is
-   * true, throws `FORBIDDEN`, so that the statement is deferred. Callers set `mayDefer` only for a lifting,
-   * or for a prohibition that changes nothing here because an earlier one is in force or the author is
-   * ignored. So the limit never delays a prohibition that matters.
+   * true, throws `FORBIDDEN`, which defers the statement.
+   *
+   * The limit must not delay a prohibition that has an effect. So callers set `mayDefer` for a prohibition
+   * only if an earlier one is in force, or if the author is ignored.
    */
   #rateLimit({ of, author, subject }: ProhibitionEntry, mayDefer: boolean): void {
     this.#count(of === 'suspension' ? author : `${author} ${subject}`, author, mayDefer);
@@ -663,9 +650,8 @@ export class Prohibitions {
   }
 
   /**
-   * Returns each party's latest lifting for the approver. The liftings of parties that have left the cluster
-   * are omitted, so an approval need not include them. A party that joined later never receives those
-   * liftings, and could not put them into its passkey challenges.
+   * Returns each party's latest lifting for the approver. Omits the liftings of parties that have left the
+   * cluster. Otherwise approvals would need those ids, which a party that joined later cannot know.
    */
   #liftingsOf(person: string): Lifting[] {
     return this.#all('suspension', person).flatMap(({ author, lifting }) =>
@@ -674,13 +660,11 @@ export class Prohibitions {
   }
 
   /**
-   * Returns the ids of the liftings for these approvers. The verified liftings come first. The deferred
-   * liftings follow, such as unverifiable ones. They are included because they may be valid at the peers that
-   * sent them.
+   * Returns the ids of the liftings for these approvers: first the verified liftings, then the deferred ones.
+   * A deferred lifting is included because it may be valid at the peer that sent it.
    *
-   * The deferred liftings are grouped by sender, and the sender with the fewest comes first. A passkey
-   * challenge has room for only a limited number of ids. With this order, a peer that sends many invented
-   * liftings cannot push out the liftings of other peers.
+   * Among the deferred liftings, the sender with the fewest comes first. Otherwise a peer could fill the
+   * limited room in a passkey challenge with invented liftings.
    */
   #liftingIds(people: readonly string[]): string[] {
     const bySender = new Map<PartyName, Lifting[]>();
@@ -742,8 +726,8 @@ export class Prohibitions {
 
   /**
    * Caps the number that a peer claims for one of this party's earlier prohibitions. This party's next
-   * statement must have a number that is at least as high. Without the cap, a huge claim would force this
-   * party to use a number that its peers refuse as too high.
+   * statement needs at least that number. Without the cap, a false claim could push it so high that the peers
+   * refuse the statement.
    */
   #capClaimedNumber(number: number): number {
     return Math.min(number, 2 * this.#seconds);

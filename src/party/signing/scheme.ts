@@ -41,8 +41,8 @@ export interface SignatureScheme {
    */
   readonly hasPresignatures: boolean;
   /**
-   * Signs the messages with new partial signatures, unlike `resendSession`. The parties in `asked.receivers`
-   * get the signatures, in the order of the messages.
+   * Signs the messages, computing new partial signatures. The parties in `asked.receivers` get the
+   * signatures, in the order of the messages.
    */
   sign(context: KeyContext & SignInputs, asked: SigningParameters): Promise<SignOutcome>;
   /**
@@ -78,9 +78,8 @@ export const signingDescriptor = ({
 });
 
 /**
- * Before they sign, the participants may run a session in which they choose which sharing of the key to use.
- * Returns the parameters on which they must agree in that session. The messages may not be decoded yet, so a
- * hash of the raw messages identifies them.
+ * Returns the parameters on which the participants must agree when they choose a sharing of the key, before
+ * signing. The messages may not be decoded yet, so a hash of the raw messages identifies them.
  */
 export const descriptorWithMessageHash = (asked: SigningParameters): Descriptor => ({
   ...signingDescriptor(asked),

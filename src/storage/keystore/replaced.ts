@@ -1,19 +1,19 @@
 /**
- * Once all holders of a sharing have proved that they stored their shares, the sharing is "confirmed". It
- * then replaces all sharings of the key that were created before it (docs/security/protocol.md §9). This file
- * determines which sharings those are.
+ * Determines which sharings of a key are replaced when a sharing is "confirmed". A sharing is confirmed once
+ * all its holders have proved that they stored their shares. It replaces all sharings that were created
+ * before it (docs/security/protocol.md §9).
  *
  * Normally the epochs give the order of creation. But a peer can drive the epoch up to its maximum, and all
  * further sharings then have the same epoch. Their order then comes from two lists that this party keeps,
  * both with the newest entry first:
  *
- * - The "stored" sharings are those of which this party has a share. A sharing that was recovered from a
- *   backup can be out of order in this list.
- * - The "noted" sharings (`successors` in manifest.ts) are those that this party helped to create without
- *   getting a share. The party keeps only their "records", that is, their encoded public data.
+ * - `stored`: the sharings of which this party has a share. A sharing that was recovered from a backup can be
+ *   out of order in this list.
+ * - `noted`: the sharings that this party helped to create without getting a share. Only their public data
+ *   ("records") is kept.
  *
- * Two sharings of the same epoch can be compared only if they are in the same list. So if the party stores a
- * share while a sharing of the same epoch is noted, it adds the new sharing to both lists.
+ * Two sharings of the same epoch can be compared only within one list. So a newly stored sharing is also
+ * added to `noted` if that list has a sharing of the same epoch.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Sharing } from '../../protocol/key-share.js';
