@@ -33,9 +33,8 @@ const ofItems =
     itemDifferences(plural, itemsOf(before), itemsOf(after));
 
 /**
- * Returns a function that takes the name of a group or list, and says in words which rules refer to that
- * group or list. A reference has the form `@name`. `textsOf` returns the strings of a rule that may be such
- * references.
+ * Returns a function that says in words which rules use a given group or list. A rule refers to one as
+ * `@name`. `textsOf` returns the strings of a rule in which to look for `@name`.
  */
 function usedBy(
   rules: readonly Rule[],
@@ -219,11 +218,11 @@ export const stillSuspended = (person: string): string =>
   `${person} is still suspended, and cannot approve until an operator runs: ecdsa-mpc approvals suspend ${person} --off`;
 
 /**
- * Returns the warnings for a policy change. These are the dangers of the change itself, and the warnings that
- * apply to `after` but not to `before`.
+ * Returns the warnings for a policy change: the dangers of the change itself, and the warnings that are new
+ * in `after`.
  *
- * An approver's suspension continues after the approver is removed from the policy. `suspended` lists such
- * approvers. A change that adds one of them again gets a warning.
+ * It also warns if the change adds an approver who is in `suspended`. An approver who is removed and added
+ * again is still suspended.
  */
 export function newWarnings(
   before: ApprovalPolicy,

@@ -9,11 +9,11 @@ import { condition, ofEach } from './condition.js';
 import { REVOCATION_KINDS } from './revocation-conditions.js';
 
 /**
- * Returns the seconds from `now` until `expires`. `expires` is in seconds since 1970. Returns undefined if
- * either time is unknown.
+ * Returns the seconds from `now` until `expires`, which is in seconds since 1970. Returns undefined if either
+ * time is unknown.
  *
- * An `expires` of 1 or less also counts as unknown, because some JWT verifiers round such an `exp` claim down
- * to 0. They then treat the JWT as one that never expires.
+ * An `expires` of 1 or less also counts as unknown. Some JWT verifiers round such a value down to 0, and read
+ * 0 as "never expires".
  */
 const secondsLeft = (expires: number | undefined, now: Date | undefined): number | undefined =>
   expires === undefined || expires <= 1 || now === undefined ? undefined : expires - now.getTime() / 1000;
@@ -38,8 +38,8 @@ export const days = {
       ofEach(judged, function* ({ kind, facts }) {
         if (limit === undefined) return;
         const left = secondsLeft(facts.expires, judged.now);
-        // The sample requests in a policy's `tests` have only `days`, and no expiry time. So `days` is enough
-        // if `expires` is missing.
+        // Without an expiry time, `facts.days` is enough. The sample requests in a policy's `tests` have only
+        // that field.
         if ((facts.expires === undefined ? facts.days : left) === undefined) {
           yield 'the lifetime is not known';
           return;

@@ -50,8 +50,8 @@ export interface MoveReadiness {
   /** The passkeys that approvers have enrolled and confirmed at the new addresses. */
   readonly passkeys: readonly NewPasskey[];
   /**
-   * The console address that each party reports. It is only compared with the planned address in `next`. So a
-   * false report cannot change an address.
+   * The address at which each party says that it serves its console. A party that lies cannot change an
+   * address, because the value is only compared with the one in `next`.
    */
   readonly served: ReadonlyMap<PartyName, string | undefined>;
 }

@@ -16,14 +16,14 @@ interface ChainFields {
 }
 
 /**
- * Fills in `chain: 'solana'` for a rule, or for a sample request in a policy's tests, that has no `chain`.
- * This happens in two cases:
+ * Fills in a missing `chain` with `solana`, in a rule or in a sample request of a policy's tests. This
+ * happens in two cases:
  *
  * - The only message type in `kind` is `solana`.
  * - There is no `kind`, and `asset` exists only on Solana.
  *
- * A policy that was written before ecdsa-mpc supported Solana keeps its meaning, because neither case occurs
- * in it. It cannot contain the message type `solana`, and it can omit the chain of an asset only for Bitcoin.
+ * Neither case can occur in a policy from before ecdsa-mpc supported Solana, so such a policy keeps its
+ * meaning.
  */
 export function withSolanaChain<T extends ChainFields>(
   fields: T,
@@ -46,9 +46,9 @@ const SOLANA_COIN = { chain: SOLANA, symbol: 'SOL' };
 const BITCOINS = ['BTC', 'tBTC'].map((symbol) => ({ chain: undefined, symbol }));
 
 /**
- * Whether a Solana transaction only advances a durable nonce, and pays nobody. A signed payment that uses a
- * durable nonce stays valid until that nonce advances. Advancing the nonce therefore cancels the payment,
- * whatever its asset and recipient.
+ * Whether a Solana transaction only advances a durable nonce, and pays nobody. A durable nonce is an on-chain
+ * value that keeps a signed payment valid until the value changes. Advancing the nonce therefore cancels the
+ * payment, whatever its asset and recipient.
  */
 export const isCancellation = ({ facts, riskFlags }: RequestPart): boolean =>
   riskFlags.includes('durable-nonces') && facts.to?.length === 0;

@@ -40,8 +40,8 @@ export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''
  * Runs `body`, and passes it two functions:
  *
  * - `emit` prints an event of the party `self`. Human-readable output goes to `textStream`.
- * - `nameKeys` accepts a function that looks up the name of a key. After that call, the brief output shows
- *   key names instead of key ids.
+ * - `nameKeys` registers a lookup from key id to key name. The output then shows the names, except with
+ *   `--verbose` or `--json`.
  *
  * If `body` fails, `asParty` emits an `error` event and rethrows.
  */
@@ -85,9 +85,8 @@ export function partyOptions(
 const require = createRequire(import.meta.url);
 
 /**
- * Loads the logging library. A daemon calls this at start-up, instead of loading the library for its first
- * log message. Otherwise a daemon that has run out of file descriptors could not load the library to report
- * that problem.
+ * Loads the logging library. A daemon calls this at start-up. If it waited for the first log message, it
+ * might have run out of file descriptors by then, and could not report that.
  */
 export const loadPino = (): typeof import('pino') => require('pino');
 

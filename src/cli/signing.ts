@@ -15,9 +15,8 @@ import { type MessageOptions, messagesOf } from './messages.js';
 import type { FindKey } from './party-keys.js';
 
 /**
- * The formats that show a signature alone, without its message. Each format has a function that encodes the
- * signature in hex. That function returns undefined for a format that the signature scheme lacks, such as
- * `der` for Ed25519.
+ * The formats that show a signature without its message. Each function returns the signature in hex, or
+ * undefined if the format does not apply: for example, Ed25519 has no `der`.
  */
 const ENCODINGS = {
   der: ({ der }) => der,

@@ -13,9 +13,8 @@ export const STATE_NAMES: readonly string[] = REQUEST_STATES;
 /**
  * Adds the `--state` filter to `command`. Returns a function that gives the request state to filter by.
  *
- * The root command has its own `--state`, and parses the command line first. So it would take `--state
- * failed` as a folder. This function adds a hook that corrects the mistake before `command` runs. The hook
- * separates request states from folders, and leaves only the folder in the root command's options.
+ * The root command (`program`) parses the command line first, and takes `--state failed` as a folder. A hook
+ * corrects this before `command` runs.
  */
 export function stateFilter(
   program: Command,

@@ -1,6 +1,6 @@
 /**
- * A minimal parser and encoder for DER (X.690). It can do just enough to take a certificate, a certificate
- * request (CSR) or a revocation list (CRL) apart, and to put the signed part together with its signature.
+ * A minimal parser and encoder for DER (X.690). It does just enough to take apart a certificate, a
+ * certificate request (CSR) or a revocation list (CRL), and to attach a signature to one.
  */
 import { concatBytes } from './bytes.js';
 

@@ -49,8 +49,8 @@ import { openSession, type SessionContext } from './session.js';
 import { isPending, usableOf } from './sharings.js';
 
 /**
- * The state of one operation. A loaded pairwise setup, or any other object with loaded secrets, must not keep
- * a reference to this state. Other operations may still use that object after this operation has ended.
+ * The state of one operation. Objects with loaded secrets, such as a pairwise setup, can outlive the
+ * operation. So they must not keep a reference to this state.
  */
 export interface OperationContext {
   readonly session: SessionContext;
@@ -81,8 +81,8 @@ export interface KeyUse {
 }
 
 /**
- * A pairwise setup that stays loaded between operations. Values can be precomputed for a setup, but they
- * exist only in memory, and would be lost if the setup were unloaded.
+ * A pairwise setup that stays loaded between operations. Its precomputed values exist only in memory, so
+ * unloading it would lose them.
  */
 export interface PrecomputingSetup extends Disposable {
   /** Whether the pairwise setup is still stored. */
@@ -141,10 +141,9 @@ export class KeyRing {
   }
 
   /**
-   * After a recovery, a key's attributes may come from a backup manifest, which is a file that was signed
-   * with a share. This method marks such attributes as outdated if a different sharing comes into force. The
-   * share that signed the manifest is then an old one. A thief who has that old share could have forged the
-   * manifest.
+   * Marks the key's recovered attributes as outdated if another sharing comes into force. These attributes
+   * come from a backup manifest, a file that is signed with a share. That share is then an old one, and a
+   * thief who has it could have forged the manifest.
    */
   #outdateAttributes({ keyId, shid }: Sharing): void {
     const confirmedSharing = this.store.key(keyId)?.sharings.find(({ confirmed }) => confirmed);
@@ -216,8 +215,8 @@ export class KeyRing {
   }
 
   /**
-   * Stores the attributes of a recovered key, and marks them as outdated. They come from the backup manifest
-   * of a sharing in which this party has no stored share.
+   * Stores the attributes of a recovered key, and marks them as outdated. They come from a backup manifest,
+   * but this party has no share of the sharing that the manifest names.
    */
   recoverOutdatedAttributes(keyId: Uint8Array, terms: KeyAttributes): void {
     this.#storeAttributes(keyId, terms);
@@ -226,15 +225,13 @@ export class KeyRing {
   }
 
   /**
-   * Changes attributes other than the name and the message types, such as the state. Unlike
-   * `changeAttributes`, this does not advance a recovery: a recovered key still waits for its name and
-   * message types.
+   * Changes attributes such as the state, but not the name or the message types. Unlike `changeAttributes`,
+   * this does not mark the attributes of a recovered key as approved.
    */
   changeState(keyId: Uint8Array, changed: Partial<Omit<KeyAttributes, 'name' | 'kinds'>>): void {
     const { terms } = this.stored(keyId);
-    // `number` is the revision number of the attributes. Keep the old number if the attributes come from a
-    // backup manifest, and the other holders have not yet verified them. The manifest may be old. With a new
-    // number, its name and message types would look up to date.
+    // Do not raise the revision (`number`) of recovered attributes that the other holders have not verified
+    // yet. Otherwise a name and message types from an old backup would look up to date.
     const isUnverified = recoveryStateOf(this.store).stageOf(printId(keyId)) === 'unverified';
     const { number = terms.number } = isUnverified ? terms : changed;
     this.#storeAttributes(keyId, { ...terms, ...changed, number });
@@ -355,9 +352,8 @@ export class KeyRing {
       sharings: [sharing],
       rounds: confirmedSetupRounds(multiplication),
     };
-    // The session creates a setup object (`made`) and stores it. Do not return `made`, but the instance from
-    // `#setups`. All operations must use the same instance, and another operation may already have loaded the
-    // stored setup.
+    // Do not return `made`, but load the setup through `#setups`. All operations must use the same instance,
+    // and another operation may already have loaded one.
     using share = this.store.loadShare(keyId, shid);
     using made = await openSession(session, plan, (run) => confirmedSetup(run, multiplication, share, store));
     this.store.eraseSupersededSetups(keyId, shid, made.sid);
@@ -369,8 +365,8 @@ export class KeyRing {
    * Runs `act`, which may confirm one of several sharings of a key. Throws `USAGE` if another call for the
    * same key is still running.
    *
-   * Otherwise two operations could confirm the sharings A and B at the same time. If they finished in a
-   * different order at alice and bob, alice could keep only A, and bob only B.
+   * Without this check, two operations could confirm the sharings A and B at the same time. If they finished
+   * in a different order at alice and bob, alice could keep only A, and bob only B.
    */
   async confirming<T>(keyId: Uint8Array, act: () => Promise<T>): Promise<T> {
     const key = printId(keyId);
@@ -438,8 +434,8 @@ export function toStore(
 }
 
 /**
- * Whether the session of {@link KeyRing.agree} among `parties` may confirm one of several sharings. It can
- * confirm a sharing only if all holders of that sharing take part.
+ * Whether {@link KeyRing.agree} might confirm a sharing while the key has several. A sharing can be confirmed
+ * only if all its holders are among `parties`.
  */
 const mayConfirmOneOf = (key: StoredKey, parties: readonly PartyName[]): boolean =>
   key.sharings.length > 1 &&

@@ -31,8 +31,8 @@ export class LoadedSetups {
 
   /**
    * Returns a reference to the stored pairwise setup `id`. The caller must dispose of the reference. All
-   * operations in the process share one instance of the setup. So if a check fails in one operation, the
-   * setup is invalid for all operations before they can send another message.
+   * operations use the same instance, so a failed check in one operation stops the others before their next
+   * message.
    */
   use(session: Pick<SessionContext, 'multiplication'>, sharing: Sharing, id: Uint8Array): PairwiseSetup {
     const key = printId(id);
@@ -70,9 +70,8 @@ export class LoadedSetups {
   }
 
   /**
-   * Erases a pairwise setup after `peer` has failed a check. From a failed check, the peer can learn
-   * something about this party's secrets in the setup, so further use would be unsafe. Throws if the setup
-   * cannot be erased.
+   * Erases a pairwise setup because `peer` has failed a check. Each failed check can tell the peer something
+   * about this party's secrets, so the setup is no longer safe. Throws if it cannot be erased.
    */
   #retire(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array, peer: PartyName): void {
     const [key, setup] = [printId(keyId), printId(id)];

@@ -1,7 +1,8 @@
 /**
- * Guesses which token a numeric argument is an amount of. The guess relies on the argument names that Uniswap
- * and other contracts commonly use. It helps approvers when the configuration defines no units for a
- * function. A guess is only displayed next to the raw number. Approval rules never see it.
+ * Guesses the token of an amount in a contract call, for example that `amountIn` is counted in `tokenIn`. The
+ * guess relies on the argument names that Uniswap and other contracts commonly use. It helps approvers when
+ * the configuration defines no units for a function. A guess is only displayed next to the raw number.
+ * Approval rules never see it.
  */
 import { grouped } from '../outflows.js';
 import type { ArgumentLeaf } from './abi.js';
@@ -9,9 +10,8 @@ import type { CallContext } from './action.js';
 import { type AssetUnit, tokenAt, tokens } from './assets.js';
 
 /**
- * Each row has a pattern for the name of an amount, and the usual names of the argument that holds the
- * amount's token address. That argument may be a list of tokens, such as `path`. Then `end` says whether to
- * take its first or its last item.
+ * Each row pairs the names of an amount argument with the usual names of its token argument. If the token
+ * argument is a list, such as `path`, `end` says whether to take its first or its last item.
  */
 const PAIRS: readonly (readonly [numbers: RegExp, tokens: readonly string[], end?: 'first' | 'last'])[] = [
   [/^amountIn(Max|Maximum)?$/, ['tokenIn', 'path'], 'first'],
@@ -34,7 +34,7 @@ export const isLikelyTime = ({ name, type }: ArgumentLeaf): boolean =>
 export const isLargest = ({ type = '', value }: ArgumentLeaf): boolean =>
   /^uint(96|\d{3})$/.test(type) && value === 2n ** BigInt(type.slice('uint'.length)) - 1n;
 
-/** Splits the path of a value into the path of the enclosing tuple and the member name. */
+/** Splits a path such as `params.amountIn` into the enclosing tuple (`params.`) and the member name. */
 function splitPath({ path, name }: ArgumentLeaf): readonly [owner: string, member: string] {
   return [path.slice(0, path.lastIndexOf('.') + 1), name.replace(/^(.*\.)?_*/, '')];
 }

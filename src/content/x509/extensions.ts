@@ -77,9 +77,8 @@ const extendedKeyUsage: ExtensionDecoder = (given) => {
   const ids = membersOf(elementOf(given.der, given.what), given.what).map((id) =>
     identifierOf(id, given.what),
   );
-  // Some verifiers treat an empty list like a missing extension, and allow every purpose. This decoder
-  // therefore reports no purposes for an empty list. `certificate.ts` gives a certificate without purposes
-  // the purpose `any`.
+  // Some verifiers allow every purpose if the list is empty. So an empty `purposes` does not mean "none":
+  // `certificate.ts` turns it into the purpose `any`.
   const text = ids.length > 0 ? JSON.stringify(ids.map(purposeWords)) : 'an empty list';
   return { ...displayOnly(given, text), purposes: ids.map(purposeName) };
 };

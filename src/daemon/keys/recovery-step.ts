@@ -3,13 +3,14 @@
  * §12). The backup may be outdated, so the key is blocked at first. Each other holder sends a *report* of
  * what it knows about the key. If the reports allow it, the key is *released*, and can sign again.
  *
- * A report cannot be verified, so one dishonest holder must at most be able to delay the recovery. This party
- * therefore believes a reported change only if it comes from a quorum of other holders, or from the holders
- * that the operator trusts (`backup recover --trust`).
+ * A report cannot be verified, and a holder may lie. So this party believes a reported change only if it
+ * comes from a quorum of other holders, or from the holders that the operator trusts (`backup recover
+ * --trust`). One liar should be able to do no more than delay the recovery.
  *
  * Other terms in this file:
  *
- * - The *attributes* of a key are its name, message types and state. Their `number` rises with each change.
+ * - The *attributes* of a key (`terms`) are its name, message types and state. Their revision, `number`,
+ *   rises with each change.
  * - A *manifest* is a file beside the backups that records the attributes. It is signed with a share.
  * - A sharing is *confirmed* if there is proof that all its holders have stored their shares.
  * - The sharing *in force* is the one that this party currently uses.
@@ -71,10 +72,9 @@ const witnessesOf = (evidence: RecoveryEvidence): PartyName[] =>
   });
 
 /**
- * Returns the step for the stage `outdated`. In that stage, the stored attributes come from a manifest that
- * was signed with a share of another sharing than the one in force. `nextStep` calls this function only after
- * other holders have reported the same attributes, so the step accepts them. But the manifest's `number` may
- * be forged, so the step caps it at the highest number that those holders report.
+ * Accepts the stored attributes in the stage `outdated`, once other holders have reported the same ones. In
+ * that stage, the manifest does not belong to the sharing in force, and its `number` may be forged. So
+ * `number` is capped at the highest one that those holders report.
  */
 function witnessedAttributes(evidence: RecoveryEvidence): RecoveryStep {
   const { terms: attributes } = evidence.key;
@@ -98,8 +98,9 @@ const holdersOf = ({ self, key }: RecoveryEvidence): PartyName[] =>
 function attributesOf({ key, reports }: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
   const { held, unverified, confirmed } = reports.get(peer) ?? {};
   const { sharing, confirmation } = inForce(key);
-  // Ignore the attributes of a peer that is recovering too, if its newest confirmed sharing is older than
-  // this party's. Such a peer knows the attributes only from a manifest that was signed with an old share.
+  // A peer that is recovering too (`unverified`) knows the attributes only from its manifest. Ignore them if
+  // the peer's confirmed sharing is older than this party's, because the manifest was then signed with an old
+  // share.
   const isOutdated = unverified && confirmation && sharing.history && (confirmed ?? -1) < sharing.epoch;
   return typeof held === 'object' && !isOutdated ? held.terms : undefined;
 }
@@ -145,9 +146,8 @@ const isAhead = ({ key, reports }: RecoveryEvidence, peer: PartyName): boolean =
   (reports.get(peer)?.confirmed ?? -1) > key.sharings.at(-1)!.sharing.epoch;
 
 /**
- * Returns the newest sharing of which this party and its trusted peers have enough shares to sign. Returns
- * undefined if there is none, or if they can already sign with the sharing in force. Also returns undefined
- * if a trusted peer is ahead (see `isAhead`).
+ * Returns the newest sharing with which this party and its trusted peers can sign. Returns undefined if there
+ * is none, if the sharing in force is already good enough, or if a trusted peer is ahead (see `isAhead`).
  */
 function commonSharing(evidence: RecoveryEvidence): Sharing | undefined {
   const { self, key, reports } = evidence;
@@ -227,9 +227,9 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
     return `${peer} reports that ${self} is not a holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
   if (isAhead(evidence, peer))
     return `${peer} reports newer shares; recover the newest backups, or run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}`;
-  // Normally only newer attributes are a conflict. But anybody could have forged an unconfirmed sharing and
-  // its manifest, including a high `number`. So with such a manifest, any different attributes are a
-  // conflict, unless the peer is recovering too.
+  // Normally a report conflicts only if its attributes are newer. But the manifest of an unconfirmed sharing
+  // may be forged, with a high `number`. In that case any difference is a conflict, unless the peer is
+  // recovering too.
   const reportTakesPrecedence =
     stage === 'unverified' && !inForce(key).confirmed && !reports.get(peer)?.unverified;
   const attributes = reportTakesPrecedence
@@ -238,8 +238,8 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
   if (attributes === undefined || textOf(attributes) === textOf(key.terms)) return undefined;
   const allowsDefaults =
     attributes.state === 'enabled' && key.terms.kinds.every((kind) => attributes.kinds.includes(kind));
-  // In the stage `single`, the key came from one backup file without a manifest, and has default attributes.
-  // There is no conflict if the peer's attributes allow everything that the defaults allow.
+  // In the stage `single`, the backup had no manifest, so the key has default attributes. They do not
+  // conflict with a report that allows at least as much.
   if (stage === 'single' && allowsDefaults) return undefined;
   return `${peer} reports other attributes (${textOf(attributes)}), and too few holders confirm them; run \`ecdsa-mpc keys terms\` at ${peer}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Tracks the requests of peers that this party is currently decoding. A command that shows requests or
- * decides on them first waits for these decodes, so that it sees the decoded messages.
+ * Tracks which of the peers' requests this party is decoding at the moment. Commands that show or decide on
+ * requests first wait for the decoding to finish, so that they see the decoded messages.
  */
 import type { Clock } from '../../core/clock.js';
 

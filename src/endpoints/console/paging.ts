@@ -29,7 +29,8 @@ export interface RequestListPage {
 }
 
 /**
- * The groups that take turns, from the outermost level to the innermost:
+ * The levels at which requests are grouped, outermost first. At each level, the groups take turns to fill the
+ * pages:
  *
  * - the parties that made the requests;
  * - within one party, its clients and its operator;

@@ -206,8 +206,8 @@ export async function checkSignature(
 }
 
 /**
- * Turns the header value `X, X` into `X`. Node.js produces such a value when a header arrives twice. If the
- * user of curl 7 supplies a date header, curl sends it twice but signs only one copy.
+ * Turns the header value `X, X` into `X`. Node.js produces such a value when a header arrives twice. curl 7
+ * sends a custom date header twice, but signs only one copy.
  */
 function withoutRepetition(value: string): string {
   const half = value.slice(0, value.length / 2 - 1);

@@ -75,9 +75,8 @@ function mechanismInfo(_application: Pkcs11Application, fields: Pkcs11FieldReade
 }
 
 /**
- * The supported functions by number. `types` is the string with which p11-kit describes the argument types:
- * for example, `u` is a `CK_ULONG` and `ay` is a byte array. Each call includes such a string, which must
- * equal `types`.
+ * The supported functions by number. `types` describes the arguments in p11-kit's notation: `u` is a
+ * `CK_ULONG`, `ay` is a byte array, and so on. Each incoming call must carry exactly this string.
  */
 const CALLS: Readonly<Record<number, readonly [name: string, types: string, act: CallHandler]>> = {
   1: ['C_Initialize', 'ayyay', initialize],

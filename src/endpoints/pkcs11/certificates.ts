@@ -11,7 +11,7 @@ import { savedPem } from '../../core/saved-pem.js';
 import { isSavedText, savedText } from '../../core/saved-text.js';
 import { displayPath, isPlainFile, listFolder, readBytes } from '../../storage/files/files.js';
 
-/** The limit for both the number of files that are read and the total number of certificates. */
+/** At most this many files are read, and at most this many certificates in total. */
 export const MAX_CERTIFICATES = 256;
 const MAX_CERTIFICATE_BYTES = 64 * 1024;
 

@@ -1,6 +1,6 @@
 /**
- * Backs up a new share. The backup is made before this party proves to its peers that it holds the share. The
- * new sharing cannot become the current one without that proof.
+ * Backs up a new share. This happens before this party proves to its peers that it holds the share, and so
+ * before the new sharing can replace the old one.
  */
 import type { KeyShare } from '../../protocol/key-share.js';
 import { backUpStored, type WrittenBackup } from '../backups/stored-backup.js';

@@ -232,11 +232,10 @@ export function writeTemporary(path: string, contents: string | Uint8Array, mode
 }
 
 /**
- * Returns the stats whose owner a new file at `path` must get, or undefined unless this process runs as root.
- * They are the stats of the file that will be replaced, or of its folder if there is no such file.
+ * When root writes a file at `path`, returns the stats that say who must own it. These are the stats of the
+ * existing file, or else of its folder. Returns undefined for other users.
  *
- * Without this, a command that is run with sudo would leave a file that belongs to root. The daemon's user
- * could not read that file.
+ * Without this, a command that is run with sudo would leave a file that the daemon's user cannot read.
  */
 function ownerFor(path: string): fs.Stats | undefined {
   if (process.getuid?.() !== 0) return undefined;

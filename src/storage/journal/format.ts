@@ -39,15 +39,15 @@ const LIST_HEAD_BYTES = 12;
 /** The size of the fixed part of a change: its numbers, and the lengths of its table name and key. */
 const CHANGE_BYTES = 27;
 
-/** A change of one key: either a "put", which stores a value, or a deletion. */
+/** A change of one table entry: either a "put", which stores a value under `key`, or a deletion. */
 export interface JournalChange {
   readonly table: string;
   readonly key: string;
   /** The sequence number of this change among all changes of the journal. */
   readonly serial: number;
   /**
-   * The serial number of the put that added the key. It stays the same when the value is overwritten, so it
-   * gives the order in which the keys were added.
+   * The `serial` of the put that created the entry. Overwriting the value does not change it, so it gives the
+   * order in which the entries were created.
    */
   readonly order: number;
   /** When the value expires, in milliseconds since 1970. Infinity if it never expires. */

@@ -169,9 +169,8 @@ const badges = ({
 ];
 
 /**
- * Returns the key's addresses that are worth showing. An address is shown if the key may sign messages for
- * that address's blockchain. A raw digest can be for any blockchain, so all addresses are shown for a key
- * that signs raw digests.
+ * Returns the key's addresses on the blockchains for which it may sign. A key that signs raw digests can sign
+ * for any blockchain, so all its addresses are returned.
  */
 const relevantAddresses = ({ addresses, kinds }: ShownKey): [string, string][] =>
   Object.entries(addresses).filter(([chain]) =>
