@@ -18,13 +18,14 @@ export { gateRecords as gateRecordsSchema } from '../storage/audit/fields.js';
 export const gateDigest = (id: string): Uint8Array => hash('gate record', [id]);
 
 /**
- * Whether a majority of the parties, including the initiator `from`, has committed to the request. A gate
- * record counts only if it was signed with the party's current certificate.
+ * Whether a majority of the parties, including the initiator `from`, has committed to the request. A party
+ * counts in either of these cases:
  *
- * A valid gate record can be missing: a party may have renewed its certificate after signing, or may run an
- * old version that makes no gate records. So a peer's direct report that the request has taken effect counts
- * like that peer's gate record. `senders` are the peers that have sent such a report. If they alone are a
- * majority, the initiator is not needed.
+ * - Its gate record is signed with its current certificate.
+ * - It is in `senders`: it has told this party directly that the request has taken effect. This covers a
+ *   party that has renewed its certificate since, or whose old version makes no gate records.
+ *
+ * If `senders` alone are a majority, the initiator is not needed.
  */
 export function isCommittedByMajority(
   { cluster, identity }: { readonly cluster: ClusterConfig; readonly identity: PartyIdentity },

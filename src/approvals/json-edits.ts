@@ -66,9 +66,9 @@ const indentUnitOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ??
 
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
 /**
- * Matches a `"name": "…"` member of an approval policy. Such a member holds a display name, or the title of a
- * rule or test. Inside an `arguments` object, however, `name` is an argument of a contract call. The first
- * alternative of the pattern consumes whole `arguments` objects, so that their members do not match.
+ * Matches a `"name": "…"` member of an approval policy: a display name, or the title of a rule or test. The
+ * first alternative of the pattern skips whole `arguments` objects, because a `name` in there is an argument
+ * of a contract call.
  */
 const NAME = new RegExp(
   String.raw`"arguments"\s*:\s*\{(?:${STRING}|[^{}"]|\{[^{}]*\})*\}|("name"[ \t\n]*:[ \t\n]*)(${STRING})`,

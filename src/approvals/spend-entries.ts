@@ -1,7 +1,7 @@
 /**
  * The entries that make up the *spend totals*, which enforce the daily limits of approval rules. An entry is
- * the amount or fee that was signed under one rule in one short time slot. The rules can change while an
- * entry still counts. This file also decides for which rules the entry counts then.
+ * the amount or fee that was signed under one rule in one short time slot. This file also decides which rule
+ * an entry counts for after the rules have changed.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -63,8 +63,8 @@ export const accountsOf = memoized(
       if (sum === 'fee') return `${chain ?? asset}${FEES}`;
       if (chain === undefined) return asset;
       const token = tokens.find((each) => each.chain === chain && each.symbol === asset);
-      // `coinOf` knows only the built-in chains here. For a chain that the policy adds, use the fixed word
-      // `coin`, so that the coin keeps its totals if the policy changes its symbol.
+      // For a chain that is not built in, use the fixed word `coin` in place of the symbol. The policy can
+      // then change the symbol without resetting the totals.
       return `${chain} ${token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'}`;
     };
     const describe = ({ name, ...conditions }: Rule): SpendAccount => ({
@@ -86,8 +86,8 @@ export function accountOf(policy: ApprovalPolicy, rule: string, sum: TotalName):
 }
 
 /**
- * Whether the rule that created `entry` is still in the policy, with the same name, with the same asset and
- * with a daily limit.
+ * Whether the rule that created `entry` is still in the policy. The rule must still have the same name and
+ * asset, and a daily limit.
  */
 function hasRule(entry: SpendEntry, policy: ApprovalPolicy): boolean {
   const accounts = accountsOf(policy, totalNameOf(entry));
@@ -96,9 +96,9 @@ function hasRule(entry: SpendEntry, policy: ApprovalPolicy): boolean {
   if (entry.asset === undefined) return true;
   if (sameNameAccount.asset !== entry.asset) return false;
   const isSame = ({ conditions }: SpendAccount): boolean => conditions === entry.conditions;
-  // If the rule with this name has other conditions than the entry, it was normally just edited, and keeps
-  // its entries. But if another rule has the entry's conditions, that other rule is the original one,
-  // renamed. The rule with this name is then a different rule.
+  // Suppose that the entry was made under the rule "daily", and that "daily" has other conditions today.
+  // Normally the rule was just edited, and keeps its entries. But if another rule has the old conditions, the
+  // original was renamed, and today's "daily" is a different rule.
   return isSame(sameNameAccount) || ![...accounts.values()].some(isSame);
 }
 

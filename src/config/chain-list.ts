@@ -13,11 +13,9 @@ import { symbolSchema } from './token-list.js';
 
 /**
  * The schema for the name of a chain or contract. Brackets in the name must come in pairs. Approvers see the
- * name without quotes, so after an unmatched bracket they could mistake the rest of the name for text from
- * ecdsa-mpc.
+ * name without quotes, so an unmatched bracket could make part of the name look like text from ecdsa-mpc.
  *
- * Names that consist only of ASCII are exempt from the bracket check. An approval policy that is already in
- * force may have such a name with an unmatched bracket, and must still load.
+ * Pure ASCII names skip the bracket check, so that existing approval policies with such names still load.
  */
 export const nameSchema = z
   .string()

@@ -46,8 +46,7 @@ export const NETWORKS: Readonly<Record<NetworkName, BitcoinNetwork>> = {
 };
 
 /**
- * Returns the parameters of the Bitcoin network that an object, such as a key, names in its `network` field.
- * Defaults to the main network.
+ * Returns the parameters of the Bitcoin network that the `network` field names. Defaults to the main network.
  */
 export const networkOf = ({
   network = MAIN_NETWORK,

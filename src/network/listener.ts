@@ -1,9 +1,8 @@
 /**
  * Accepts the TLS connections that peers open to this party's port.
  *
- * Until a connection is authenticated, {@link UnauthenticatedConnections} may drop it, because it has taken
- * too long or because there are too many. That rarely affects a real party, whose connection is authenticated
- * within milliseconds.
+ * {@link UnauthenticatedConnections} drops connections that take too long to authenticate, and limits how
+ * many may wait. That rarely affects a real party, which authenticates within milliseconds.
  */
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';

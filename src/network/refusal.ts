@@ -1,9 +1,9 @@
 /** The reasons for refusing a connection. Both sides show the reason to their users. */
 
 /**
- * Returns the text for each refusal. Only the refusal's code, such as `expired`, is sent to the peer, and
- * each side looks up the text itself. `certificate` is the phrase for the refused certificate: "its
- * certificate" at the side that refuses, and "this party's certificate" at the side that is refused.
+ * Returns the text for each refusal. Only a code such as `expired` is sent to the peer, and each side looks
+ * up the text itself. The parameter `certificate` lets the two sides word it differently: "its certificate
+ * has expired", or "this party's certificate has expired".
  */
 const textsOf = (certificate: string) =>
   ({

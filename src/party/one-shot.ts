@@ -32,9 +32,9 @@ export interface OneShotOptions extends PartyOptions {
 }
 
 /**
- * The name of the protocol session of every one-shot command. Parties find each other by this name. Because
- * it is always the same, parties that run different commands by mistake still meet, and notice the mismatch
- * at once. One name is enough, because each process runs only one command.
+ * The session name by which the parties of a one-shot command find each other. All commands use the same
+ * name. So parties that run different commands by mistake still meet, and notice the mismatch at once. One
+ * name is enough, because each process runs only one command.
  */
 export const ONE_SHOT = 'command';
 

@@ -36,9 +36,8 @@ export interface DescribeDurableOptions {
 }
 
 /**
- * Returns a handler for `catch` that throws the error again. If `id` is given, the handler turns a storage
- * failure into `UNDECIDED` (outcome unknown). Despite the failure, the request `id` may have reached the
- * disk, and may continue after a restart.
+ * Returns a `catch` handler that rethrows the error. If `id` is given, a storage failure becomes `UNDECIDED`
+ * (outcome unknown): the request `id` may still have reached the disk, and may continue after a restart.
  */
 export const rethrowAsUndecided =
   (id: string | undefined) =>
@@ -104,9 +103,8 @@ function resultForCaller(
 /**
  * Returns the error that ended a request, in the form that the caller may see.
  *
- * The error's hint normally advises a new idempotency key if the request had one. Set
- * `choosesIdempotencyKeys` to false to omit that advice. Ethereum JSON-RPC clients cannot follow it, because
- * the daemon chooses their idempotency keys.
+ * If the request had an idempotency key, the hint normally advises a new one. Pass false for
+ * `choosesIdempotencyKeys` if the caller cannot choose one, as in Ethereum JSON-RPC.
  */
 function errorForCaller(
   { end, facts, state }: DurableRequest,
@@ -159,15 +157,12 @@ export async function resultOfDurable(
 }
 
 /**
- * For a call that has no idempotency key, finds the durable request of an earlier, identical call. That
- * request is returned only in these cases:
+ * Finds the durable request of an earlier, identical call. This serves calls that have no idempotency key.
+ * The earlier request is returned only in these cases:
  *
  * - It has not ended yet.
  * - It was signed recently.
- * - It was rejected recently, for example by an approver.
- *
- * A refusal by the approval rules does not count as a rejection here. The new call then gets a request of its
- * own, so that the rules are evaluated again.
+ * - It was rejected recently, but not by the approval rules. The rules are evaluated again for each new call.
  */
 export function recentDurable(
   { context, daemon }: DurableRequestParts,

@@ -11,8 +11,8 @@ export function parse<T>(schema: z.ZodType<T>, params: unknown): T {
   const field = printable(issue.path.join('.'));
   if (issue.code !== 'unrecognized_keys')
     throw invalidField(field ? `the field ${field}` : 'the call', problemOf(issue));
-  // An unknown field may mean that the caller has another version than the daemon. The other errors do not
-  // suggest that, so only this error gets the hint about versions.
+  // An unknown field may mean that the caller and the daemon have different versions, so this error gets a
+  // hint about versions.
   const what = `${field && `${field} `}has no field ${quoted(issue.keys[0] ?? '', 80)}`;
   throw notUnderstoodError(field ? what : `it ${what}`);
 }
@@ -46,8 +46,8 @@ function problemOf(issue: z.core.$ZodIssue): string {
 }
 
 /**
- * Calls zod's `safeParse`, and converts its exceptions to `USAGE`. Zod throws if a value has a `length` that
- * cannot be compared with a number, such as `{"length": {"toString": 1}}` in place of a string.
+ * Calls Zod's `safeParse`, and turns an exception into a `USAGE` error. Despite its name, `safeParse` can
+ * throw, for example if it gets `{"length": {"toString": 1}}` in place of a string.
  */
 function safeParse<T>(schema: z.ZodType<T>, params: unknown): z.ZodSafeParseResult<T> {
   try {

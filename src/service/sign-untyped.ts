@@ -1,7 +1,7 @@
 /**
- * Signs for an endpoint whose protocol has no field for the message type, such as PKCS#11. The type is
- * detected from the message. No client permissions are checked, because such an endpoint controls access only
- * through the file permissions of its socket.
+ * Signs messages that arrive without a message type, as they do over PKCS#11. The type is detected from the
+ * message. Client permissions are not checked: the file permissions of the endpoint's socket are the only
+ * access control.
  */
 
 import { isMessageTypeName, MESSAGE_TYPES, type MessageTypeName } from '../content/content.js';
@@ -58,9 +58,8 @@ const item = (kind: MessageTypeName, bytes: Uint8Array): TypedMessage => ({
 });
 
 /**
- * Returns the message together with its detected type. This function tries the decoder of each message type
- * that the key may sign. A key never has two types that accept the same message, so at most one decoder
- * succeeds. Only this party detects the type: the peers get it with the request.
+ * Returns the message with its detected type. Tries the decoder of each message type that the key may sign.
+ * At most one decoder succeeds, because a key never has two types that accept the same message.
  */
 async function itemOf({ context }: Service, key: ListedKey, signed: UntypedPayload): Promise<TypedMessage> {
   if ('digest' in signed) return item('digest', signed.digest);

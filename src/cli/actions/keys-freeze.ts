@@ -33,8 +33,8 @@ export async function freeze(key: string, options: SharedOptions, context: Comma
 /**
  * Lifts a freeze. A key can be frozen by this party's operator, by approvers, or by both.
  *
- * By default, the command lifts the operator's freeze, which takes effect at once. An approver's freeze can
- * be lifted only by a request that must be approved. The command submits such a request instead in two cases:
+ * By default, the command lifts the operator's freeze at once. Lifting an approver's freeze needs a request,
+ * which must be approved. The command submits that request in either of these cases:
  *
  * - Approvers have frozen the key, and the operator has not.
  * - --id, --detach or --idempotency-key is given.

@@ -30,12 +30,11 @@ export function transactionOf(psbt: Uint8Array): Transaction {
   const needed = withoutUnneededFields(psbt);
   let transaction: Transaction;
   try {
-    // An input spends an output of a previous transaction, and the PSBT may include that transaction. The
-    // library then checks that the previous transaction has the id that the input names, and agrees with the
-    // input's `witnessUtxo`.
+    // A PSBT may include the previous transaction that an input spends from. The library checks that this
+    // previous transaction matches the input's transaction id and `witnessUtxo`.
     //
-    // The library's check of redeem scripts and witness scripts is disabled, because ecdsa-mpc builds these
-    // scripts itself from the public keys.
+    // The library need not check redeem scripts and witness scripts, because ecdsa-mpc builds them itself
+    // from the public keys.
     transaction = Transaction.fromPSBT(needed, { unknown: 'strip', disableScriptCheck: true });
   } catch (error) {
     throw refusal(

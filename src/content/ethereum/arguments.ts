@@ -2,9 +2,8 @@
  * Converts the arguments of a contract call to the fields that approvers see, and to the values that approval
  * rules check.
  *
- * The catalog is the configured list of tokens and contracts. The catalog's entry for a function can give
- * roles to the arguments: it can say which argument is the amount or the recipient, and which unit a number
- * has.
+ * The catalog is the configured list of tokens and contracts. It can give *roles* to a function's arguments:
+ * which one is the amount, which one is the recipient, and which unit a number has.
  */
 
 import { marked } from '../marks.js';
@@ -61,8 +60,8 @@ export function argumentFields(
 }
 
 /**
- * Formats a second amount for the one-line summary of the call, such as the minimum output of a swap. The
- * amount is the first argument that has a unit in `roles.units`, and is neither a time nor a list.
+ * Formats an extra amount for the call's one-line summary, such as the minimum output of a swap. Takes the
+ * first argument in `roles.units` that is neither a time nor a list.
  */
 export function secondaryAmountText(
   { tree }: DecodedArguments,
@@ -81,8 +80,8 @@ export const secondsText = (seconds: bigint): string =>
   seconds > 0n && seconds <= LAST_TIME ? `${seconds} (${timeText(Number(seconds))})` : String(seconds);
 
 /**
- * Formats each numeric argument for which the catalog entry defines a unit. If the call has a list of
- * recipients, the text of each paid amount also names its recipient.
+ * Formats each numeric argument that has a unit in the catalog. If the call pays a list of recipients, each
+ * amount is followed by its recipient.
  */
 function textsWithUnits(
   tree: ArgumentTree,

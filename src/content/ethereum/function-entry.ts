@@ -1,7 +1,7 @@
 /**
  * Interprets a function's entry in the catalog, which is the configured list of tokens and contracts. An
- * entry declares the function. It can also give roles to the arguments: it can say which ones hold the asset,
- * the amount and the recipient.
+ * entry declares the function's name and parameters. It can also give *roles* to the arguments: which ones
+ * hold the asset, the amount and the recipient.
  */
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
@@ -112,8 +112,8 @@ export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<C
   const { asset, amount, to } = entry;
   if (amount !== undefined && asset === undefined)
     throw entryError('amount', amount, 'requires asset', 'add the asset that the amount is counted in');
-  // The amount `value` or `msg.value` means the native coin that is attached to the call, unless an argument
-  // has that name.
+  // An entry can give `value` or `msg.value` as its amount. That means the native coin sent with the call,
+  // unless the function has an argument of that name.
   const isAttached =
     amount !== undefined &&
     ['value', 'msg.value'].includes(amount) &&

@@ -42,8 +42,8 @@ export const safeInnerCall = (call: EthereumCall, operation: bigint, safe: strin
 const HEAD = 1 + 20 + 32 + 32;
 
 /**
- * Splits the argument of `multiSend` into the calls that `account` makes. Stops after {@link MAX_CALLS} + 1
- * calls. That is enough for `nested.ts` to see that the limit is exceeded, and to reject the message.
+ * Splits the argument of `multiSend` into the calls that `account` makes. Stops one call after the limit
+ * {@link MAX_CALLS}, so that `nested.ts` can see the excess and reject the message.
  */
 export function multiSendCalls(
   packed: Uint8Array,
@@ -69,9 +69,9 @@ export function multiSendCalls(
 }
 
 /**
- * Treats a call to the zero address as a call to the account itself, as MultiSend 1.5 does. Earlier versions
- * really call the zero address, where coins are lost. So if the call sends coins, their fate depends on the
- * version, and this function throws.
+ * Treats a call to the zero address as a call to the account itself, as MultiSend 1.5 does. Throws if the
+ * call sends coins: earlier versions of MultiSend would really send them to the zero address, where they are
+ * lost.
  */
 function toItself(rawCall: RawCall): RawCall {
   if (rawCall.value !== 0n)

@@ -32,9 +32,8 @@ export function selected(
 }
 
 /**
- * Returns a function that finds the matching value in `selection` for another argument value. For example, if
- * `selection` holds the recipients, the function takes the position of an amount, and returns the recipient
- * of that amount:
+ * Returns a lookup function that pairs argument values. Suppose that `selection` selects the recipients. The
+ * lookup then takes the position of an amount, and returns the recipient of that amount:
  *
  * - A single argument `to` matches every amount.
  * - `recipients[2]` matches `amounts[2]`.

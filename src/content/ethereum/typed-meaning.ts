@@ -32,7 +32,7 @@ export interface TypedDataContext {
   readonly domain: Struct;
   /** The address of the key that signs. */
   readonly signer: string;
-  /** The chain as the one-line summary for approvers names it, such as "Ethereum" or "any chain". */
+  /** The chain's name for the one-line summary that approvers see, such as "Ethereum" or "any chain". */
   readonly where: string;
   /** The generic summary, which is used if the meaning of the typed data is not known. */
   readonly plainSummary: string;
@@ -54,15 +54,12 @@ export interface TypedDataMeaning extends SummaryWithGist {
    */
   readonly facts: DecodedFields;
   /**
-   * The part of `facts` that is also visible to approval rules without the field `allow`. If this is
-   * undefined, such rules see only the values that all typed data has.
+   * An approval rule that has no `allow` list (of permitted risk flags) sees these fields in place of
+   * `facts`. If this is undefined, such a rule sees only the fields that all typed data has.
    */
   readonly basicFacts?: DecodedFields | undefined;
   readonly riskFlags?: readonly RiskFlag[] | undefined;
-  /**
-   * The calls that the message contains. `typed-data.ts` adds the `chain` and `type` of the message to each
-   * call.
-   */
+  /** The contract calls that the message contains. */
   readonly calls?: readonly InnerCall[] | undefined;
 }
 
@@ -99,7 +96,8 @@ export const addressInLine = (address: string, scene: TypedDataContext): string 
   addressInSummary(address, addressContextOf(scene));
 
 /**
- * Returns the result for a known type at an unknown contract: a warning, and no additional decoded fields.
+ * Returns the result for typed data whose type is known, but whose contract is not. The result has a warning,
+ * and no additional decoded fields.
  */
 export const unknownContractResult = (
   warning: string,

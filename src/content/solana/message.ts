@@ -62,8 +62,8 @@ export const fits = (bytes: Uint8Array): boolean =>
 /**
  * Extracts the message from a transaction whose signatures are all zeros. Returns any other input unchanged.
  *
- * A plain message cannot be mistaken for such a transaction. Its byte with the number of accounts lies where
- * a transaction has its first signature, and that number is never zero.
+ * A plain message cannot be mistaken for such a transaction. Where the zeros would be, a message has its
+ * number of accounts, which is never zero.
  */
 export function withoutEmptySignatures(bytes: Uint8Array): Uint8Array {
   const transaction = transactionIn(bytes);

@@ -2,9 +2,9 @@
  * Finds the owner of a token account. On Solana, a wallet holds each token in an "associated token account".
  * The address of that account is a hash of the owner's address and of the token's address (the mint).
  *
- * A transfer names the token account that receives the tokens, but not its owner. So this file computes the
- * token account of each possible owner, such as the addresses in the approval policy, and looks for a match.
- * In this way, the requester cannot lie about the owner.
+ * A transfer names the receiving token account, but not its owner. So this file tries possible owners, such
+ * as the addresses in the approval policy: it computes the token account of each, and looks for a match. The
+ * requester therefore cannot lie about the owner.
  */
 import { setImmediate } from 'node:timers/promises';
 import { concatBytes } from '../../core/bytes.js';

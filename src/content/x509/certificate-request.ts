@@ -41,9 +41,9 @@ const password: ExtensionDecoder = (given) =>
   );
 
 /**
- * The known attributes, apart from those that request extensions. Microsoft's attribute for name-value pairs
- * is deliberately missing, because it can request a certificate for any name. That attribute therefore counts
- * as unknown, and a CSR with an unknown attribute is a high-risk message.
+ * The known attributes, apart from `EXTENSION_REQUESTS`. An unknown attribute makes a CSR high-risk.
+ * Microsoft's attribute for name-value pairs is left unknown on purpose, because it can request a certificate
+ * for any name.
  */
 const ATTRIBUTES: ExtensionDecoders = {
   '1.2.840.113549.1.9.2': ['unstructured name', asName('unstructuredName')],
@@ -84,9 +84,9 @@ export const certificateRequest: MessageType = {
     const { extensions, statements } = decodeAttributes(asn1, attributes.content);
     const holder = holderOf(asn1, content.subject, extensions, statements);
     const { names, ca, riskFlags } = holder;
-    // The purposes say what a certificate may be used for. A CSR that names none gets an empty list, because
-    // the CA then chooses the purposes. (A certificate that names none gets the purpose `any`.) A Microsoft
-    // certificate template determines the CA's choice, so it counts as a purpose too.
+    // The purposes say what the certificate may be used for. If the CSR names none, the list stays empty, and
+    // the CA chooses them. A Microsoft certificate template tells the CA what to choose, so it counts as a
+    // purpose too.
     const purposes = new Set([
       ...holder.purposes,
       ...holder.usages,

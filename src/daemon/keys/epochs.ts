@@ -18,8 +18,7 @@ type EpochClaim = ControlBody<'epochs'>['keys'][number];
 type EpochRange = EpochClaim['held'];
 
 /**
- * Limits the claims about keys that this party does not have. Such a claim is dropped if this many claims of
- * the same peer are already stored.
+ * Once this many claims of one peer are stored, that peer's further claims about unknown keys are dropped.
  */
 const MAX_UNKNOWN = 1_000;
 
@@ -84,8 +83,8 @@ export class Epochs {
 
   /**
    * Handles a peer's `epochs` message. For each key whose epochs do not match, replies with this party's own
-   * epochs. Without a reply, the peer might never learn of the mismatch. For example, a party that has lost a
-   * key sends no claim for that key by itself.
+   * epochs. Otherwise this party could have lost a key without the peer noticing, because only keys that a
+   * party has are announced.
    */
   received(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
     const claims = this.#claims.get(peer) ?? new Map<string, EpochRange>();
@@ -151,9 +150,11 @@ export class Epochs {
   }
 
   /**
-   * Throws `DISAGREEMENT` if this party cannot sign with the key because its own share is stale. That is the
-   * case if a peer reports a newer share, and the holders whose shares still match this party's do not form a
-   * quorum.
+   * Throws `DISAGREEMENT` if this party cannot sign with the key because its own share is stale. Both of
+   * these must be true:
+   *
+   * - A peer reports a newer share.
+   * - Too few holders still have this party's epoch to form a quorum.
    */
   checkOwn(id: string): void {
     const { self, store } = this.#context;
@@ -216,9 +217,9 @@ const isInUse = (key: ListedKey): boolean => !isPending(inForce(key)) && key.ter
 function epochRangeOf(key: ListedKey | undefined): EpochRange {
   if (key === undefined) return null;
   const epochs = key.sharings.map(({ sharing }) => sharing.epoch);
-  // A recovered backup may contain a share from a refresh that later failed. The epoch of that share is
-  // higher than the epoch in use, so the other holders would wrongly look stale. To prevent that, report 0 as
-  // the oldest epoch. This is not needed if all holders are known to have stored the sharing (`confirmed`).
+  // A recovered backup may come from a refresh that later failed. Its epoch is then higher than the epoch in
+  // use, and the other holders would wrongly look stale. So report 0 as the oldest epoch, unless all holders
+  // are known to have stored the sharing (`confirmed`).
   const { confirmed, origin } = inForce(key);
   return { oldest: origin === 'backup' && !confirmed ? 0 : Math.min(...epochs), newest: Math.max(...epochs) };
 }

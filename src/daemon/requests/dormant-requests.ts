@@ -1,8 +1,9 @@
 /**
- * Tracks the dormant requests: durable requests of peers that were unfinished when this daemon last exited.
- * After the restart, this daemon knows such a request only from the audit log. The log lacks the messages to
- * be signed, so the request cannot run. It stays dormant until its initiator sends it again or reports its
- * result, or until it expires.
+ * Tracks dormant requests. A request is dormant if it is a peer's durable request that was unfinished when
+ * this daemon last exited. After the restart, only the audit log describes the request. The log lacks the
+ * messages to sign, so the request cannot run.
+ *
+ * The request stays dormant until it expires, or until its initiator resends it or reports its result.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isOperation, operationOf } from '../../party/operations/table.js';
@@ -90,6 +91,7 @@ export class DormantRequests implements Disposable {
     if (!isOperation(operation) || operationOf(operation).choice === undefined) return false;
     return quorum === undefined
       ? state === 'done'
+      // `receiver` is set if the request lets any quorum sign. `quorum` is then only a proposal.
       : receiver !== undefined || !quorum.includes(this.#context.self);
   }
 }

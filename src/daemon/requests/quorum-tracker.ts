@@ -14,19 +14,18 @@ import { holdersOf, type ValidRequest, withDecoding, withParties } from '../vali
 /** The quorum for which a party has approved a request. */
 export type ApprovalScope = readonly PartyName[] | 'any';
 
-/** The reason why a party is excluded from a request. An excluded party is not chosen for a quorum. */
+/** Why a party is excluded from a request. An excluded party (in `withheld`) is not chosen for a quorum. */
 export interface PeerExclusion {
   readonly error: MpcError;
   /**
    * What has ended the request at the excluded party:
    *
    * - `rules`: the party's rules or settings refused the request.
-   * - `others`: the request was refused for another reason, for example by the operator or an approver.
+   * - `others`: any other refusal, for example by the operator or an approver.
    * - `time`: the request expired at that party.
-   * - `end`: the request had already ended at that party for another reason.
+   * - `end`: the request had already ended there for another reason.
    *
-   * Undefined if only an attempt to execute the request has failed, and the request has not ended at that
-   * party.
+   * Undefined if the request has not ended there, and only one attempt to execute it has failed.
    */
   readonly by?: 'rules' | 'others' | 'time' | 'end' | undefined;
 }
@@ -63,12 +62,11 @@ export class QuorumTracker {
   }
 
   /**
-   * The request as it was decoded for the key's former holders. Undefined unless the holders have changed and
-   * the current proposal already names the new holders. For example, a removed holder may have refused, so
-   * that another quorum was proposed.
+   * The request with the key's former holders. Undefined unless the holders have changed and the current
+   * proposal already uses the new holders.
    *
-   * reviews.ts detects a change of holders by comparing a request with the stored key. It would find no
-   * change in the current proposal, and so the new holders would not all be asked.
+   * reviews.ts compares this copy with the stored key, and so notices the change. The current proposal would
+   * hide the change, and some new holders would not be asked.
    */
   get forFormerHolders(): ValidRequest | undefined {
     const [then, now] = [this.#decoded, this.#proposal].map(
@@ -130,8 +128,8 @@ export class QuorumTracker {
 
   exclude(peer: PartyName, withheld: PeerExclusion): void {
     this.forgetAnswer(peer);
-    // If the peer has already refused the request, keep that refusal as the reason. A refusal also aborts the
-    // running attempt. The error of that attempt is less informative, and must not replace the refusal.
+    // Do not overwrite an earlier refusal by this peer. A refusal also makes the running attempt fail, and
+    // that attempt's error says less than the refusal.
     if (this.#withheld.get(peer)?.by === undefined) this.#withheld.set(peer, withheld);
   }
 
@@ -154,8 +152,8 @@ export class QuorumTracker {
   }
 
   /**
-   * Replaces all proposals after the key's holders have changed. Throws if the request allows no quorum of
-   * the new holders.
+   * Replaces all proposals after the key's holders have changed. Throws if the new holders cannot form a
+   * quorum for this request.
    */
   proposeAnew(isUp: (peer: PartyName) => boolean): void {
     const request = this.findQuorum(isUp) ?? this.findQuorum(() => true) ?? this.#proposal;
@@ -220,10 +218,9 @@ export class QuorumTracker {
   }
 
   /**
-   * Finds a quorum of parties that satisfy `isPresent` and are not excluded. If possible, the quorum includes
-   * the party `first`. Returns the request with that quorum. Returns undefined if there are too few such
-   * parties. Also returns undefined if the requester has named a fixed quorum, because there is then no
-   * choice.
+   * Returns the request with a quorum whose parties satisfy `isPresent` and are not excluded. If possible,
+   * the quorum includes the party `first`. Returns undefined if there is no such quorum, or if the requester
+   * has fixed the quorum.
    */
   findQuorum(isPresent: (peer: PartyName) => boolean, first?: PartyName): ValidRequest | undefined {
     const { operation, content } = this.#proposal;

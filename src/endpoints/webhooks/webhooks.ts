@@ -20,8 +20,8 @@ import type { JournalTable } from '../../storage/journal/journal.js';
 import { RetrySchedule } from './backlog.js';
 
 /**
- * The maximum number of concurrent delivery attempts per client. `MAX_TOTAL_ATTEMPTS` limits the total for
- * all clients. Even when that total is reached, each client may still run one attempt.
+ * Limits on concurrent delivery attempts: for one client, and for all clients together. Each client may run
+ * one attempt even when the total limit is reached.
  */
 const MAX_ATTEMPTS_PER_CLIENT = 4;
 const MAX_TOTAL_ATTEMPTS = 64;

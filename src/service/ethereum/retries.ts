@@ -11,6 +11,7 @@
  * - *Equal* calls have the same client, account, recipient, value and data. *Identical* calls also agree in
  *   all other fields, such as gas and fees.
  * - The *attempts* of a payment are the transactions that were created for its calls.
+ * - A transaction is *open* while its signing request has not ended.
  * - A transaction is *pending* if it is signed and on its way to the chain, and its nonce is not known to be
  *   used.
  * - A transaction is *refused* if the chain's node rejected it when it was first sent. It may still be mined.
@@ -54,9 +55,9 @@ const REPEAT_RESULT_MILLIS = 15_000;
 const UNDELIVERED_MILLIS = 3_600_000;
 
 /**
- * The maximum number of transactions with similar gas and fees that are signed in a row for one payment, if
- * the node refuses each of them. The daemon has to watch every refused transaction until its nonce is used.
- * Without a limit, an application that retries forever would pile them up.
+ * Limits how often in a row one payment is signed with similar gas and fees, while the node keeps refusing
+ * it. The daemon must watch each refused transaction until its nonce is used. Without a limit, an application
+ * that retries forever would pile up such transactions.
  */
 export const MAX_REFUSALS = 8;
 
@@ -70,8 +71,8 @@ interface SendTransactionCall extends PaymentIdentity {
   /** When the call arrived, according to `Clock.millis`. */
   readonly arrived: number;
   /**
-   * Whether the call sends 0 to the account itself, which serves only to use up a nonce. All such calls are
-   * equal, even if they are meant for different nonces.
+   * Whether the call only uses up a nonce, by sending 0 from the account to itself. All such calls of an
+   * account count as equal, even if they are meant for different nonces.
    */
   readonly isCancellation: boolean;
 }
@@ -107,9 +108,11 @@ export class RetryDetector {
     const tracked = this.#store.named(name);
     if (tracked === undefined) return undefined;
     const { ended, told, nonceIs, hash } = tracked.head;
-    // If the client chose the nonce and the transaction is pending, reuse the transaction. Signing a second
-    // copy would do harm in two ways. The node would refuse the copy, although the first transaction makes
-    // the payment. And the copy could replace a cancellation that was sent in between.
+    // If the client chose the nonce and the transaction is pending, reuse the transaction. A newly signed
+    // copy could do harm:
+    //
+    // - The node would refuse the copy, so the caller would see an error although the original pays.
+    // - The copy could replace a cancellation that was sent in between.
     if (nonceIs === 'given' && isPending(tracked)) return tracked;
     if (ended === undefined) return tracked;
     // `reusesResult` says whether this call gets the earlier result:
@@ -143,9 +146,8 @@ export class RetryDetector {
     const attempts = this.#lastAttempts(call).filter((each) => !call.isCancellation || filled.includes(each));
     const late = [...filled, ...attempts].findLast((each) => this.#isLate(each));
     if (late !== undefined && isPendingOrPaid(late)) throw hashMayBeUndelivered(late);
-    // The earlier caller may have missed the hash of the transaction `late`. That transaction has not paid
-    // and is not pending, so another transaction has used its nonce. Its stored result is an error that says
-    // so, and this call gets that result.
+    // The transaction `late` has not paid and is not pending, so another transaction has used its nonce. Give
+    // this call the stored error that says so.
     if (late !== undefined) return { earlier: late };
     const newest = filled.slice(-1).filter((each) => !wasRefused(each));
     const last = [...attempts, ...newest].findLast(isUnresolved);
@@ -171,27 +173,28 @@ export class RetryDetector {
     }
     checkUnused(nonce, next);
     if (call.isCancellation || same.length > 0) return {};
-    // Check whether this payment was refused earlier with a different nonce. This call may then be a rerun,
-    // because a rerun takes whichever nonce is free at that time. Signing it could pay twice. But the call
-    // may also be a second payment, for which the earlier hash would be a wrong result. So the call gets an
-    // error.
+    // Look for a refused attempt of this payment with a different nonce. If there is one, this call is
+    // ambiguous, and gets an error:
+    //
+    // - It may be a rerun that took the next free nonce. Signing it could pay twice.
+    // - It may be a second payment. Returning the earlier hash would be wrong.
     for (const last of this.#lastAttempts(call)) {
       if (isRefusedButMayBeMined(last) && BigInt(last.head.nonce) < next)
         await this.#findNonceUser(last, node);
       if (isRefusedButMayBeMined(last)) throw mayBeMined(last, 'this call has another nonce');
       if (isOpen(last)) throw stillWaiting(last);
-      // The error that is thrown below tells the caller the hash, so the result counts as delivered. But
-      // forge repeats any call that fails, and its next call would then count as a second payment. So mark
-      // the hash as `late`, which gives further equal calls the same error.
+      // The error below contains the hash, so mark the result as delivered. Also mark it as `late`, so that
+      // further equal calls get the same error. Otherwise forge, which repeats every failed call, would pay
+      // twice.
       if (isUnresolved(last)) this.told(last, true, Number.POSITIVE_INFINITY);
       if (this.#isLate(last) && isPendingOrPaid(last)) throw hashMayBeUndelivered(last);
     }
-    // Also detect the rerun of a payment that still waits for its result. Such a rerun normally takes the
-    // same nonce, so at most one of the two transactions is mined. But in two cases it takes another nonce,
-    // and would pay twice:
+    // This call may also be the rerun of a payment that is still open. A rerun normally takes the same nonce,
+    // so only one of the two transactions can be mined. But it takes another nonce, and would pay twice, in
+    // these cases:
     //
     // - A lower nonce has become free.
-    // - Another payment also holds the nonce of the waiting payment.
+    // - The open payment shares its nonce with a different payment (`isShared`).
     const isShared = ({ head }: TrackedTransaction): boolean =>
       this.#store
         .withNonce(accountOf(head), BigInt(head.nonce))
@@ -207,14 +210,14 @@ export class RetryDetector {
   }
 
   /**
-   * Finds each nonce at which the node refused the first attempt of this payment. For each such nonce,
-   * returns the last attempt that was not refused, or the very last attempt if all were refused.
+   * Groups the payment's attempts by nonce, and keeps the groups whose first attempt was refused. From each
+   * group, returns the last attempt that was not refused. If all were refused, returns the very last one.
    */
   #lastAttempts(payment: PaymentIdentity): TrackedTransaction[] {
     const transactions = this.#store.ofPayment(payment).filter(mayPay);
     const nonces = new Set(transactions.filter(wasRefused).map(({ head }) => head.nonce));
-    // Keep only the nonces whose first attempt was refused. If the node accepted the first attempt, a later
-    // refusal only concerns an attempt to raise the fees. The payment itself is then not in doubt.
+    // If the node accepted the first attempt, the payment is not in doubt. A later refusal only means that
+    // raising the fees has failed.
     return [...nonces]
       .map((nonce) => transactions.filter(({ head }) => head.nonce === nonce))
       .filter(([first]) => wasRefused(first!))
@@ -252,10 +255,11 @@ export class RetryDetector {
   }
 
   /**
-   * Returns a refused transaction that should be sent again instead of signing the new transaction `message`.
-   * That is the case after `MAX_REFUSALS` refusals in a row. Returns undefined if there were fewer. Also
-   * returns undefined if `message` at least doubles or halves the gas or a fee of the last refused
-   * transaction.
+   * After `MAX_REFUSALS` refusals in a row, returns the last refused transaction. It should be sent again,
+   * and the new transaction `message` should not be signed.
+   *
+   * Returns undefined after fewer refusals, or if `message` changes the gas or a fee by a factor of two or
+   * more.
    */
   async refusedAlike(
     call: PaymentIdentity,
@@ -312,9 +316,8 @@ export class RetryDetector {
     if (told === undefined) this.#store.change(tracked, { told: now, late: isLate || undefined });
     else if (late && !isLate) this.#store.change(tracked, { late: undefined });
     if (!isHash) return;
-    // The hash also tells the caller the outcome of the payment's refused attempts with this nonce, so mark
-    // those as delivered too. Do not mark the attempts that the node accepted, even if this transaction has
-    // replaced them with higher fees. Their own callers may still retry.
+    // The hash also answers the refused attempts of this payment with the same nonce, so mark them as
+    // delivered too. Do not mark attempts that the node accepted, because their callers may still retry.
     for (const each of this.#store.withNonce(accountOf(tracked.head), BigInt(nonce)))
       if (
         wasRefused(each) &&
