@@ -46,8 +46,8 @@ export interface ValueComparison {
 export const exactly: ValueComparison = { allowed: (text) => [text], forms: (value) => [value] };
 /**
  * Compares addresses. If an address in a rule has a wrong checksum, it matches nothing, because it is
- * probably mistyped. A new policy with such an address is refused, but an earlier version of ecdsa-mpc may
- * have accepted the policy that is in force.
+ * probably mistyped. Such an address can only be in a policy that an earlier version of ecdsa-mpc accepted.
+ * This version refuses it in a new policy.
  */
 export const asAddress: ValueComparison = {
   allowed: (text, lists) => (isMistyped(lists, text) ? [] : [normalizedAddress(text) ?? text]),
@@ -69,9 +69,8 @@ function asNames(caseless?: RegExp): ValueComparison {
 const asName = asNames();
 const asServerName = asNames(/^[\w*.-]+$/);
 /**
- * Compares the names in a certificate whose purposes are not limited to TLS servers, such as a client
- * certificate. Domain names are case-insensitive. A name without a dot may be a user name, so it stays
- * case-sensitive.
+ * Compares the names in a certificate that is not only for TLS servers, such as a client certificate. Domain
+ * names are case-insensitive. A name without a dot may be a user name, so it stays case-sensitive.
  */
 const asCertificateName = asNames(/^[\w*-]+\.[\w*.-]+$/);
 /**

@@ -23,8 +23,8 @@ export interface PolicyItem {
   /** Returns one phrase for each property of the item. */
   readonly phrases: () => readonly string[];
   /**
-   * Returns a description of the whole item. If this function is defined, it describes an added or removed
-   * item in place of `phrases`.
+   * Describes the whole item in one text. If defined, it is used instead of `phrases` for an added or removed
+   * item.
    */
   readonly whole?: () => string;
   /** Returns the consequences of adding the item. */
@@ -112,8 +112,8 @@ function detailsOf(was: PolicyItem, item: PolicyItem): string[] {
 export type NamedSets = ReadonlyMap<string, readonly string[]>;
 
 /**
- * Yields the differences between groups or between lists, including added and removed members. `effects`
- * returns the consequences of adding a member to the named group or list.
+ * Yields the differences between the groups, or the lists, of two policies. This includes added and removed
+ * members. `effects(name)` returns the consequences of adding a member to the group or list `name`.
  */
 export function* setDifferences(
   noun: 'group' | 'list',

@@ -2,9 +2,8 @@
  * The named lists of an approval policy, such as allowlists of recipients. A list item is either a string, or
  * an address with a name.
  *
- * Approvers see the name as a label, in brackets after the address. ecdsa-mpc generates the text around the
- * label. A name must not be able to imitate that text, for example by closing the bracket or by looking like
- * an address.
+ * Approvers see that name as a label, in brackets after the address. A name must not be able to imitate the
+ * text around it, for example by closing the bracket or by looking like an address.
  */
 
 import { z } from 'zod';
@@ -80,8 +79,8 @@ function* addressesIn(lists: ListsWithNames) {
 }
 
 /**
- * Returns the label that approvers see next to each address. If some list gives the address a name, that name
- * is the label. Otherwise the label names the first list that contains the address.
+ * Returns the label that approvers see next to each address. The label is the address's name, if some list
+ * gives one. Otherwise it is "in the list X", where X is the first list with the address.
  */
 export function namesIn(lists: ListsWithNames): ReadonlyMap<string, string> {
   const names = new Map<string, string>();

@@ -55,24 +55,24 @@ const VERSION = 4;
 const SLOT_MILLIS = 10 * 60 * 1000;
 
 /**
- * An entry *lies in the future* if its slot ends more than this long after the present time. This means that
- * the clock was wrong when the entry was created, or that it is wrong at present.
+ * An entry *lies in the future* if its `until` is more than this far ahead of the current time. Then either
+ * the clock is wrong, or it was wrong when the entry was created.
  */
 const AHEAD_MILLIS = 60 * 60 * 1000;
 /** Totals are computed as of the beginning of each minute, and cached for that minute. */
 const CACHE_MILLIS = 60 * 1000;
 
 /**
- * An entry of this party's own totals. If {@link Spending.followClock} has found that the entry lies in the
- * future, `noticed` is the time of that discovery.
+ * An entry of this party's own totals. `noticed` is set only for an entry that lies in the future. It is the
+ * time at which {@link Spending.followClock} found that out.
  */
 const ownEntrySchema = entrySchema.extend({ noticed: z.int().optional() });
 type OwnSpendEntry = Readonly<z.output<typeof ownEntrySchema>>;
 
 /**
- * These two schemas describe an *addition*: what one request (`id`) has added to the totals. It is recorded
- * so that it can be removed again. An addition is either an amount in an entry, or a member in a group of
- * replacements.
+ * An *addition* is what one request (`id`) has added to the totals. It is recorded so that it can be undone.
+ * It is either an amount in an entry (this schema), or a member in a group of replacements
+ * (`membershipSchema`).
  */
 const additionSchema = entrySchema.extend({ id: z.string() });
 const membershipSchema = z.strictObject({ id: z.string(), group: z.string(), member: z.string() });
@@ -83,9 +83,8 @@ export const spendingSchema = z.strictObject({
   version: z.literal(VERSION),
   entries: z.array(ownEntrySchema),
   /**
-   * The additions of requests that had no `signing` record in the audit log yet when this file was written.
-   * After a crash, the constructor of {@link Spending} removes each such addition if its request was never
-   * signed.
+   * The additions whose requests had no `signing` record in the audit log when this file was written. If a
+   * crash then prevents the signing, the constructor of {@link Spending} undoes the addition.
    */
   unrecorded: z.array(z.union([membershipSchema, additionSchema])),
   /** The groups of replacements that may not have been synced to the journal yet. */
@@ -110,9 +109,9 @@ export interface CountedSpend {
    */
   readonly recorded: () => void;
   /**
-   * Removes the amounts from the totals again, for use when no partial signature was sent. The amounts of
-   * requests for which `isKept` returns true stay counted. If the file cannot be written, all amounts stay
-   * counted. Call this at most once.
+   * Removes the amounts from the totals again. Call this at most once, and only if no partial signature was
+   * sent. A request stays counted if `isKept` returns true for it. If the file cannot be written, all
+   * requests stay counted.
    */
   readonly takeBack: (isKept?: (id: string) => boolean) => void;
 }
@@ -131,9 +130,8 @@ interface SpendPlan extends SpendChanges {
 /**
  * Whether an entry counts at `time`. Normally it counts until a day after `until`.
  *
- * An entry with `noticed` was found to lie in the future. Either the time `until` or the time `noticed` came
- * from a wrong clock, and it is unknown which. To be safe, the entry counts for a day from `noticed`, and
- * again for a day from `until`.
+ * If the entry has `noticed`, one of the times `until` and `noticed` came from a wrong clock. Nobody knows
+ * which one. So the entry counts in two periods: for a day from `noticed`, and for a day from `until`.
  */
 const countsAt = ({ until, noticed }: OwnSpendEntry, time: number): boolean =>
   time < until + DAY_MILLIS &&
@@ -156,9 +154,9 @@ export class Spending {
   /** The amounts that are reserved by running sessions which have not reached the gate yet. */
   readonly #reserved = new Set<readonly SpendEntry[]>();
   /**
-   * These two fields are used after this party has lost its state folder, and with it the spend totals.
-   * `#inherited` holds the entries that peers have reported as a substitute. While some reports are still
-   * missing, all limits count as used up. That lasts until the time `#unknownUntil`.
+   * These two fields replace the spend totals after this party has lost its state folder. `#inherited` holds
+   * the entries that peers have reported. If some peers have not reported yet, all limits count as used up
+   * until the time `#unknownUntil`.
    */
   #inherited: readonly SpendEntry[] = [];
   #unknownUntil = 0;
@@ -166,10 +164,9 @@ export class Spending {
   /**
    * Loads the spend totals. Throws `FILE` if the file in the state folder cannot be read.
    *
-   * A crash can happen after an amount was counted, but before its request was signed. `isUnsigned` returns
-   * true for such a request: the audit log shows that it has not ended and has no `signing` record. No
-   * partial signature was sent for it, so its amount is removed from the totals. The amount is counted again
-   * if the request is signed later.
+   * A crash can happen after an amount was counted, but before its request was signed. Such an amount is
+   * removed here, and is counted again if the request is signed later. `isUnsigned` identifies these
+   * requests: in the audit log, they have neither ended nor got a `signing` record.
    */
   constructor(
     folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>,
@@ -236,8 +233,8 @@ export class Spending {
   }
 
   /**
-   * Makes the `entries` that peers have reported count in addition to this party's own entries. This is for
-   * use after the loss of the state folder. Until the time `unknownUntil`, every limit counts as used up.
+   * Counts the `entries` that peers have reported, in addition to this party's own entries. Use this after
+   * the loss of the state folder. Until the time `unknownUntil`, every limit counts as used up.
    */
   inherit(entries: readonly SpendEntry[], unknownUntil: number): void {
     this.#inherited = entries;
@@ -249,8 +246,8 @@ export class Spending {
    * Returns this party's own entries, for a peer that has lost its state folder. If there are more than
    * `maxEntries` entries, the entries of each rule are merged into one.
    *
-   * Only entries that still count at the time `agreed` are included. `agreed` is the current time, except
-   * that it ignores a jump of this party's clock that the peers have not confirmed yet.
+   * Only entries that still count at the time `agreed` are included. Normally that is the current time. If
+   * this party's clock has jumped, `agreed` ignores the jump until the peers confirm it.
    */
   recent(now: Date, maxEntries: number, agreed = now.getTime()): readonly SpendEntry[] {
     const time = now.getTime();
@@ -277,12 +274,12 @@ export class Spending {
   }
 
   /**
-   * Adds amounts to the totals, and writes them durably. Throws `FILE` if the file cannot be written; in that
-   * case the caller must not sign.
+   * Adds amounts to the totals, and syncs them to disk. Throws `FILE` if the file cannot be written. The
+   * caller must then not sign.
    *
-   * It also deletes old entries, but only those that have expired both at `now` and at `settled`. `settled`
-   * is a cautious estimate of the current time, which ignores a recent jump of the clock. Otherwise a clock
-   * that wrongly jumps ahead would delete entries that still count.
+   * Also deletes the entries that have expired both at `now` and at `settled`. `settled` is the current time
+   * without any recent jump of the clock. Otherwise a clock that wrongly jumps ahead would delete entries
+   * that still count.
    */
   count(
     policy: ApprovalPolicy,
@@ -312,12 +309,11 @@ export class Spending {
   }
 
   /**
-   * Finds the entries that lie in the future, and sets their `noticed` to `time`. They then count for a day
-   * from `time` (see {@link countsAt}). Otherwise an entry that was created with a wrong clock could use up a
-   * limit for weeks.
+   * Finds the entries that lie in the future, and sets their `noticed` to `time` (see {@link countsAt}).
+   * Otherwise an entry that was created with a wrong clock could use up a limit for weeks.
    *
-   * It also deletes an entry with `noticed` if the entry counts neither at `time` nor at `settled` (see
-   * {@link count}).
+   * Also deletes such entries once they count neither at `time` nor at `settled`. For `settled`, see
+   * {@link count}.
    */
   followClock(time: number, settled = 0): void {
     const isNewlyInFuture = ({ until, noticed }: OwnSpendEntry): boolean =>
@@ -380,8 +376,8 @@ export class Spending {
   }
 
   /**
-   * Returns by how much these amounts would raise each total. A transaction that replaces another raises a
-   * total only by as much as it exceeds the largest amount in its group.
+   * Returns by how much these amounts would raise each total. Only the largest amount in a group of
+   * replacements counts. So a payment of 5 that replaces a payment of 3 raises the total by 2.
    */
   #excessOf(policy: ApprovalPolicy, counts: readonly RequestSpendCount[], now: Date): readonly SpendEntry[] {
     const { added, removed } = this.#plan(policy, counts, now);

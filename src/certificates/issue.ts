@@ -1,7 +1,7 @@
 /**
  * Creates CA certificates, party certificates and certificate signing requests (CSRs, PKCS#10), all with
- * P-256, ECDSA and SHA-256. A certificate takes only its public key from a CSR. All other values come from
- * the code below and from the cluster file.
+ * P-256, ECDSA and SHA-256. When a certificate is issued for a CSR, only the public key is copied from the
+ * CSR. All other values come from the code below and from the cluster file.
  */
 import { createHash, createPublicKey, type KeyObject, webcrypto, type X509Certificate } from 'node:crypto';
 import type { Extension } from '@peculiar/x509';

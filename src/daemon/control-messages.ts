@@ -1,8 +1,7 @@
 /**
  * The control messages that daemons exchange outside of protocol sessions (docs/security/protocol.md §12).
- * The messages about a request only coordinate who asks for an operation, and when it begins. The security of
- * the operation does not depend on them: inside its sessions, the parties agree again on what is done, and
- * check it.
+ * Messages about a request only coordinate the parties. The security of the operation does not depend on
+ * these messages, because the parties check again inside the session that they agree on what to do.
  *
  * The comments below use these terms:
  *
@@ -72,8 +71,8 @@ export const fitsQuota = (open: RequestLoad, bytes: number): boolean =>
  * Whether a client may open another request. `own` are the client's requests, and `open` are all requests,
  * including the client's.
  *
- * A client must leave at least as much capacity free as it uses, counting the new request. So one client gets
- * at most half, and cannot use up the capacity of the others.
+ * After the new request, at least as much capacity must be free as this client uses. So one client gets at
+ * most half, and cannot lock out the other clients.
  */
 export const fitsClientQuota = (own: RequestLoad, open: RequestLoad, bytes: number): boolean =>
   own.count + 1 < MAX_OPEN - open.count && own.bytes + bytes <= MAX_OPEN_BYTES - open.bytes - bytes;
@@ -111,8 +110,8 @@ const reason = z.string().max(MAX_REASON);
 /** The number of an attempt. Each attempt for a request has a higher number than the previous one. */
 const attempt = z.int().min(1);
 /**
- * Numbers the tries of a request to reserve its key (see the message `reserve`). The answer repeats the
- * number, so a late answer to one try is not mistaken for an answer to the next.
+ * A request may send the message `reserve` several times, each time with a new `turn` number. The answer
+ * repeats the number, so that a late answer is not mistaken for the answer to a newer message.
  */
 const turn = z.int().min(1);
 
@@ -196,8 +195,8 @@ export const CONTROL_SCHEMAS = {
     at: timeField.exactOptional(),
   }),
   /**
-   * The sender knows no change that replaces the approval policy with the hash `after`. The receiver named
-   * that policy in its `greeting`.
+   * The sender knows of no change that follows the receiver's approval policy. `after` is the hash of that
+   * policy, from the receiver's `greeting`.
    */
   'no-policy-change': z.strictObject({ after: bytesField(32) }),
   /** Offers a first approval policy, which the receiver's operator may adopt. `null` withdraws the offer. */
@@ -223,8 +222,8 @@ export const CONTROL_SCHEMAS = {
     exclusive: z.boolean(),
     presignatures: z.array(bytesField(32)).max(MAX_ITEMS),
     /**
-     * Set if the session only finishes an earlier attempt for a single request. The signers then create no
-     * new partial signatures. They send again the ones that they stored during that attempt.
+     * Set if the session only finishes an earlier attempt for a single request. The signers then resend the
+     * partial signatures that they stored during that attempt, and create no new ones.
      */
     again: z.literal(true).exactOptional(),
     /**
@@ -234,9 +233,9 @@ export const CONTROL_SCHEMAS = {
     early: z.literal(true).exactOptional(),
   }),
   /**
-   * The sender has already given out its partial signature for this durable request. It will never create
-   * another one, but it can send the same one again. `presignature` identifies the attempt that produced the
-   * partial signature: it is the id of that attempt's first presignature.
+   * The sender has already given out its partial signature for this durable request. It can resend that
+   * partial signature, but will never create another. `presignature` identifies the attempt: it is the id of
+   * the first presignature that the attempt used.
    */
   given: z.strictObject({ id, presignature: bytesField(32) }),
   /**
@@ -310,8 +309,8 @@ export const CONTROL_SCHEMAS = {
       .max(MAX_EPOCHS),
   }),
   /**
-   * Asks for the proof that all parties of a sharing of this key have stored their shares. The sharing must
-   * have the epoch `above` or a higher one. The answer is the message `certificate`.
+   * Asks for the proof that all parties of a sharing have stored their shares. Any sharing of this key will
+   * do, if its epoch is at least `above`. The answer is the message `certificate`.
    */
   unconfirmed: z.strictObject({ key: keyIdField, above: epochField }),
   /**
@@ -360,8 +359,8 @@ export type ControlMessage = {
 }[ControlSubject];
 
 /**
- * Returns the schema of a `request` body for one operation. `CONTROL_SCHEMAS.request` has a union of all
- * operations instead. Encoding with that union would be slow, because some of its members contain zod codecs.
+ * Returns the schema of a `request` body for one operation. It encodes faster than `CONTROL_SCHEMAS.request`,
+ * which is a union of all operations and contains zod codecs.
  */
 const requestBody = memoized((content: z.ZodType) => z.strictObject({ content, ...requestFlags }));
 const signBody = z.strictObject({ content: sign.request, ...requestFlags });

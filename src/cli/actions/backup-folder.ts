@@ -35,9 +35,11 @@ import { isFolder, readBackup } from './backup-files.js';
 const MAX_FILES = 100_000;
 
 /**
- * The maximum number of backups that are used for one key, not counting the backups of the manifest's
- * sharing. The newest backups are chosen. A party allows 200 failed refreshes in a row, and each can leave a
- * backup. The limit is above 200, so that those backups cannot push out the backup of the current share.
+ * The maximum number of backups to use for one key. The newest ones are chosen. Backups of the sharing that
+ * the manifest names do not count towards this limit.
+ *
+ * Up to 200 refreshes in a row may fail, and each can leave a newer backup. With a lower limit, those backups
+ * could push out the backup of the current share.
  */
 const MAX_EXTRA_BACKUPS = 256;
 
@@ -160,8 +162,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     if (manifest !== undefined) manifests.set(keyId, manifest);
   }
   /**
-   * Compares `sharing` with the manifest of the same key. `sharing` may come from the file of any party.
-   * Removes the manifest from `manifests` if all of these are true:
+   * Removes the key's manifest from `manifests` if `sharing` contradicts it. `sharing` may come from the file
+   * of any party. It contradicts the manifest if all of these are true:
    *
    * - The manifest is unconfirmed.
    * - The manifest names a different sharing.
@@ -210,9 +212,9 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     for (const manifest of all) {
       const { file, sharing } = manifest;
       const hasBackup = allBackups.get(keyId)?.some(({ backup }) => isSameSharing(backup.subject, sharing));
-      // Report the authoritative manifest as damaged if its backup is missing. If no manifest is
-      // authoritative, do this for every manifest, because any of them may name the current sharing. No
-      // backup is expected if a resharing has removed the party (`hasLeft`).
+      // If the backup for the authoritative manifest is missing, list the manifest in `damaged`. If no
+      // manifest is authoritative, do so for every manifest, because any of them may name the current
+      // sharing. No backup is expected if a resharing has removed the party (`hasLeft`).
       if (!hasLeft(manifest) && !hasBackup && (authoritative ?? manifest) === manifest)
         damaged.push({ file, keyId, reason: `its backup of epoch ${sharing.epoch} is missing or damaged` });
       else if (
@@ -259,9 +261,9 @@ export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefi
 }
 
 /**
- * A sort key that prefers backups whose sharing has a `history`, the record of how the sharing was created.
- * Only sharings from version 0.1.0 lack it, and they cannot be later than a sharing that has it. Their id
- * (`shid`) also cannot be verified, so a forger may have copied it from a real sharing.
+ * A sort key that puts the sharings of version 0.1.0 last. Only they have no `history`, the record of how a
+ * sharing was created. They are older than any sharing that has a `history`. They are also easier to forge,
+ * because their id (`shid`) cannot be verified.
  */
 const hasHistory = ({ backup }: BackupFile): number => Number(backup.subject.history !== undefined);
 

@@ -147,9 +147,7 @@ function rulesText({ key, rules }: Denial): string {
   return `closest rule ${key ? `for the key ${key}, ` : ''}${texts.join('. Next rule ')}`;
 }
 
-/**
- * The parts of a refused request that `refusalError` needs. The values are those that the initiator decoded.
- */
+/** The parts of a refused request that `refusalError` needs, as the initiator has decoded them. */
 interface RefusedRequest {
   readonly from: PartyName;
   readonly facts: { readonly key?: string | undefined };
@@ -157,11 +155,11 @@ interface RefusedRequest {
 }
 
 /**
- * Returns the error that the initiator reports when `party` refuses its request. `party` may be a peer or the
- * initiator itself.
+ * Returns the error that the initiator reports when `party` refuses the initiator's request. `party` may be a
+ * peer or the initiator itself.
  *
- * A peer may claim that an approver or the approval policy rejected the request, but it gives no proof. So
- * the message attributes the claim to the peer. For example, it begins with "bob refused the request".
+ * A peer gives no proof that an approver or the approval policy has rejected the request. So the message
+ * names the peer as its source: "bob refused the request: …".
  */
 export function refusalError(party: PartyName, refusal: Refusal, request: RefusedRequest): MpcError {
   const text = legible(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
@@ -184,9 +182,8 @@ function hintOf(
       ? `ask ${refusal.person} why`
       : `talk to ${refusal.person} before you ask again`;
   if (refusal.type === 'hook') return `${ask} about its approval hook`;
-  // The peer may mean that the key was reshared without the initiator. The hint to erase the share is safe
-  // even if the peer is lying, because the command `keys forget` erases a share only after it has received
-  // proof of such a resharing.
+  // The key may have been reshared without the initiator, so suggest erasing the old share. That is safe even
+  // if the peer is lying: `keys forget` erases a share only after it has received proof of such a resharing.
   if (refusal.type === 'not-holder' && key !== undefined)
     return `if the key was reshared without ${from}, erase the old share: ecdsa-mpc keys forget ${key}; otherwise ${ask}`;
   if (refusal.type === 'check' && party === from)

@@ -5,10 +5,11 @@
  * in two ways:
  *
  * - It keeps a share from an unfinished resharing, and completes that resharing later.
- * - It delays an approved resharing that would give it a share.
+ * - It delays an approved resharing that would give it a share, and lets it run later.
  *
- * The initiator of the removal may not know of these resharings, so it asks its peers too. A peer reports
- * each key by a prefix of the key's id.
+ * Below, a party "may hold" a key if it is a holder, or could become one in these ways. The initiator of the
+ * removal may not know of all resharings, so it asks its peers too. A peer reports each key by a prefix of
+ * the key's id.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -86,9 +87,8 @@ export class Holdings {
 
   asked(from: PartyName, { id, parties }: ControlBody<'holdings'>): void {
     const held = this.#prefixesOfKeysHeldBy(parties);
-    // If the list is too long, send no answer. A truncated list would tell the asking party that the omitted
-    // keys need no resharing. Without an answer, the asking party assumes that every key which this party
-    // holds must be reshared.
+    // If the list is too long, send no answer. The asking party then reshares every key that this party
+    // holds. A truncated list would make it skip keys that need a resharing.
     if (held.length <= MAX_HOLDINGS)
       this.#context.post(from, 'holdings-answer', { id, prefixes: fromHex(held.join(''))! });
   }
@@ -103,8 +103,8 @@ export class Holdings {
   }
 
   /**
-   * Yields the id of each key for which this party has approved a resharing that has not ended yet. Includes
-   * only resharings whose new signing policy passes `isWanted`.
+   * Yields the ids of the keys with a resharing that this party has approved and that has not ended yet. Only
+   * resharings whose new signing policy passes `isWanted` count.
    */
   *#keysWithApprovedResharing(isWanted: (policy: Policy) => boolean): Generator<string> {
     const { initiator, participant } = this.#daemon;
@@ -116,9 +116,9 @@ export class Holdings {
         continue;
       const open = initiator.find(id) ?? participant.find(id);
       if (open !== undefined) yield* resharedBy(open.request.content, isWanted);
-      // By the audit log, the request has not ended, but its content is not in memory. That happens to a
-      // durable request after a restart, until its initiator reconnects. The new signing policy is then
-      // unknown, so assume that it passes `isWanted`.
+      // The request has not ended, but its content is not in memory. After a restart, that is so for a
+      // durable request until its initiator reconnects. The new signing policy is then unknown, so assume
+      // that it passes `isWanted`.
       else if (key !== undefined) yield key;
     }
   }

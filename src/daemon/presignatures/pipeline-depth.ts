@@ -19,8 +19,8 @@ export const MAX_PIPELINE_DEPTH = 4;
 const ROUND_TRIPS = 3.5;
 
 /**
- * The depth starts at 1. It rises by one for each eighth of a batch's duration that is spent waiting for the
- * network. For example, a batch that waits for a quarter of its time gives a depth of 3.
+ * The depth is 1, plus 1 for each eighth of its time that a batch waits for the network. So a batch that
+ * waits for a quarter of its time gives a depth of 3.
  */
 const NETWORK_FRACTION_PER_BATCH = 1 / 8;
 

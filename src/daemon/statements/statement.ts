@@ -40,9 +40,8 @@ export const prohibitionSchema = z.discriminatedUnion('type', [
 /**
  * A *lifting* ends the prohibitions that its author has issued for the subject, up to and including `number`.
  *
- * After a suspension is lifted, the approver must include the id of the lifting in each approval. Otherwise
- * the approval does not count. The random nonce makes that id unpredictable, so no approval from before the
- * lifting can include it.
+ * After a suspension is lifted, the approver's approvals count only if they include the id of the lifting.
+ * The random `nonce` makes that id unpredictable. So approvals from before the lifting cannot count.
  */
 export const partyLiftingSchema = z.strictObject({
   type: z.literal('lifting'),
@@ -91,9 +90,8 @@ const approvers = z.array(approverField).max(MAX_REPORTED);
 
 export const STATEMENT_SCHEMAS = {
   /**
-   * Statements that the sender has stored. Sometimes the sender sends the complete list of statements that
-   * concern the receiver, which can take several messages. `first` and `last` then mark the first and the
-   * last of those messages.
+   * Statements that the sender has stored. Sometimes the sender sends all statements that concern the
+   * receiver, in a series of messages. `first` and `last` mark the start and the end of that series.
    */
   statements: z.strictObject({
     statements: z.array(statementSchema).max(MAX_STATEMENTS),
@@ -117,8 +115,8 @@ export interface StatementRules<S> {
   /** The request, approver or key that the statement is about. */
   subject(statement: S): string;
   /**
-   * Returns a string that identifies duplicates among the deferred statements. If a peer sends several
-   * statements with the same type, `subject` and `slot`, the daemon keeps only the last one.
+   * Returns a string for detecting duplicates among the deferred statements. Two statements from one peer are
+   * duplicates if their type, `subject` and `slot` are equal. The daemon keeps only the later one.
    */
   slot(statement: S): string;
   /**

@@ -33,8 +33,8 @@ export class Freezer {
    * Freezes the key on behalf of this party's operator. If the operator has already frozen the key, the
    * freezes are just saved again, in case the earlier save failed.
    *
-   * `parties` is set if this party has lost its state folder, and learns of its operator's earlier freeze
-   * from its peers. It lists the peers that reported the freeze.
+   * `parties` is set only when a freeze is restored after the loss of the state folder. It lists the peers
+   * that reported the freeze.
    */
   freeze(key: string, now: Date, parties?: readonly PartyName[]): void {
     const freezes = freezesOf(this.#store);
@@ -65,9 +65,9 @@ export class Freezer {
   }
 
   /**
-   * Applies a freeze by an approver. The caller must already have checked the freeze. `parties` is set if
-   * this party could not verify the approver's signature, and accepts the freeze because other holders have
-   * reported it. It lists those holders.
+   * Applies a freeze by an approver. The caller must already have checked the freeze. If this party could not
+   * verify the approver's signature, it relies on the reports of other holders. `parties` then lists those
+   * holders.
    */
   take(freeze: ApproverFreeze, now: Date, parties?: readonly PartyName[]): void {
     freezesOf(this.#store).add({ freeze, since: now.toISOString() });

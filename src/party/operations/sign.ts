@@ -72,9 +72,9 @@ const request = z.strictObject({
   quorum: partiesField,
   receivers: partiesField,
   /**
+   * Who gets the signatures: `all` for every signer, or the name of one party, which must then be a signer.
    * If this field is set, `quorum` and `receivers` are only a proposal, and the initiator may later choose
-   * another quorum. The value says who gets the signatures: `all` for every signer, or the name of one party.
-   * That party must be in every quorum that is tried.
+   * another quorum.
    */
   receiver: partyField.exactOptional(),
   items: z.array(itemField).min(1).max(MAX_ITEMS),
@@ -125,8 +125,8 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
-      // Setting `receiver` allows the initiator to switch to another quorum later. Only a daemon can do that,
-      // and `isUp` is set only in a daemon. If the caller has named a quorum, that quorum is fixed.
+      // Setting `receiver` allows the initiator to switch to another quorum later. So set it only in a daemon
+      // (which provides `isUp`), and only if the caller has not named a quorum (`wanted`).
       ...(isUp !== undefined && wanted === undefined && { receiver: receiver ?? store.party }),
       ...(predecessors && { predecessors }),
       items: items.map((item) => requestItemOf(item, kindOf(item, kinds, sharing.curve.name))),
@@ -240,8 +240,8 @@ function otherKinds(kind: MessageTypeName, kinds: readonly string[], curve: stri
 }
 
 /**
- * Returns the line that describes an item: its message type, SHA-256 and length, and the path if a derived
- * key signs.
+ * Describes an item in one line: the message type, and the message's SHA-256 and length. If a derived key
+ * signs, its path follows.
  */
 const describeItem = ({ kind, path, message }: RequestItem): string =>
   [kind, toHex(messageDigest(message)), message.length, ...(path.length === 0 ? [] : [path.join('/')])].join(

@@ -12,9 +12,9 @@ export const allowsPath = (client: Client, path: Path): boolean =>
   client.path === null || isAtPath(client.path, path);
 
 /**
- * Whether the client may use every key derived from `path`. The index -1 stands for any index: the client's
- * patterns, such as `7/*`, cannot contain -1, so only a `*` matches it. Two levels below `path` are tested.
- * That is enough, because a `*` at the end of a pattern also matches all deeper levels.
+ * Whether the client may use every key derived from `path`. The test uses the impossible index -1, which only
+ * a `*` matches in a pattern such as `7/*`. It is enough to test two levels below `path`, because a `*` at
+ * the end of a pattern also matches all deeper levels.
  */
 const allowsAllBelow = (client: Client, path: Path): boolean =>
   path.length < MAX_PATH_LENGTH && allowsPath(client, [...path, -1]) && allowsPath(client, [...path, -1, -1]);
@@ -47,9 +47,9 @@ export function checkPaths(
 
 /**
  * Returns the part of a `public-key` result that the client may see. The full result contains an extended
- * public key, from which anyone can compute the public keys that are derived from the requested key.
+ * public key, which reveals the public keys of all derived keys.
  *
- * - If the client may use all those derived keys, it gets the full result.
+ * - If the client may use all derived keys, it gets the full result.
  * - If it may use the requested key but not all derived keys, it gets the result without the extended key.
  * - Otherwise this function throws `FORBIDDEN`.
  */

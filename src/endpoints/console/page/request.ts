@@ -16,8 +16,9 @@ export type RequestMessages = CommandResult<'request'>['messages'];
 function titleSegments(request: ConsoleRequest): TextSegment[] {
   const { contents, more = 0, summary, kind, isSpelt, operation } = request;
   const only = contents.length + more === 1 ? contents[0] : undefined;
-  // `inWords` replaces parts of a text, such as `And(` with `(all of `. It must not alter what the requester
-  // wrote. For the operations `sign` and `approvals` (a policy change), `only` may quote the requester.
+  // `inWords` makes the daemon's texts easier to read, for example by replacing `And(` with `(all of `. It
+  // must not alter what the requester wrote. The description of a single message (`only`) may quote the
+  // requester, in the operations `sign` and `approvals` (a policy change).
   const isWrittenByDaemon = only === undefined || (operation !== 'sign' && operation !== 'approvals');
   return headingOf(
     isWrittenByDaemon ? inWords(only ?? summary, request) : only,

@@ -40,9 +40,9 @@ const TOO_MANY_CALLS = [429, -32007];
  */
 const LIMIT_EXCEEDED = -32005;
 /**
- * The method that sends a transaction. `HttpNode` never retries it, and leaves retries to
- * `service/ethereum/outbox.ts`. That module must know about every attempt. When the node refuses a
- * transaction, an earlier attempt may still have delivered it, and the refusal is then not final.
+ * The JSON-RPC method that sends a transaction. `HttpNode` never retries it, because
+ * `service/ethereum/outbox.ts` must know about every attempt. Otherwise that module could take a refusal as
+ * final, although a hidden earlier attempt had delivered the transaction.
  */
 const SEND = 'eth_sendRawTransaction';
 const PAUSED = 'limits its calls, and has asked for a pause';
@@ -115,9 +115,9 @@ export class HttpNode implements SharedNode {
   }
 
   /**
-   * Throws if `method` sends a transaction while calls are paused because of the node's rate limit. Other
-   * calls wait for the pause to end. If a transaction waited too, it would be sent even if it was cancelled
-   * or its key was frozen during the wait.
+   * Throws if `method` sends a transaction during a pause for the node's rate limit. Other calls wait until
+   * the pause ends. A transaction must not wait: it could be cancelled, or its key frozen, and it would still
+   * be sent afterwards.
    */
   #checkSendable(method: string): void {
     if (method === SEND && this.#limit.isPaused) throw this.#nodeError(PAUSED);
