@@ -15,9 +15,9 @@ export const printLine = (line: string): void => {
 };
 
 /**
- * Prints a line that may contain untrusted text. This function breaks a long line, and begins each
- * continuation with `>`. Otherwise the terminal would break the line. The text's author could then pad the
- * text so that its end lands on a new line and looks like real output.
+ * Prints a line that may contain untrusted text. Wraps a long line, and begins each continuation with `>`. If
+ * the terminal wrapped the line instead, an attacker could pad the text so that its end starts a new line and
+ * looks like real output.
  */
 export const printFolded = (line: string, begin = ''): void => {
   const indent = /^ */.exec(line)![0];

@@ -1,10 +1,11 @@
 /** Caches values that are expensive to compute and never change, such as the schemas of messages. */
 
 /**
- * Wraps `make` in a cache. The first argument of `make` is an object, and the other arguments form a cache
- * key. The result is computed once for each combination of object and cache key, unless it is undefined. All
- * results for an object are kept until that object is garbage-collected. So use only a few different cache
- * keys with one object.
+ * Wraps `make` in a cache. `make` is called once for each combination of the object `of` and the arguments
+ * `key`. A result of undefined is not cached.
+ *
+ * The results stay in memory for as long as the object does. So use only a few different values of `key` with
+ * one object.
  */
 export function memoized<O extends object, K extends readonly (string | number)[], T>(
   make: (of: O, ...key: K) => T,

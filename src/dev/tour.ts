@@ -68,8 +68,8 @@ async function pay(
 ): Promise<string> {
   const wei = (milliEther * 10n ** 15n).toString(16).padStart(16, '0');
   const message = Buffer.from(`02f0010${nonce}843b9aca008506fc23ac0082520894${to}88${wei}80c0`, 'hex');
-  // Include charlie in the quorum. The tour ends with a look at the history and the daily limits in charlie's
-  // console, and these would miss a payment that was signed without charlie.
+  // Include charlie in the quorum. At the end of the tour, the user looks at charlie's console. Its history
+  // and daily limits would not show a payment that was signed without charlie.
   const params = {
     key: 'treasury',
     quorum: ['bob', 'charlie'],

@@ -46,8 +46,8 @@ import { startWebhooks } from './webhooks/start-webhooks.js';
 import type { Webhooks } from './webhooks/webhooks.js';
 
 /**
- * At shutdown, running operations get the time in the setting `stopTimeout` to finish. This constant is the
- * extra time that the daemon may then take to close everything.
+ * The extra time for closing everything at shutdown. It comes on top of the setting `stopTimeout`, which is
+ * the time for running operations to finish.
  */
 const CLOSING_MILLIS = 5_000;
 
@@ -116,8 +116,8 @@ export async function serve(options: ServeOptions): Promise<void> {
   });
   for (const ended of recordsForInterruptedRequests(self, audit.unfinished())) audit.append(ended);
   audit.sync();
-  // This controller aborts all remaining work. That happens when a graceful stop takes too long, or when the
-  // daemon cannot write a record to disk, such as an audit record.
+  // Aborts all remaining work if a graceful stop takes too long, or if a record, such as an audit record,
+  // cannot be written to disk.
   const end = new AbortController();
   await withParty({ ...options, connectTimeoutMillis: 0, signal: end.signal }, async (party) => {
     const server = new DaemonServer(options, { audit, journal, party, end, clock }, metrics?.Metrics);

@@ -204,8 +204,8 @@ export class SshAgent {
   }
 
   /**
-   * Returns the keys to offer. Keys that may only sign certificates, and not logins, come last. Some clients
-   * try the keys in order and give up at the first refusal.
+   * Returns the keys to offer. Keys that cannot sign logins come last, because some clients try the keys in
+   * order and give up at the first refusal.
    */
   #keys(): readonly StoredKey[] {
     const rank = ({ terms: attributes }: ListedKey): number => Number(!attributes.kinds.includes('ssh'));

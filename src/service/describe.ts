@@ -112,8 +112,7 @@ export async function describePublicKey(
 const isOf = (shid: Uint8Array, { sharing }: ListedSharing): boolean => equalBytes(sharing.shid, shid);
 
 /**
- * The fields of a key description that are cheap to get. The other fields are slower, because the key's curve
- * points must be decoded for them.
+ * The fields of a key description that are fast to compute, because they need no decoding of curve points.
  */
 export type KeyState = Pick<KeyDescription, 'keyId' | 'epoch' | 'share' | 'backedUp'>;
 
@@ -195,8 +194,8 @@ export function describeKeys(
  */
 const MAX_LISTED_MESSAGES = 3;
 /**
- * The maximum length of a message's summary, in characters. For comparison, the summary of a batch of
- * contract calls that raises every risk flag is about half this length.
+ * The maximum length of a message's summary, in characters. Even a batch of contract calls with every risk
+ * flag needs only about half of this.
  */
 export const MAX_SUMMARY = 4000;
 /**
@@ -418,16 +417,15 @@ export function describeBackupStatus(
   const { coverage, epochs } = daemon;
   const missing = coverage.missing(keys);
   const problems = daemon.backups.problems();
-  // Give no backup hint for a party that has a working backup folder but lacks the current share. That party
-  // has nothing to back up, and the status field `staleShares` says what to do.
+  // The parties that get a backup hint. Leave out a party whose backup folder works, but whose share is
+  // missing or outdated. It has nothing to back up, and `staleShares` in the status says what to do.
   const concerned = missing.flatMap(({ key, parties }) =>
     parties.filter(
       (party) => coverage.folderOf(party) !== 'ready' || !epochs.differs(party, printId(key.keyId)),
     ),
   );
-  // If this party's own backup folder is not ready, give a hint even if no backup is missing. Give none if
-  // the settings may name an outdated recovery key (`whyReplaced`), because `problems` already has a message
-  // for that case.
+  // Also add this party if its backup folder is not ready, even if no backup is missing. The exception is a
+  // possibly outdated recovery key (`whyReplaced`), which `problems` already reports.
   if (coverage.folderOf(self) !== 'ready' && daemon.backups.whyReplaced() === undefined) concerned.push(self);
   const hints = [
     ...backupHints(self, concerned, (party) => coverage.folderOf(party)),

@@ -92,8 +92,8 @@ class BatchProgress {
     if (state === 'waiting') this.#total += 1;
     if (!hasWaited) return;
     this.#finished += 1;
-    // Do not print the same failure reason twice in a row. The summary names all keys that failed for that
-    // reason.
+    // The state `left` means that the key has failed. Do not print the same reason twice in a row, because
+    // the final summary names all failed keys anyway.
     const isRepeated = state === 'left' && reason === this.#lastReason;
     this.#lastReason = reason;
     if (isRepeated) return;

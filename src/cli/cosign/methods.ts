@@ -124,9 +124,8 @@ async function sign(
 }
 
 /**
- * Returns the input as a message of a type that the key may sign. `kinds` lists the key's message types. The
- * plug-in can use `digest`, `dsse` (an attestation), `text` and `bytes`. A key may have at most one of these
- * four types, so there is never more than one candidate.
+ * Returns the input as a message of one of the key's types (`kinds`). The plug-in can use `digest`, `dsse`
+ * (an attestation), `text` and `bytes`. No key has more than one of these four types.
  */
 function messageFor(name: string, kinds: readonly string[], { digest, message }: MessageInput): Message {
   if (kinds.join() === 'digest') return { kind: 'digest', message: digest };

@@ -20,9 +20,8 @@ interface SshKeyType {
 }
 
 /**
- * Whether a field is a positive SSH integer (mpint) of at most 16,384 bits, which is the largest modulus that
- * OpenSSH accepts. The encoding must be minimal, because another encoding of the same number would give a
- * different fingerprint.
+ * Whether a field is a positive SSH integer (mpint) of at most 16,384 bits, the limit of OpenSSH. Needless
+ * leading zeros are not allowed. Otherwise one key could have several fingerprints.
  */
 const isNumber = (field: Uint8Array): boolean =>
   field.length > 0 && field.length <= 2049 && field[0]! < 0x80 && (field[0]! > 0 || (field[1] ?? 0) >= 0x80);

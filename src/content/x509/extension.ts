@@ -68,8 +68,8 @@ export const jsonOf = ({ asn1, what }: ExtensionInput, value: unknown): string =
   });
 
 /**
- * Creates a decoder for a value that grants no permission, and is only displayed. The value must have one of
- * the ASN.1 library's types, and `typeIn` returns that type.
+ * Creates a decoder for a value that grants no permission, and is only displayed. `typeIn` picks the value's
+ * type from the ASN.1 library.
  */
 export const asType =
   (typeIn: (asn1: Asn1) => new () => unknown): ExtensionDecoder =>

@@ -17,9 +17,7 @@ const identifier = (hex: string): Uint8Array => element(OBJECT_IDENTIFIER, Buffe
 export const ALGORITHM = element(SEQUENCE, identifier('2a8648ce3d040302'));
 const BASIC_RESPONSE = identifier('2b0601050507300101');
 
-/**
- * Returns up to the first four members of `der`. Returns an empty list unless `der` is exactly one SEQUENCE.
- */
+/** Returns the members of `der`, at most four. Returns an empty list unless `der` is exactly one SEQUENCE. */
 function elementsOf(der: Uint8Array): readonly DerElement[] {
   const sequence = firstElement(der);
   const elements: DerElement[] = [];

@@ -24,8 +24,8 @@ export class RefreshPreviews {
   }
 
   /**
-   * Asks the holders how they would decide. If a holder does not answer, assumes that the refresh needs
-   * approvers there.
+   * Asks the holders how they would decide. No answer counts as `wait`: the refresh needs approvers at that
+   * holder.
    */
   async of(keys: readonly Uint8Array[], holders: readonly PartyName[]): Promise<RefreshPreview> {
     const { self, post, signal } = this.#context;

@@ -8,9 +8,9 @@ import { MAX_BATCH_OPERATION_KEYS } from '../../party/operations/batch-entry.js'
 import { anyPartiesField, keyIdField } from '../../party/request-fields.js';
 
 /**
- * A `holdings-answer` identifies a key by only the first half of its id. Any party can get such an answer,
- * even for keys that it does not hold. If the answer had the whole id, that party could use the id to ask for
- * the key's public key and BIP-32 chain code.
+ * A `holdings-answer` gives only the first half of each key id. Any party can get this answer, even about
+ * keys that it does not hold. With the whole id, that party could ask for the public key and the BIP-32 chain
+ * code.
  */
 export const PREFIX_BYTES = 8;
 export const prefixOf = (keyId: string): string => keyId.slice(0, 2 * PREFIX_BYTES);
@@ -24,8 +24,8 @@ export type PreviewVerdict = z.output<typeof verdict>;
 
 export const SURVEY_SCHEMAS = {
   /**
-   * Asks the receiver which keys any of `parties` may hold. This includes keys for which an approved
-   * resharing could still give one of `parties` a share.
+   * Asks for the keys that at least one of `parties` may hold. A key also counts if an approved resharing
+   * could still give one of them a share.
    */
   holdings: z.strictObject({ id, parties: anyPartiesField }),
   /** The answer to `holdings`: the id prefixes of the keys that were found, concatenated. */

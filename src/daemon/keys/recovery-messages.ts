@@ -60,9 +60,7 @@ export const RECOVERY_SCHEMAS = {
              */
             z.strictObject({ terms: attributesSchema, shid: bytesField(32), since: dateField }),
           ]),
-          /**
-           * The ids of the sharings that the sender has, and is willing to use together with the receiver.
-           */
+          /** The ids of the sender's sharings that the sender is willing to use with the receiver. */
           sharings: z.array(bytesField(32)).max(MAX_REPORTED).exactOptional(),
           /**
            * The highest epoch for which the sender has a confirmation: the proof that all holders have stored
@@ -70,7 +68,8 @@ export const RECOVERY_SCHEMAS = {
            */
           confirmed: epochField.nullable().exactOptional(),
           /**
-           * True if the sender is itself still recovering the key, so that its attributes may be outdated.
+           * True if the sender is still recovering the key too. The attributes in `held` may then be
+           * outdated.
            */
           unverified: z.boolean().exactOptional(),
         }),

@@ -59,8 +59,8 @@ const MAX_SIGNED_BYTES = 128 * 1024;
  */
 const KEEP_ALIVE_MILLIS = 620_000;
 /**
- * How long a connection may be idle before the daemon actually drops it. Clients are told the shorter time
- * {@link KEEP_ALIVE_MILLIS}. The extra seconds let a request arrive that was sent at the last moment.
+ * How long a connection may really be idle. Clients are told the shorter time {@link KEEP_ALIVE_MILLIS}, so
+ * that a request sent at the last moment still arrives in time.
  */
 const IDLE_MILLIS = KEEP_ALIVE_MILLIS + 10_000;
 
@@ -78,10 +78,10 @@ const REPEATABLE: readonly string[] = [
 
 export interface ApiLimits {
   /**
-   * The maximum number of connections that are new, or whose last request was not authenticated. When the
-   * limit is reached, a new connection causes an older one to be closed: see `network/unauthenticated.ts`.
+   * The maximum number of connections that are new, or whose last request was not authenticated. At the
+   * limit, each new connection closes an older one (`network/unauthenticated.ts`).
    *
-   * Idle connections of authenticated clients are counted in a separate pool of the same size. So a flood of
+   * The same limit applies separately to the idle connections of authenticated clients. So a flood of
    * unauthenticated connections cannot push out those clients.
    */
   readonly unauthenticated: number;
@@ -97,10 +97,7 @@ export interface ApiLimits {
    */
   readonly count: number;
   readonly bytes: number;
-  /**
-   * The maximum number of Ethereum transactions without a result yet that one client may have for one
-   * account.
-   */
+  /** The maximum number of unfinished Ethereum transactions, per client and account. */
   readonly transactions: number;
 }
 
@@ -214,9 +211,9 @@ function appOf(
     // Identify the client before reading the body, so that unknown senders cannot fill the memory.
     const isEthereum = call.req.path.startsWith(ETHEREUM);
     const client = (isEthereum ? clientBySecret : clientOf)(headers, clients, isSecure);
-    // A request with an AWS signature counts against the client's quota only after the signature is verified.
-    // Otherwise anyone could use up the quota just by naming the client. A request that contains the client's
-    // secret counts at once, because the secret was verified above.
+    // Count a request against the client's quota only after it is authenticated. Otherwise anyone could use
+    // up the quota just by naming the client. A secret was already verified above, but an AWS signature can
+    // be verified only after the body is read.
     const isAuthenticatedBySecret = isEthereum || isBearer(headers);
     using quotaSlot = isAuthenticatedBySecret ? requestQuota.take(client.accessKeyId, 0) : undefined;
     const body = await bodyOf(
@@ -278,8 +275,8 @@ function appOf(
     const params = parseBodyParams(call);
     checkNoOptionInQuery(call);
     const guard = replays.of(session, call.get('signed'));
-    // `guard.use` rejects a replayed HTTP call. A replayed `sign` is not rejected: `guard.once` below gives
-    // it the signing request of the first call.
+    // `guard.use` rejects a replayed HTTP request. For `sign`, `guard.once` below handles a replay instead:
+    // it returns the signing request that already exists.
     if (command !== 'sign' && !REPEATABLE.includes(command)) guard.use();
     if (!isOperation(command)) return call.json(await session.run(command, params));
     const asked = withIdempotencyKey(params, call.req.header(IDEMPOTENCY_HEADER));

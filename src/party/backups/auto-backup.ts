@@ -67,9 +67,9 @@ export class AutoBackup {
   }
 
   /**
-   * Throws `FILE` unless backups can be written. Creates the default folder if it is missing. A folder that
-   * the settings name is not created: it may be missing because its disk is not mounted, and the backups
-   * would then go to the wrong disk.
+   * Throws `FILE` unless backups can be written. Creates the default folder if it is missing, but not a
+   * folder that the settings name. Such a folder may be missing because its disk is not mounted. Creating it
+   * would put the backups on the wrong disk.
    */
   prepareFolder(): void {
     if (this.#isDefault) makeFolder(this.folder);
@@ -131,9 +131,8 @@ export class AutoBackup {
     try {
       checkNotReplaced(store, this.fingerprint);
       for (const { sharing, origin, confirmed } of store.key(keyId)?.sharings.toReversed() ?? []) {
-        // Skip a share that was recovered from a backup, until all holders have confirmed that they hold its
-        // sharing. The share already has a backup. It may also turn out to be an old share that a refresh has
-        // replaced.
+        // Skip a share that was restored from a backup and is not yet confirmed by all holders. It already
+        // has a backup, and a refresh may have made it obsolete.
         if ((origin === 'backup' && !confirmed) || this.find(store, sharing)) continue;
         // Skip a share that was erased while the previous backup was being written.
         if (!store.key(keyId)?.sharings.some((each) => equalBytes(each.sharing.shid, sharing.shid))) continue;

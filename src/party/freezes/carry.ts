@@ -1,8 +1,7 @@
 /**
- * When a resharing gives a key to new holders, this file passes the approvers' freezes of the key on to them
- * (docs/security/protocol.md §9). The current holders send both the active freezes and those that were
- * lifted. They do so in a separate protocol session before the resharing, so that a new holder has the
- * freezes before it has a share.
+ * Passes the approvers' freezes of a key on to its new holders (docs/security/protocol.md §9). The current
+ * holders send both the active freezes (`standing`) and the lifted ones. This happens in a separate session
+ * before the resharing, so that a new holder has the freezes before it has a share.
  */
 import { z } from 'zod';
 import { approverFreezeSchema, freezeNameSchema, textOfName } from '../../approvals/freeze.js';
@@ -64,8 +63,8 @@ export async function carryFreezes(context: KeyContext, handover: FreezeHandover
 }
 
 /**
- * Stores the freezes that the holders sent. A freeze is accepted as active if a single holder reports it. A
- * freeze is accepted as lifted only if the holders that report it as lifted form a quorum.
+ * Stores the freezes that the holders sent. One holder's report is enough to make a freeze active. Lifting a
+ * freeze takes reports from a quorum.
  */
 function inherit(
   { keys, clock }: KeyContext,

@@ -17,8 +17,8 @@ export interface ChainNode {
 /** The node of a chain, as used by all of the daemon's Ethereum accounts on that chain. */
 export interface SharedNode extends ChainNode {
   /**
-   * Waits until the calling account may poll the node for the state of its transactions. All accounts poll
-   * under one rate limit. Use the returned node for the polling, so that the calls count against that limit.
+   * Waits for this account's turn to poll the node, because all accounts share one rate limit. Poll through
+   * the returned node, so that the calls count against that limit.
    */
   turnToPoll(): Promise<ChainNode>;
 }

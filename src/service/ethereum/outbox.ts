@@ -1,18 +1,20 @@
 /**
- * The outbox of one Ethereum account. It sends each signed transaction to the chain's node immediately, and
- * again when the transaction's nonce is the next one on the chain. It then watches the transaction until its
- * block is final, which means that the chain cannot undo that block. If the chain uses the nonce of a
- * transaction that still waits for approval, the outbox cancels that transaction's signing request.
+ * The outbox of one Ethereum account. Its tasks:
  *
- * The outbox works in rounds. Each round reads the account's transaction counts from the node, and then
- * handles each nonce separately. All state that must survive a restart is stored by `transaction-store.ts`.
+ * - It sends each signed transaction to the chain's node at once, and again when its nonce is the next one.
+ * - It watches the transaction until its block is *final*, so that the chain cannot undo that block.
+ * - It cancels the signing request of an unsigned transaction whose nonce has been used on the chain.
+ *
+ * The outbox works in rounds. Each round reads the account's next nonce from the node, and then handles each
+ * nonce separately. `transaction-store.ts` stores the state that must survive a restart.
  *
  * Terms in this file:
  *
  * - *Rivals* are transactions with the same nonce.
  * - A *speed-up* repeats an earlier transaction (the *original*) with the same nonce and higher fees.
- * - A *caller* is a JSON-RPC call that waits for the result of a transaction.
+ * - A *caller* is a JSON-RPC client that waits for the result of a transaction.
  * - A transaction is `queued` if it is signed, but the node is not known to have it.
+ * - A transaction is `offered` once it may have been sent to a node.
  */
 import { fromHex } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';
@@ -59,16 +61,14 @@ const TICKS_PER_MINUTE = 12;
 /** If there is nothing to send, the node is polled only once in this many ticks. */
 const IDLE_TICKS = 3;
 /**
- * A node can report that it has a transaction, and still never pass it on to be mined. The replica nodes of
- * rollups do that. So every `RESEND_TICKS` ticks, the outbox resends transactions even if the node has them.
- * It does so for the account's next `RESEND_NONCES` nonces.
+ * Every `RESEND_TICKS` ticks, the outbox resends the transactions with the next `RESEND_NONCES` nonces, even
+ * if the node has them. Some nodes, such as the replica nodes of rollups, can have a transaction and never
+ * pass it on to be mined.
  */
 const [RESEND_TICKS, RESEND_NONCES] = [6, 16n];
 /**
- * The number of ticks during which a new outbox is cautious. A key may have been frozen while this party was
- * down, and after a restart the peers need time to report that. So during these ticks, the outbox sends
- * nothing until enough peers have reported their freezes. They are enough if they form a quorum together with
- * this party.
+ * For this many ticks, a new outbox sends nothing unless it knows the freezes of a quorum (this party
+ * included). A key may have been frozen while this party was down, and the peers need time to report that.
  */
 const START_TICKS = 2;
 
@@ -87,7 +87,7 @@ interface ChainView {
   readonly isResendDue: boolean;
 }
 
-/** Describes the mined transaction that has used the nonce of a request which still waits for approval. */
+/** Describes a mined transaction that has taken the nonce of an unsigned transaction. */
 export interface NonceUse {
   readonly nonce: bigint;
   readonly hash: string | undefined;
@@ -123,12 +123,12 @@ export class TransactionOutbox {
   /** The nonces whose transaction was resent in the current tick. */
   readonly #resent = new Set<bigint>();
   /**
-   * The used nonces for which the chain was searched in the current minute, to find the mined transaction.
+   * The nonces that were searched for on the chain in this minute. Each is searched at most once a minute.
    */
   readonly #searched = new Set<bigint>();
   /**
-   * For each unsigned transaction whose nonce is used: the tick at which the outbox first failed to find out
-   * which transaction had used the nonce. See `#settleUnknown`.
+   * For each unsigned transaction whose nonce is used: the tick since which the outbox has waited for the
+   * receipt of the mined transaction. See `#settleUnknown`.
    */
   readonly #receiptAwaitedSince = new WeakMap<TrackedTransaction, number>();
   /** Limits concurrent receipt lookups, so that connections to the node remain free for sending. */
@@ -140,8 +140,8 @@ export class TransactionOutbox {
   #isResendDue = false;
   #waitsToPoll = false;
   /**
-   * The node to use in the next round, wrapped so that its calls count against the rate limit for polling.
-   * Set only if the timer has started that round.
+   * The node for the next round, if the timer has started that round. Calls to it count against the rate
+   * limit for polling.
    */
   #rateLimitedNode: ChainNode | undefined;
   /** The reason why the last round failed, if it did. */
@@ -265,8 +265,8 @@ export class TransactionOutbox {
     for (const nonce of new Set([latest, ...due.map(({ head }) => BigInt(head.nonce))])) {
       const rivals = rivalsAt(nonce);
       if (!rivals.some((each) => isWatched(each) || (nonce < latest && isOpen(each)))) continue;
-      // Find an unused lower nonce that `nonce` has to wait for. Also find the transaction that has that
-      // lower nonce, if there is one.
+      // `before` is an unused lower nonce that blocks `nonce`. `holder` is the transaction with that lower
+      // nonce, if there is one.
       const before = [view.pending, latest].find((each) => each < nonce);
       const holder = rivalsAt(before ?? -1n).findLast((each) => !each.head.stopped && holdsNonce(each));
       for (const each of rivals)
@@ -315,8 +315,8 @@ export class TransactionOutbox {
 
   async #outcomeOf(winner: TrackedTransaction, { status, logs }: Receipt): Promise<'mined' | 'reverted'> {
     const signed = this.#store.signedOf(winner);
-    // The signed bytes are deleted once the block is final. Without them, `hasInnerFailure` cannot be called,
-    // and a reverted transaction could wrongly become `mined`. So keep the state `reverted`.
+    // Keep the state `reverted` if the signed bytes are gone, which happens once the block is final.
+    // `hasInnerFailure` needs those bytes, so the code below could wrongly return `mined`.
     if (signed === undefined && winner.head.state === 'reverted') return 'reverted';
     const hasFailed =
       status === 0 ||
@@ -333,9 +333,9 @@ export class TransactionOutbox {
           other !== each && other.head.offered && isWatched(other) && isSamePayment(each, other, rivals),
       );
       if (isUnsigned(each)) {
-        // If `each` is a speed-up, its original has probably been mined, and the caller should get the
-        // original's hash. But a node may count a transaction before it has the receipt. So wait up to a
-        // minute for the receipt before ending the speed-up.
+        // If `each` is a speed-up, its original has probably been mined. The caller should then get the
+        // original's hash, which comes from the receipt. The node's receipt can be late, so wait up to a
+        // minute before ending the speed-up.
         const since = this.#receiptAwaitedSince.get(each) ?? this.#ticks;
         this.#receiptAwaitedSince.set(each, since);
         if (!hasOriginal || this.#ticks - since >= TICKS_PER_MINUTE)
@@ -363,10 +363,9 @@ export class TransactionOutbox {
     const undone = rivals.filter(
       (each) => isWatched(each) && !isPending(each) && !isRefusedButMayBeMined(each),
     );
-    // An earlier round found this nonce used in a block, and updated the transactions in `undone`
-    // accordingly. But the node now reports the nonce as unused. If a receipt still exists, that report came
-    // from a node that lags behind, and is ignored. Otherwise a reorganisation of the chain has undone the
-    // block, so reset the state of those transactions.
+    // `undone` is not empty if an earlier round saw this nonce used, but the node reports it as unused. If a
+    // receipt still exists, the node only lags behind, so do nothing. Otherwise the chain has undone the
+    // block (a reorganisation), so reset these transactions.
     if (undone.length > 0 && (await receiptOf(node, hashesOf(rivals))) !== undefined) return;
     for (const each of undone) {
       const { state, offered } = each.head;
@@ -377,9 +376,8 @@ export class TransactionOutbox {
     if (newest === undefined) return;
     const { offered, state, hash } = newest.head;
     if (offered) {
-      // If `isForced` is true, the transaction is resent even if the node says that it has it (see
-      // `RESEND_TICKS`). Resending needs the signed bytes, which ecdsa-mpc 0.3.0 did not store. For a
-      // transaction from that version, the outbox has to believe the node.
+      // `isForced`: resend the transaction even if the node has it (see `RESEND_TICKS`). This needs the
+      // signed bytes, which ecdsa-mpc 0.3.0 did not store.
       const isForced =
         isResendDue &&
         nonce <= pending &&
@@ -411,18 +409,16 @@ export class TransactionOutbox {
     if (isTaken) this.#markSent(tracked);
     else if (isFirst && isDefinite(error))
       this.#store.advance(tracked, 'refused', { refusal: error.message });
-    // The transaction may still be mined, so the caller must not conclude that it has failed. Give the caller
-    // only the node's error code. ethers and viem would recognise the text of the node's error, and report a
-    // definite failure.
+    // Give the caller only the node's error code, not its text. ethers and viem would recognise the text and
+    // report a definite failure, although the transaction may still be mined.
     else if (isDue)
       return this.#reportDelay(tracked, `the node answers with the error ${error.number}`, error.message);
     this.wake();
   }
 
   /**
-   * Records that the node has the transaction, if the transaction is still `queued`. While the outbox waited
-   * for the node, a client's retry may have found the transaction in a block. That later state must not be
-   * overwritten.
+   * Records that the node has the transaction. Changes only the state `queued`, because a client's retry may
+   * have found the transaction in a block in the meantime.
    */
   #markSent(tracked: TrackedTransaction): void {
     if (tracked.head.state === 'queued') this.#store.advance(tracked, 'sent');
@@ -494,7 +490,7 @@ export class TransactionOutbox {
   }
 
   /**
-   * Ends the wait of the callers of a queued transaction, with an error that tells them to repeat their call.
+   * Sends an error to the callers that wait for a queued transaction. The error tells them to try again.
    * `nodeError` appears only in the log.
    */
   #reportDelay(tracked: TrackedTransaction, why: string, nodeError?: string): void {
@@ -511,12 +507,14 @@ export class TransactionOutbox {
 }
 
 /**
- * Whether two transactions with the same nonce are the same payment. Equal content is not enough, because two
- * clients may each want to make an equal payment. If the first client's transaction gives up its nonce, the
- * daemon may assign that nonce to the second client's. So one of these must also be true:
+ * Whether two transactions with the same nonce are the same payment. They must have equal content, and one of
+ * these must be true:
  *
- * - Both transactions come from the same client.
+ * - Both come from the same client.
  * - The client of the later transaction chose the nonce itself.
+ *
+ * Equal content alone is not enough. Two clients may each want to make an equal payment, and the daemon may
+ * reassign a nonce from one client's transaction to the other's.
  */
 function isSamePayment(
   one: TrackedTransaction,

@@ -3,8 +3,8 @@
  * approval. This file builds the Merkle tree over the ids of those requests (docs/security/protocol.md §12).
  *
  * The id of the batch operation is computed from the root of the tree. The audit record of each request holds
- * a Merkle proof that the request belongs to the batch operation. The audit log therefore need not list all
- * ids, and grows only with the requests that are actually made.
+ * a Merkle proof that the request belongs to the batch operation. So the audit log does not need a list of
+ * all ids.
  */
 import { toHex } from '../../core/bytes.js';
 import { hash } from '../../core/transcript.js';

@@ -3,10 +3,12 @@
  * the files with each other, including those of different parties. Needs no passphrase, and works while the
  * daemons are running.
  *
- * A party's log may consist of several files. Each later file begins by repeating the state that is still
- * needed, such as the requests that have not ended (the "open" requests). The file "carries over" that state.
+ * Terms in this file:
  *
- * The log format has a version number, called its "format" here. record.ts lists the formats.
+ * - A request is *open* until it has ended.
+ * - A party's log may consist of several files. A later file *carries over* the open requests and the
+ *   approval policy: it repeats them in its first records.
+ * - A *format* is a version of the log format. record.ts lists the formats.
  */
 
 import type { PartyName } from '../../core/errors.js';
@@ -26,8 +28,8 @@ import { RequestTracker } from './request-tracker.js';
 export type { LogProblem, MissingRecords } from './log-comparison.js';
 
 /**
- * The number of requests that a party signed on the same authority, such as its operator's decision, or one
- * rule of the approval policy.
+ * How many signed requests were approved in the same way, for example by the operator, or by one particular
+ * rule.
  */
 export interface ApprovalCount {
   /** Who approved the requests. Unknown for a request that was carried over into a file of format 2 or 3. */
@@ -55,8 +57,8 @@ export interface LogReport {
   // these claims, so the user should compare them with what really happened.
   readonly approved: readonly ApprovalCount[];
   /**
-   * The hashes of the approval policies that took effect without proof of approval by the approvers. An
-   * example is a policy that the operator installed.
+   * The hashes of the approval policies that took effect with no proof that approvers agreed, such as a
+   * policy that the operator installed.
    */
   readonly installed: readonly string[];
   /** The number of requests in formats 1 to 3, whose ids cannot be recomputed. */
@@ -94,8 +96,8 @@ export interface VerifyLogsOptions {
   /** Creates a checker for each party's log. If omitted, approvers' decisions are not verified. */
   readonly peopleChecker?: (() => ApproverChecker) | undefined;
   /**
-   * Record hashes (hex) that the user saved earlier. Each was the hash of a log's last record at that time.
-   * If the logs do not contain one of these records, they were rewritten or truncated.
+   * Hashes (hex) of records, which the user noted earlier when each was the last record of a log. If one of
+   * these records is missing, the log was rewritten or truncated.
    */
   readonly heads?: readonly string[] | undefined;
   /**
@@ -110,8 +112,8 @@ export interface VerifyLogsOptions {
    */
   readonly visit?: (record: AuditRecord, party: PartyName, file: string) => void;
   /**
-   * If the files have fewer bytes than this in total, they are compared in memory, without planning the order
-   * of reading (see reading-plan.ts).
+   * Below this total size of the files, the verifier skips the first pass that limits its memory use
+   * (reading-plan.ts).
    */
   readonly smallBytes?: number;
 }
@@ -213,8 +215,8 @@ class LogFileVerifier {
   #firstFormat: number | undefined;
   #format = 1;
   /**
-   * Whether an approval policy is in force. Without one, no approvers are known, so no signatures can prove
-   * that a policy change was approved.
+   * Whether an approval policy is in force. Only a policy names approvers, so without one they cannot have
+   * approved a policy change.
    */
   #hasPolicy = false;
   /**
@@ -275,8 +277,8 @@ class LogFileVerifier {
   }
 
   /**
-   * Collects the data that the report and {@link follows} need from a record. Must be called before the
-   * request tracker receives that record.
+   * Collects data from a record, for the report and for {@link follows}. Call it before
+   * `#requests.take(record)`.
    */
   #note(line: number, record: AuditRecord): void {
     if (record.event === 'opened' || record.event === 'settings')
@@ -311,9 +313,8 @@ class LogFileVerifier {
       }
       case 'approval-policy': {
         const { policy, request, nonce } = record;
-        // A new policy counts as proved if approvers approved a request for it under an earlier policy. From
-        // format 4 on, the record must also have the `nonce`, which is needed to check that the request was
-        // for this policy text.
+        // A new policy counts as proved if approvers accepted a request for it under an earlier policy. From
+        // format 4 on, the record must also have the `nonce`, which links that request to this policy text.
         const isBoundToText = nonce !== undefined || this.#format < FORMAT_WITH_IDS;
         const isByOperator = this.#mayOperatorDecide && !record.approvals?.length;
         const isProved = this.#hasPolicy && request !== undefined && isBoundToText && !isByOperator;
@@ -333,9 +334,9 @@ class LogFileVerifier {
   }
 
   /**
-   * Checks that the state that this file carries over matches the end of `earlier`, the previous file.
-   * Mismatches are added to `faults`. Returns false if the check is not possible yet, because this file
-   * continues another file and `earlier` is undefined.
+   * Checks that this file carries over the state in which the previous file (`earlier`) has ended. Adds
+   * mismatches to `faults`. Returns false if the check must wait, because the previous file has not been
+   * read.
    */
   follows(earlier: LogFileVerifier | undefined): boolean {
     if (this.before !== undefined && earlier === undefined) return false;
@@ -349,8 +350,8 @@ class LogFileVerifier {
       const isSame = open?.isApproved === approved && (open.commitState === 'partial-released') === signing;
       const isSameDecider =
         JSON.stringify([by, rule, rules]) === JSON.stringify([open?.by, open?.rule, open?.rules]);
-      // Formats 2 and 3 do not carry over who approved a request, so skip that comparison for their requests.
-      // These are the requests without a nonce.
+      // Compare who approved the request only if it has a nonce. A request without one comes from format 2 or
+      // 3, which do not carry over who approved it.
       if (!isSame || (open.request.nonce !== undefined && !isSameDecider))
         this.#add(line, `takes over ${id} in a state in which no earlier file has left it`);
     }

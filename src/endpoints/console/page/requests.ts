@@ -27,14 +27,14 @@ import { count } from './words.js';
 const HISTORY_MILLIS = 1_000;
 
 /**
- * A cache of the decoded messages of open requests, by request id. The id is a hash that covers the bytes of
- * the messages, so those bytes cannot change.
+ * A cache of the decoded messages of open requests, by request id. The messages of a request never change,
+ * because its id is computed from them.
  */
 const messageCache = new Map<string, RequestMessages>();
 /**
- * For each entry of `messageCache`: the hash of the approval policy and the request's summaries at the time
- * of the fetch. If either changes, the entry is fetched again. This is needed because the same bytes can be
- * described differently under a new policy, for example with other allowlists.
+ * The `version` of each entry of `messageCache`: the hash of the approval policy, and the request's
+ * summaries. An entry is fetched again when its version changes. A new policy can change how the same message
+ * is shown, for example by giving an address a name.
  */
 const fetchedWith = new WeakMap<RequestMessages, string>();
 
@@ -158,7 +158,7 @@ function decisions(
 ): DomContent {
   if (explanation === undefined) return undefined;
   const isWanted = person === undefined || forMe.includes(id);
-  // Whether the last missing approval must be given at another console. Approving here would then not
+  // True if only one approval is missing, and it must be given at another console. Approving here would not
   // complete the request, so the button is not highlighted.
   const isLastElsewhere =
     nearest !== undefined && nearest.elsewhere.length > 0 && nearest.needed - nearest.given < 2;
