@@ -1,11 +1,14 @@
 /**
- * The table of all conditions that an approval rule can have, with one row for each. The schema of a rule and
- * the evaluation of a rule are both derived from this table. So a rule cannot have a condition that is never
- * evaluated. Each condition also needs an English description in sentences.ts.
+ * The table of all conditions that an approval rule can have, with one row for each. A rule's schema and its
+ * evaluation both come from this table, so no condition can be left unchecked. Each condition also needs an
+ * English description in sentences.ts.
  *
- * In each row, `refusals` yields the reasons why a request fails the condition. If a rule restricts a value,
- * such as the recipient, a request in which that value is unknown fails. `covers` says whether one rule's
- * value (`wide`) allows everything that another rule's value (`narrow`) allows.
+ * Each row has these functions:
+ *
+ * - `refusals` yields the reasons why a request fails the condition. An unknown value fails too: a rule that
+ *   restricts the recipient refuses a request whose recipient is unknown.
+ * - `covers` compares the condition in two rules. It says whether `wide` allows everything that `narrow`
+ *   allows.
  */
 
 import { z } from 'zod';
@@ -83,9 +86,8 @@ export const REQUEST_CONDITIONS = {
  * Makes the compiler check that every decoded field of a message has a row with the same name. The row's
  * `example` is the schema of that field in the sample requests (`tests`) of a policy.
  *
- * Three decoded fields have no row of their own. The row `days` checks `expires`, the row `statuses` checks
- * `revokedFrom`, and the row `host` checks `servers`. The `Record` at the end adds the conditions that do not
- * belong to a single decoded field.
+ * Three fields are checked by a row with another name: `expires` by `days`, `revokedFrom` by `statuses`, and
+ * `servers` by `host`. The `Record` at the end lists conditions that belong to no single field.
  */
 export type ContentConditions = {
   readonly [K in Exclude<

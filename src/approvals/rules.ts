@@ -76,9 +76,8 @@ export interface SpendCount {
   /** The rule's limit for this total in 24 hours. */
   readonly perDay: string;
   /**
-   * This field and the next are set for a transaction that another transaction can replace. `message` is the
-   * transaction's index in the request. `consumes` is its nonce or its Bitcoin inputs, which a replacement
-   * would reuse.
+   * `message` and `consumes` are set for a transaction that can be replaced. `message` is the transaction's
+   * index in the request. `consumes` is its nonce or its Bitcoin inputs, which a replacement would reuse.
    */
   readonly message?: number | undefined;
   readonly consumes?: readonly string[] | undefined;
@@ -88,7 +87,7 @@ export interface PolicyEvaluation {
   readonly decision: 'approved' | 'waiting' | 'rejected';
   /** The first of `rules`. */
   readonly rule?: string | undefined;
-  /** The rule that allows the request, or the rules that allow its calls together. */
+  /** The rule that allows the request. There are several if different rules allow different inner calls. */
   readonly rules: readonly string[];
   /** The amounts to add to the spend totals. Only rules with a daily limit have any. */
   readonly counts: readonly SpendCount[];
@@ -98,7 +97,7 @@ export interface PolicyEvaluation {
    * are never included.
    */
   readonly nearest: readonly { readonly rule: string; readonly failures: readonly ConditionFailure[] }[];
-  /** For a batch operation on many keys: the key for which the operation is not approved. */
+  /** For a batch operation that is not approved: one of the keys that prevent the approval. */
   readonly key?: string;
   /**
    * The approvers whose approvals counted for `rules`. If the request also needs a rule for policy changes
@@ -251,9 +250,9 @@ function notApproved(judged: readonly EvaluatedRule[]): PolicyEvaluation {
   const sorted = judged
     .filter(({ distance = 0 }) => Number.isFinite(distance))
     .toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
-  // List the rules with the fewest mismatches. A mismatch is a failed field that defines what the rule is
-  // about, such as `function` or `chain`. A rule with a single mismatch is listed even if another rule has
-  // none, because the requester may have had it in mind.
+  // List the rules with the fewest mismatches. A mismatch means that the rule is about something else, such
+  // as another `function` or `chain`. A rule with just one mismatch is also listed, because the requester may
+  // have had it in mind.
   const maxMismatches = Math.max(1, subjectMismatches(sorted[0]?.distance ?? 0));
   const nearest = sorted.filter(({ distance = 0 }) => subjectMismatches(distance) <= maxMismatches);
   return {
@@ -282,9 +281,9 @@ function evaluateCalls(asked: EvaluationCase, whole: readonly EvaluatedRule[]): 
       .map((rule) => [rule, evaluateApprovals(rule, asked)]),
   );
   const assigner = new CallAssigner([...people.keys()], setting);
-  // First try only the rules that already have enough approvals. If a call is left over, also try the rules
-  // that still wait for approvals. If a call is still left over (`left`), these rules cannot allow the
-  // request even with more approvals, so they refuse it.
+  // Assign each call to a rule that accepts it. First use only the rules that already have enough approvals
+  // (`now`). If a call remains, also use the rules that wait for approvals. If a call still remains (`left`),
+  // more approvals cannot help, so these rules refuse the request.
   const now = assigner.assignTo((rule) => people.get(rule)!.state === 'allows');
   const { left } =
     now.left === undefined ? now : assigner.assignTo((rule) => people.get(rule)!.state !== 'refuses');
@@ -347,9 +346,8 @@ function* refusals(rule: Rule, asked: EvaluationCase): Generator<ConditionFailur
 }
 
 /**
- * A rule without the field `allow` sees neither the inner calls nor all decoded fields of a message. If the
- * rule would match with that field, this function returns an explanation that says so. The rule's normal
- * reasons would mislead in this case.
+ * Returns an explanation if `rule` fails only because its field `allow` is missing. Without that field, a
+ * rule sees no inner calls and only some decoded fields. Its normal reasons for refusing would then mislead.
  */
 function lackOfAllow(rule: Rule, asked: EvaluationCase): RuleExplanation | undefined {
   const { messages } = asked.request;
@@ -383,10 +381,12 @@ function judgeApprovers(rule: Rule, asked: EvaluationCase): RuleEvaluation {
 }
 
 /**
- * Adjusts a rule's verdict (`own`) for a request that changes a key's name. `names` are the old or new names
- * that occur in the `key` field of some rule. Such a renaming puts the key under different rules, just as a
- * policy change can. A rule for policy changes (the operation `approvals`) must therefore allow the request
- * too. `judgeChange` evaluates one rule for policy changes.
+ * Adjusts a rule's verdict (`own`) for a request that changes a key's name. Rules select keys by name, so a
+ * new name can put the key under other rules. Like a policy change, the request therefore also needs a rule
+ * for the operation `approvals`.
+ *
+ * `names` are the key's old or new names that some rule mentions. `judgeChange` evaluates one rule for
+ * `approvals`.
  */
 export function withNames(
   own: RuleEvaluation,

@@ -20,9 +20,9 @@ export const findDaemon = async (options: SharedOptions, self: PartyName): Promi
 /**
  * Returns the control socket of the running daemon, or undefined if no daemon is running.
  *
- * The setting `control` names the socket, but the state folder also records it. So the daemon is found even
- * if the settings file was changed or damaged after the daemon started. An unreadable setting is an error
- * only if no daemon is found through the state folder.
+ * The socket's path is recorded both in the state folder and in the setting `control`. So the daemon is found
+ * even if its settings file has been changed or damaged. An unreadable setting throws only if the state
+ * folder leads to no daemon.
  */
 export async function findDaemonOf(source: SettingsSource): Promise<string | undefined> {
   const configured = async (): Promise<string | undefined> => {

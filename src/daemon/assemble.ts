@@ -83,8 +83,8 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   const { self, store, settings, peers, audit, recorder, signal, clock, random } = parts;
   let assembled: AssembledDaemon | undefined;
   store.clock = clock;
-  // The emitted events are the daemon's output, which is a log too. So they include a requester's note only
-  // if the audit log may record notes (the setting `audit.facts`).
+  // Remove the requester's note from emitted events, unless the setting `audit.facts` allows notes to be
+  // logged. These events are the daemon's output, which is also a log.
   const emit: DaemonContext['emit'] = (event) =>
     parts.emit(
       event.event === 'request' && event.note !== undefined && !assembled?.context.settings.audit?.facts
@@ -201,10 +201,9 @@ export const recordsForInterruptedRequests = (
     const others =
       commitState === 'partial-released' ? (request.receivers ?? []).filter((name) => name !== self) : [];
     const reason = 'the daemon ended before the request was done';
-    // The state `committed` means that the operation may have taken effect. If this party initiated the
-    // request, record that the outcome is unknown (`undecided`). If a peer initiated it, record `failed`
-    // below, which lets the peer send the request again and complete it. `undecided` would prevent that,
-    // because it is final.
+    // `committed` means that the operation may have taken effect. For this party's own request, record that
+    // the outcome is unknown (`undecided`). A peer's request gets `failed` below instead. `undecided` is
+    // final, so the peer could not send its request again to complete it.
     if (commitState === 'committed' && request.from === self)
       return [{ event: 'undecided', id, reason: `${reason}; the operation may still take effect` }];
     return others.length === 0

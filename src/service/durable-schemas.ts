@@ -138,8 +138,7 @@ export const DURABLE_COMMANDS = {
       after: id.optional(),
       /**
        * Whether each listed request should include the field `transaction`. The default is true for clients.
-       * For the operator's calls at the control socket, the default is false, because the SDK of version 0.3
-       * rejects unknown fields in responses from that socket.
+       * It is false at the control socket, where version 0.3 of the SDK rejects unknown fields.
        */
       transactions: z.boolean().optional(),
     }),

@@ -23,10 +23,7 @@ export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTa
   readonly waitingFor: readonly PartyName[];
   /** For a peer's request: the time when this party's approval expires. */
   readonly until: Date | undefined;
-  /**
-   * The parties that still need approvals from approvers, although other parties have already approved the
-   * request.
-   */
+  /** The parties that still wait for approvers, while other parties have already approved the request. */
   readonly approvalsWantedBy: readonly PartyName[];
   readonly commitState: CommitState;
 }

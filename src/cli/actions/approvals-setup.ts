@@ -96,8 +96,8 @@ class ApprovalsSetup {
   }
 
   /**
-   * Keeps the installed policy, which already has approvers. If the daemon does not yet decide on requests by
-   * that policy, the operator must confirm the policy first.
+   * Keeps the installed policy, which already has approvers. If the daemon does not use that policy for its
+   * decisions yet, the operator must confirm the policy first.
    */
   async #keepInstalledPolicy({ text = '' }: ApprovalPolicyReport): Promise<ApprovalPolicy> {
     const policy = parseAcceptedPolicy(text, APPROVALS_FILE);
@@ -125,8 +125,8 @@ class ApprovalsSetup {
     const file = options.file ?? (exists(defaultDraft) ? defaultDraft : undefined);
     const draft = file === undefined ? undefined : readPolicyFile(file);
     const isAuthor = names.length > 0 || options.file !== undefined || (draft?.people.size ?? 0) > 0;
-    // This draft is needed only to check the names, so create it without the reported console addresses. A
-    // bad address would make parsing fail here. The addresses are checked later, with clearer error messages.
+    // This temporary draft serves only to check the approvers' names. Leave out the console addresses,
+    // because a bad address would cause an unclear parse error here. The addresses are checked later.
     if (isAuthor)
       this.#checkNames(
         draft ?? parseAcceptedPolicy(newDraft(options, { ...report, consoles: {} }), APPROVALS_FILE),
@@ -149,9 +149,9 @@ class ApprovalsSetup {
       await this.#requireNoApprovers();
       await this.#ask('install-approvals', { text: policy.text });
     } finally {
-      // Withdraw the policy that was offered to the other parties, even after Ctrl-C. Ctrl-C has aborted the
-      // command's `AbortSignal`, so this call needs a new one. Ignore errors: if the daemon cannot be
-      // reached, the offer is gone anyway.
+      // Withdraw the policy that was offered to the other parties. Use a new signal, because Ctrl-C may have
+      // aborted the command's signal. Ignore errors: if the daemon cannot be reached, the offer is gone
+      // anyway.
       const context = { ...this.context, signal: AbortSignal.timeout(2_000) };
       if (isAuthor) await askDaemon('offer-approvals', {}, options, context).catch(() => {});
     }

@@ -32,9 +32,9 @@ export function checkSize(psbt: Uint8Array): void {
     if (key.length === 0) continue;
     const value = cursor.bytes();
     entries += 1;
-    // The first byte of `key` is the entry's type. Type 0 holds a transaction: the unsigned one in the global
-    // map, and a previous one in the map of an input. In the map of an output, type 0 holds a script. This
-    // code counts that script as a transaction too, but a script is too short to affect the limits.
+    // The first byte of `key` is the entry's type. Type 0 holds a transaction: the unsigned one, or one that
+    // an input spends. In the map of an output, type 0 holds a script instead. Counting that script as a
+    // transaction is harmless, because it is too short to affect the limits.
     if (key[0] !== 0) continue;
     parts += partsOf(value);
     otherBytes -= value.length;

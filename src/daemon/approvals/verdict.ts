@@ -29,12 +29,10 @@ export interface VerdictInputs {
   readonly spent: EvaluationInputs['spent'];
   readonly replaced?: EvaluationInputs['replaced'];
   /**
-   * A cautious version of `spent`. Both return how much of a daily limit has been used, but `spentOrReserved`
-   * also counts:
+   * Like `spent`, returns how much of a daily limit has been used. But it is more cautious, and also counts:
    *
-   * - amounts that other requests have reserved while they run;
-   * - amounts that are more than a day old by this party's clock, but not yet by the time that the peers have
-   *   confirmed.
+   * - amounts that other running requests have reserved;
+   * - amounts that are over a day old by this party's clock, if the peers have not confirmed that time yet.
    *
    * Undefined if the result would be the same as that of `spent`.
    */

@@ -80,8 +80,8 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Records that `count` signatures of this kind have started. The pool may grow up to the size `limit`,
-   * unless the limit for all pools together is reached first.
+   * Records that `count` signatures of this kind have started. This demand may enlarge the pool, up to the
+   * size `limit`. The total size of all pools is limited too.
    */
   used(kind: PresignatureTarget, count: number, limit: number): void {
     const demand = this.#ownPools.get(kindName(kind))?.demand;
@@ -94,8 +94,8 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Returns the target size of a pool: `setting` if it is defined, and otherwise the size that follows from
-   * the demand.
+   * Returns the target size of a pool. `setting` is the fixed size, if one is configured. Otherwise the size
+   * depends on the demand.
    */
   size(kind: PresignatureTarget, setting: number | undefined): number {
     return setting ?? this.#ownPools.get(kindName(kind))?.demand.size ?? MIN_POOL_SIZE;
@@ -147,9 +147,8 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Waits for running refills to put presignatures into an empty pool. Resolves as soon as the pool has a
-   * presignature. Gives up and resolves too if fewer than `count` presignatures are being created. If
-   * `signal` is aborted, rejects with its reason.
+   * Waits for running refills to fill an empty pool. Resolves when the pool has a presignature, or when the
+   * refills are creating fewer than `count` presignatures. If `signal` is aborted, rejects with its reason.
    */
   refilled(kind: PresignatureTarget, count: number, signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.level(kind) > 0 || this.coming(kind) < count, signal);
@@ -157,8 +156,8 @@ export class PresignaturePool implements Disposable {
 
   /**
    * Returns a semaphore that lets at most `maxSessions` sessions create presignatures of this kind at a time.
-   * Signing requests queue up while they wait for the semaphore, and can then be served together by one
-   * session. That halves the cost of each presignature.
+   * One session can then serve all signing requests that have queued up, which halves the cost of each
+   * presignature.
    *
    * Enter the semaphore immediately, because a later call of this method may discard an unused semaphore.
    */

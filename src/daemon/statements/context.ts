@@ -45,8 +45,8 @@ export interface DecidedRequests {
   readonly peersOf: (id: string) => readonly PartyName[];
   /**
    * Writes an open request to the audit log, unless it is already there. Returns undefined if the request is
-   * not open. In the result, `request` has the fields from which the id is computed, and `holders` lists all
-   * parties that could take part.
+   * not open. Otherwise returns the fields that determine the request's id (`request`), and all parties that
+   * could take part (`holders`).
    */
   readonly record: (
     id: string,

@@ -26,9 +26,8 @@ export function waitForEnd(options: WaitForEndOptions, id: string): Promise<Requ
     const found = await runCommand(options, 'request-state', { id, wait: WAIT_MILLIS });
     return found.ended === undefined ? undefined : found;
   };
-  // `isLost` selects the errors after which polling continues. A durable request can itself fail with
-  // `UNREACHABLE`, but `request-state` returns such an error in its result. So a thrown `UNREACHABLE` means
-  // that the daemon cannot be reached.
+  // Keep polling after a thrown `UNREACHABLE` (`isLost`), which means that the daemon cannot be reached. An
+  // error of the durable request itself is not thrown here: `request-state` returns it in its result.
   return pollUntilEnded(id, ask, {
     signal,
     hint,

@@ -38,7 +38,7 @@ export interface ControlLimits {
   readonly connections: number;
   /**
    * The maximum number of clients whose requests may have to wait for approval. These clients do not count
-   * against `connections`. Otherwise they could fill that limit and lock out the operator.
+   * against `connections`, so that they cannot lock out the operator.
    */
   readonly waiting: number;
   /** The maximum total size of the requests that may have to wait for approval. */
@@ -66,8 +66,8 @@ export const DEFAULT_LIMITS: ControlLimits = {
 };
 
 /**
- * The maximum number of requests that start in one turn of the event loop. When many requests arrive at once,
- * the peers can thus begin work on the first ones while this daemon is still reading the others.
+ * The maximum number of requests that start in one turn of the event loop. If many requests arrive at once,
+ * the first ones then reach the peers without waiting until this daemon has read all the others.
  */
 const REQUESTS_PER_TURN = 8;
 
@@ -90,10 +90,7 @@ export type MayWaitPredicate = (request: unknown) => boolean;
  */
 export type ControlHandler = (request: unknown, connection: ControlConnection) => Promise<object>;
 
-/**
- * Writes a problem to the daemon's log. `what` is a text of ecdsa-mpc itself, and must not contain text from
- * a client.
- */
+/** Writes a problem to the daemon's log. `what` must not contain text from a client. */
 export type ProblemReporter = (what: string, error?: unknown) => void;
 
 export interface ControlOptions {

@@ -116,9 +116,9 @@ export class Pkcs11Server {
             });
           } else send(tag, answer);
           count();
-          // If the socket's write buffer is full, wait for it to drain. Otherwise an application that does
-          // not read its responses could fill the memory. If the buffer has room, still yield to the event
-          // loop, so that a fast application cannot monopolise the daemon.
+          // If the socket's write buffer is full, wait for it to drain. Otherwise unread responses could fill
+          // the memory. In any case, yield to the event loop, so that one application cannot block the
+          // daemon.
           await (socket.writableNeedDrain ? drained(socket) : nextTurn());
         }
         count();

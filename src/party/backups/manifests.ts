@@ -94,9 +94,9 @@ export class BackupManifestWriter {
   }
 
   /**
-   * Like the function `revisionOf`, but the string also says whether the key lacks its attributes after a
-   * recovery. The manifest must be rewritten when the key gets its attributes back. `revisionOf` alone would
-   * miss that moment if the real attributes equal the stored placeholder values.
+   * Like the function `revisionOf`, but the string also changes when a recovered key gets its real attributes
+   * back. Those may equal the placeholder values that the key had until then, and the manifest must still be
+   * rewritten.
    */
   #revisionOf(key: ListedKey): string {
     return `${revisionOf(key)} ${recoveryStateOf(this.#store).lacksAttributes(printId(key.keyId))}`;
@@ -143,9 +143,9 @@ export class BackupManifestWriter {
         hint: 'refresh or reshare the key',
       });
     }
-    // Overwrite a file that is older than this party's sharing, even if the file has a higher epoch or
-    // revision number. The key may have been deleted and imported again, which restarts both numbers. This
-    // rule does not apply to a sharing that was recovered from a backup.
+    // Overwrite a file that was written before this party's sharing was created, even if the file has a
+    // higher epoch or revision number. Both numbers restart when a key is deleted and imported again. A
+    // sharing that was recovered from a backup is excluded.
     const { origin, madeAt = '' } = own ?? {};
     if (origin !== 'backup' && Date.parse(existing.written) < Date.parse(madeAt)) return true;
     const revisionNumberOf = ({ attributes }: BackupManifest): number =>
@@ -156,8 +156,8 @@ export class BackupManifestWriter {
       ? revisionNumberOf(existing) - revisionNumberOf(manifest)
       : 0;
     const ahead = confirmedEpoch(existing) - confirmedEpoch(manifest) || revisionDifference;
-    // On a tie, keep the file as long as this party's own attributes are missing or unverified after a
-    // recovery.
+    // Overwrite the file if it is behind. On a tie, overwrite it too, unless this party's attributes are
+    // still missing or unverified after a recovery.
     if (ahead <= 0) return ahead < 0 || !recoveryStateOf(this.#store).awaitsAttributes(printId(keyId));
     throw new MpcError('BACKUP', `${displayPath(file)} is newer than the state folder`, {
       hint: `stop the daemon, and run \`ecdsa-mpc backup recover ${displayPath(dirname(file))}\``,

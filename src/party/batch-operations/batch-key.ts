@@ -5,9 +5,8 @@ import type { ErrorCode, PartyName } from '../../core/errors.js';
  * The state of one key in the batch operation. `left` means that the key was left unprocessed because of an
  * error. A `waiting` event is followed by another event for that key.
  *
- * A `skipped` key can later be reported as `left`. For example, a batch operation removes charlie, and skips
- * a key that charlie does not hold. If charlie may have got a share of that key before the batch ends, the
- * key is then reported as `left`.
+ * A `skipped` key can later be reported as `left`. For example, a batch that removes charlie skips a key that
+ * charlie does not hold. Charlie then gets a share of that key while the batch is still running.
  */
 export interface BatchKeyEvent {
   readonly event: 'lot-key';

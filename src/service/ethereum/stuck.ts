@@ -8,16 +8,15 @@ import type { TrackedTransaction } from './transaction-store.js';
 interface StuckTransaction {
   readonly ordered: TrackedTransaction;
   /**
-   * The transactions that are blocked by a gap. A gap is a lower nonce for which the daemon has no
-   * transaction to send.
+   * The transactions that are blocked by a gap. Example: the chain expects nonce 5, but the daemon has only
+   * the transactions with the nonces 6 and 7.
    */
   readonly afterGap: readonly TrackedTransaction[];
 }
 
 /**
- * Selects the transaction that the alert should name. If a gap blocks any transactions, selects the blocked
- * one with the lowest nonce. Otherwise selects the one with the lowest nonce of all. `unmined` must be sorted
- * oldest first.
+ * Selects the transaction that the alert should name: the one with the lowest nonce. Transactions that are
+ * blocked by a gap take priority. `unmined` must be sorted oldest first.
  */
 export function blockingTransactionOf(unmined: readonly TrackedTransaction[]): StuckTransaction | undefined {
   // For each nonce, consider only the newest transaction, because only that one is sent. The alert advises

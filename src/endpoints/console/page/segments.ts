@@ -69,9 +69,8 @@ export const splitAtAddresses = (line: string): string[] =>
 /**
  * Splits the description of a payment into segments.
  *
- * - Amounts are highlighted only where `marks` says so. The same holds for the labels that say whether an
- *   address is on an allowlist. `marks` are ranges of `line` that the daemon's decoder has identified, so a
- *   requester cannot forge them.
+ * - `marks` gives the positions of amounts, and of labels that say whether an address is on an allowlist. The
+ *   daemon's decoder sets these marks, so a requester cannot forge them.
  * - Addresses are recognised by their format. The text between the first and the last double quote is
  *   skipped, because quoted text comes from an untrusted author.
  */
