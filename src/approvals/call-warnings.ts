@@ -110,9 +110,9 @@ const addressesOf = memoized((entry: ListedFunction): readonly (readonly string[
 );
 
 /**
- * Warns if the rule allows any value for an address argument of the contract functions in `entries`. Each
- * entry says that its function always moves the same asset. But an address argument could select a different
- * token, which the rule's limits would not count.
+ * Warns if the rule allows any value for an address argument of the functions in `entries`. An entry may say
+ * that its function moves USDC, while an address argument lets the requester select another token. The rule's
+ * limits would not count that token.
  */
 export function* unrestrictedAddressWarnings(
   rule: Rule,
@@ -154,8 +154,8 @@ function* warningsOfEntries(rule: Rule, policy: ApprovalPolicy): Generator<strin
   )
     yield 'names recipients, and no entry of its functions does: name their argument as "to" in contracts';
   const known = new Set(entries.flatMap(argumentsOf));
-  // `createProxyWithNonce` creates a Safe. For this function, the decoder also adds the arguments of the new
-  // Safe's `setup` call. A rule may therefore name arguments that are not in the function's declaration.
+  // Skip the check for `createProxyWithNonce`, which creates a Safe (a multisig account). A rule for that
+  // function may also name the arguments of the Safe's `setup` call, which the entry does not declare.
   const unknownArgument = Object.keys(rule.arguments ?? {}).find(
     (name) => !known.has(shortName(name)) && !listed.has('createProxyWithNonce'),
   );

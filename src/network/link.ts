@@ -137,8 +137,8 @@ export class Link {
   }
 
   /**
-   * Stores the reason why a connection in the peer's name was refused. The connection was not authenticated,
-   * so anybody on the network may have opened it. The problem is therefore not logged.
+   * Stores why an unauthenticated connection was refused that claimed to come from the peer. The problem is
+   * not logged, because anybody on the network could open such connections.
    */
   noteUnauthenticatedProblem(problem: string): void {
     if (!this.up) this.#problem = problem;
@@ -158,8 +158,8 @@ export class Link {
     if (this.#outbox.empty) this.#acknowledgedAt = performance.now();
     this.#outbox.add(body);
     this.#flushSoon();
-    // If the queue is too large, give up on the peer, but only in a later tick. Otherwise the handlers for a
-    // lost peer would run in the middle of the caller's call of `send`.
+    // If the queue is too large, give up on the peer. Do that in a later tick, so that the handlers for a
+    // lost peer do not run inside `send`.
     if (this.#isOverfull) process.nextTick(() => this.#isOverfull && this.#giveUpUnresponsive());
     return Promise.resolve();
   }
@@ -445,9 +445,9 @@ export class Link {
   }
 
   /**
-   * Calls `#flush` in a microtask, so that messages which are sent together go into one write. A callback of
-   * `process.nextTick` would run too late: only after the caller's async code had computed its next protocol
-   * round. The peer would wait for these messages all that time.
+   * Calls `#flush` in a microtask, so that messages which are sent together go into one write.
+   * `process.nextTick` would be too late: the caller's async code could first compute its whole next protocol
+   * round, while the peer waits for these messages.
    */
   #flushSoon(): void {
     if (this.#flushing || this.#connection === undefined) return;

@@ -384,11 +384,11 @@ interface ActiveTls {
  * connections. `tls` has the options for dialling, and the CA certificates. Throws `CERTIFICATE`, without
  * calling `use`, if TLS refuses the files.
  *
- * On both sides, OpenSSL checks the peer's certificate against the cluster's CA only. OpenSSL does not close
- * the connection if the check fails: {@link identifyPeer} acts on the result.
+ * OpenSSL checks the peer's certificate against the cluster's CA only. If that check fails, the connection is
+ * refused by {@link identifyPeer}, and not by OpenSSL.
  *
- * The private key must not stay in memory outside of OpenSSL. But a Node.js server keeps the options that it
- * was given. So `listening` gets a copy of the key, and that copy is wiped when `use` returns.
+ * `listening` gets a copy of the private key, which is wiped when `use` returns. Otherwise the key would stay
+ * in JavaScript memory, because a Node.js server keeps its options.
  */
 function withTls<T>(files: TlsFiles, use: (listening: TlsOptions, tls: ActiveTls) => T): T {
   const key = Buffer.from(files.key);

@@ -3,9 +3,9 @@
  * this party may continue, and writes an audit record. A daemon supplies one gate, and a command that runs
  * without a daemon supplies another.
  *
- * The commit point is the last moment before this party sends or stores anything that lets others complete
- * the operation, such as a partial signature. A party may have nothing of that kind to send or store. Its
- * commit point is then just before it uses the operation's result.
+ * The commit point is just before this party sends or stores something that lets others complete the
+ * operation, such as a partial signature. If there is no such step, the commit point is just before the party
+ * uses the operation's result.
  */
 
 import type { PartyName } from '../core/errors.js';

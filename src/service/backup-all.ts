@@ -52,10 +52,9 @@ export async function backUpAllAtDaemon(
  * Backs up every key. A failure for one key does not stop the other keys. `done` is called for each key that
  * has a backup.
  *
- * A party that was restored from backups remembers the recovery key of those backups. It normally refuses to
- * create backups for a different recovery key, because its settings may be outdated. But for this command,
- * the operator has explicitly named the recovery key, so a different one is accepted. The difference is only
- * reported to `emit`.
+ * A party that was restored from backups normally refuses a recovery key that differs from the one of those
+ * backups. Here the operator has named the recovery key explicitly, so a difference is only reported to
+ * `emit`.
  */
 export async function backUpAll(
   auto: AutoBackup,

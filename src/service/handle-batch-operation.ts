@@ -24,8 +24,10 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /**
- * Runs the batch operation `name`. Calls `onSubmitted` with the id of the batch's request once that request
- * is submitted, or with an empty id if no key needs the operation. Throws if any key remains unprocessed.
+ * Runs the batch operation `name`. Throws if any key remains unprocessed.
+ *
+ * `onSubmitted` gets the id of the request for the whole batch, once that request is submitted. It gets an
+ * empty string if no key needs the operation.
  */
 export async function handleBatchOperation(
   parts: ServiceParts,
@@ -48,9 +50,8 @@ export async function handleBatchOperation(
     requester: requesterContextOf(parts, requester.client, asking.note),
     connectMillis: asking.connectTimeout,
   };
-  // Create the common fields of the batch's request before planning, which creates the requests for the
-  // single keys. These fields include the nonce, and the nonce holds the creation time. The batch's request
-  // is then the oldest, so none of the other requests expires before it.
+  // Fix the creation time of the batch's request first (it is in the nonce). Planning then creates the
+  // requests for the single keys. These are younger, so none of them expires before the batch's request.
   const head = commonFieldsFor(planning.requester);
   const { planned, unfinished, removal, omitted } = await planBatchOperation(planning);
   if (params.keys === undefined) reportKeysWithoutLocalShare(planning, removal);
@@ -80,8 +81,8 @@ export async function handleBatchOperation(
       throw error;
     }
   if (params.keys === undefined) {
-    // Ask again which keys the removed parties still hold. The first answer may be outdated, because the
-    // batch operation may have waited hours for approvers.
+    // If the batch removes parties, check again which keys those parties still hold. The answer from planning
+    // may be outdated, because the batch may have waited hours for approvers.
     const latest = planned.length === 0 ? removal : await daemon.holdings.removalOf(removal.parties, signal);
     reportKeysStillHeld(planning, latest, omitted);
   }
@@ -92,9 +93,9 @@ export async function handleBatchOperation(
 }
 
 /**
- * Adds a hint to use `--lost`, if the error was caused only by parties that the operation removes. If such a
- * party is connected, it takes part in its own removal, so that it erases its shares. But it can then also
- * block the operation by refusing. With `--lost`, the operation runs without that party.
+ * Adds a hint to use `--lost`, if only parties that are being removed have caused the error. Such a party
+ * normally takes part, so that it erases its shares. But it can then block its own removal. With `--lost`,
+ * the operation runs without that party.
  */
 function withLostHint(error: MpcError, removed: readonly PartyName[]): MpcError {
   const { code, message, culprits } = error;

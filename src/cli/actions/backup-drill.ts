@@ -133,8 +133,8 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
         { file: displayPath(folder), reason: 'it holds no valid backup' },
       ])
         problems.set(each.file, each);
-    // `parties` lacks a party if all files of that party are damaged. To find such a party too, read the
-    // party names in the file names of `skipped`.
+    // `parties` lacks a party whose files are all damaged. Find such a party by its name in the names of the
+    // skipped files.
     for (const party of new Set([...parties, ...skipped.flatMap(({ file }) => ownerInName(file) ?? [])])) {
       const found = readBackupFolder(folder, party);
       for (const each of found.damaged) problems.set(each.file, each);
@@ -195,9 +195,8 @@ async function evaluateKey(
 }
 
 function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): string | undefined {
-  // Skip a key as deleted only if the manifests of a quorum say that it is deleted. Count only the manifests
-  // of the current sharing. Otherwise a thief could use old, stolen shares to sign manifests that claim a
-  // deletion.
+  // A key counts as deleted only if the manifests of a quorum say so. These manifests must belong to the
+  // current sharing. Otherwise a thief could fake a deletion by signing manifests with stolen old shares.
   const current = manifests.filter(({ sharing }) => isSameSharing(sharing, newest.sharing));
   const isDeleted = ({ attributes }: BackupManifest): boolean =>
     attributes !== null && isDeletionDue(attributes, new Date());
@@ -210,9 +209,8 @@ function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): stri
 }
 
 /**
- * Returns the backups in groups, with one group for each sharing. Leaves out the backups that are outdated
- * according to the manifest `newest`. The group of that manifest's sharing comes first. The other groups
- * follow from the highest epoch to the lowest.
+ * Groups the backups by sharing. Leaves out the backups that the manifest `newest` shows to be outdated. The
+ * sharing of `newest` comes first, and the others follow from the highest epoch to the lowest.
  */
 function candidates(files: readonly BackupFile[], newest: BackupManifest | undefined): BackupFile[][] {
   const groups = new Map<string, BackupFile[]>(newest ? [[toHex(recordOf(newest.sharing)), []]] : []);

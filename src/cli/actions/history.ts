@@ -89,9 +89,8 @@ export async function history(
       `this is the history of ${party} only, and may be partial: --merge combines the logs of all parties`,
     );
   }
-  // The flag --state takes either a request state, such as `done`, or the path of a state folder. So a
-  // misspelled request state arrives here as a folder, in `options.state`. A merge needs no folder, but check
-  // the folder anyway, so that the misspelling is reported.
+  // A merge needs no folder, but check `options.state` anyway. The flag --state takes either a request state
+  // or a folder, so a typo such as `--state dnoe` arrives here as a folder and must be reported.
   if (options.state !== undefined) folderOf(options);
   using mergedHistory = new MergedHistory();
   const { readLedger } = await import('../history-merge.js');

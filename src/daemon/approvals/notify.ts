@@ -17,9 +17,8 @@ import { inputOf, runProgram } from './program.js';
 const MAX_RUNNING = 4;
 
 /**
- * The limits of the queue. `count` limits the number of notifications that are queued or running. A
- * notification keeps its request in memory, so `bytes` limits the total size of the messages to sign in those
- * requests.
+ * The limits for all queued and running notifications together. `count` limits their number. `bytes` limits
+ * the total size of the messages to sign, which the notifications keep in memory.
  */
 const LIMITS = { count: 10_000, bytes: 64 * 1024 * 1024 };
 

@@ -92,9 +92,9 @@ export class PolicyApprovals {
   decides(operation: string): boolean {
     if (this.isInForce || isForApproversOnly(operation)) return true;
     if (operation !== 'approvals' || !this.file.policy?.people.size) return false;
-    // In the approval modes `auto` and `command` (an approval hook), no human decides. A change of the policy
-    // (the operation `approvals`) must still go to the approvers. Otherwise a single requester could get a
-    // new policy approved automatically, and so replace the rule that says who may lift a freeze.
+    // A policy change (the operation `approvals`) must go to the approvers if no human would decide
+    // otherwise. That is so in the modes `auto` and `command` (an approval hook). Without this, a single
+    // requester could replace the policy, including the rule that says who may lift a freeze.
     const mode = this.#context.approvalMode();
     return mode === 'auto' || mode === 'command';
   }
@@ -173,8 +173,8 @@ export class PolicyApprovals {
   /**
    * Evaluates a waiting request again, and ends the wait if there is a decision.
    *
-   * The request may be waiting for the operator, although a reload of the settings has since switched the
-   * approval mode to `policy`. Such a request is handed over to the approval policy.
+   * If the approval mode has just changed to `policy`, the request may still be waiting for the operator. It
+   * is then handed over to the approval policy.
    */
   settle(request: ApprovalRequest): void {
     if (this.decides(request.operation) && !this.#waiting.waitsForPolicy(request.id))
@@ -186,8 +186,8 @@ export class PolicyApprovals {
   }
 
   /**
-   * Whether the request waits only because this party may have missed a policy change that allows the
-   * request. Approvers can do nothing about such a request, so they are not notified.
+   * Whether the request waits only because this party's policy may be outdated. Approvers can do nothing
+   * about such a request, so they are not notified.
    */
   #awaitsCatchUp(request: ApprovalRequest): boolean {
     const verdict = this.isBehind(request.from) ? this.verdictOn(request) : undefined;
@@ -306,8 +306,8 @@ export class PolicyApprovals {
    * Whether this party's earlier approval of the request is still valid.
    *
    * - If the approval policy decides on the request, the policy must still approve it.
-   * - If the policy gave the approval but does not decide any more, the approval mode has changed. The
-   *   approval is then invalid, and the request needs a new decision.
+   * - An approval by the policy becomes invalid when the approval mode changes so that the policy does not
+   *   decide.
    * - Any other approval stays valid.
    */
   upholds(request: ApprovalRequest): boolean {

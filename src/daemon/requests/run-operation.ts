@@ -36,10 +36,9 @@ export interface OperationAttempt {
   /** Reports progress to the users or clients that have submitted the requests. Only set at the initiator. */
   readonly tellCallers?: EventSink | undefined;
   /**
-   * Set for an attempt that begins before all parties have approved. The callback is called with the
-   * session's signal, once the parties have exchanged the session's first messages and found that they agree.
-   * The session waits for the callback's promise, and then checks the key again. Only after that is the
-   * operation listed as running.
+   * Set for an attempt that begins before all parties have approved. It is called once the parties have
+   * exchanged the session's first messages and found that they agree. The session pauses until the returned
+   * promise resolves. It then checks the key again, and lists the operation as running.
    */
   readonly opened?: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
   /** Called when the presignatures for the requests have been created. */
@@ -58,9 +57,10 @@ export interface OperationAttempt {
 
 /**
  * Runs this party's part of `requests` in one session, and returns their outcomes. If the session succeeds,
- * each request is recorded as done. The exception is a peer's request whose partial signature is stored on
- * disk. Such a request stays open, because its initiator may crash and then need that partial signature
- * again.
+ * each request is recorded as done.
+ *
+ * Exception: a peer's request stays open if this party has stored its partial signature on disk. The peer may
+ * crash, and then need that partial signature again.
  */
 export async function runOperation(
   context: Pick<
@@ -119,8 +119,7 @@ export async function runOperation(
       {
         keys,
         session: Object.assign({ progress }, session, opened && { withSession: whenOpened }),
-        // The session name must be unique. This name is unique because a request never uses an attempt number
-        // twice.
+        // The session name must be unique. A request never reuses an attempt number.
         name: `${id} ${number}`,
         shared: !exclusive,
         messages: requests.flatMap(({ messages }) => messages),

@@ -129,10 +129,9 @@ export function storeRecovered(
   losses.trust([]);
   if (newestRecoveryKey !== undefined) losses.noteRecoveryKey(newestRecoveryKey);
   losses.setStage(id, hasAttributes ? 'unverified' : stageWithoutAttributes);
-  // In the stage `unverified`, the stored attributes come from a manifest, which is a file next to the
-  // backups. If no sharing is confirmed, anyone could have forged that manifest. It is then trusted only
-  // while the key has a single sharing. `addSharing` below adds another one, so mark the attributes as
-  // outdated.
+  // In the stage `unverified`, the key's attributes come from a manifest, which is a file next to the
+  // backups. Without a confirmed sharing, that file could be forged, so it is trusted only for a key with a
+  // single sharing. `addSharing` below adds a second sharing, so mark the attributes as outdated.
   if (stage === 'unverified' && !keystore.key(keyId)?.sharings.some(({ confirmed }) => confirmed))
     losses.outdate(id);
   keystore.addSharing(share, origin, undefined, recoveredAttributes(curve.name));
@@ -167,9 +166,9 @@ function sharingOf(subject: BackupSubject, cluster: ClusterConfig): Sharing {
 }
 
 /**
- * Whether the `confirmed` sharing supersedes the sharing in the second argument. Normally the epochs decide.
- * But a sharing in the format of version 0.1.0 has no `history`, so its epoch cannot be checked and may be
- * forged. Such a sharing is superseded by any confirmed sharing that has a `history`.
+ * Whether the `confirmed` sharing supersedes the other sharing. Normally the epochs decide. But a sharing
+ * from version 0.1.0 has no `history` that proves its epoch, so the epoch may be forged. Any confirmed
+ * sharing with a `history` supersedes such a sharing.
  */
 export const replaces = (confirmed: Sharing, { epoch, history }: Sharing): boolean =>
   confirmed.epoch >= epoch || (confirmed.history !== undefined && history === undefined);

@@ -89,9 +89,9 @@ export async function refreshAllOnce(
       const agreed = planned.filter((each) => isAgreed(each, offers, tally));
       const lastIndexByPeer = new Map<PartyName, number>();
       for (const { key, request, participants } of agreed) {
-        // Before a peer reaches this key, it may have to refresh other keys that this party does not hold. So
-        // count the peer's keys since the last key that both parties refreshed, including this key. Allow one
-        // timeout for each of them.
+        // A peer may first have to refresh keys that this party does not hold, so allow one timeout for each
+        // of those too. Example: the last common key had index 3 in bob's list, and this key has index 7.
+        // That gives 4 timeouts.
         const keysUntilThisOne = participants.parties.map((peer) => {
           const offer = offers.get(peer);
           const place = offer instanceof MpcError ? 0 : (offer?.get(key.keyId)?.place ?? 0);

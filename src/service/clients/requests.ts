@@ -52,9 +52,8 @@ export interface CallFingerprint {
   readonly hash: string;
   readonly bytes: number;
   /**
-   * A value that changes whenever the approval rules of any party may have changed. Suppose that the rules
-   * have refused a call, and the client repeats the call. If this value is unchanged, the client gets the
-   * same refusal. Otherwise a new request is created.
+   * A value that changes whenever the approval rules of any party may have changed. If a client repeats a
+   * call that the rules have refused, it gets the same refusal until this value changes.
    */
   readonly rules?: unknown;
 }
@@ -194,8 +193,8 @@ export class ClientRequests {
    * If `client` has made the same call before, returns the earlier request instead, in these cases:
    *
    * - The earlier request is still open.
-   * - It has ended with a signature or a rejection, and is still remembered. But a refusal by the approval
-   *   rules is not reused if the rules may have changed since.
+   * - The earlier request is still remembered, and has ended with a signature or a rejection. A rejection by
+   *   the approval rules counts only while those rules are unchanged.
    */
   ask<N extends OperationName>(
     client: string,

@@ -34,10 +34,9 @@ export class RequestIdChecker {
       case 'rejection':
         return problemOfId(record, this.#hasIds);
       case 'carried':
-        // A `carried` record repeats a request that had not ended at the end of the previous file. That
-        // request may have been made before an upgrade, in an earlier format that has no nonce. So do not
-        // require a nonce here. This does not let a forged request through: the `default` case below reports
-        // an error if a request without a nonce is signed or succeeds.
+        // A `carried` record repeats an unfinished request from the previous file. That request may be from
+        // an older version and have no nonce, so do not require one. A forger gains nothing: the `default`
+        // case below reports an error if such a request is signed or succeeds.
         return problemOfId(record, false);
       case 'facts':
         return (record.note && hashOfContent(record.note)) === request?.noteHash

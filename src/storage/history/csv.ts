@@ -26,8 +26,8 @@ interface CsvRow {
  * Matches text that a spreadsheet would run as a formula, including the full-width forms of `=`, `+`, `-` and
  * `@`. Such text is escaped with a leading apostrophe.
  *
- * Text that already begins with an apostrophe matches too, and gets a second one. So a tool that reads the
- * file knows that a leading apostrophe is never part of the original text.
+ * Text that already begins with an apostrophe gets a second one. So a tool that reads the file can always
+ * remove the first apostrophe.
  */
 const FORMULA = /^[\t\r\n']|^\s*[=+\-@＝＋－＠]/;
 /**
@@ -81,9 +81,8 @@ const approversWho =
     textCell(people.filter(({ decision }) => decision === wanted).map(({ person }) => person));
 
 /**
- * Returns the signatures to show in a row. Normally each message has one signature. But a Bitcoin message may
- * have several, and the signatures then cannot be matched to messages. In that case the first row shows all
- * of them.
+ * Returns the signatures to show in a row. Normally each message has one signature. If a Bitcoin message has
+ * several, it is not known which signature belongs to which message. The first row then shows all signatures.
  */
 function signaturesOf({ entry: { signatures = [], messages = [] }, at, call }: CsvRow): readonly string[] {
   // If a message has several inner calls, only the row of the first call (index 0) shows the signatures.

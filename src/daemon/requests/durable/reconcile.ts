@@ -45,9 +45,8 @@ export function failureFromAuditLog(id: string, operation: string, end: FinalEnd
 }
 
 /**
- * Handles a durable request that is open in the audit log, but is not open in the journal. Returns the audit
- * record that ends the request. `stored` is the ended request from the journal, or undefined if the journal
- * does not have the request at all.
+ * Returns the audit record that ends a durable request which is open only in the audit log. `stored` is the
+ * journal's entry for the ended request, or undefined if the journal lacks the request.
  */
 export function missingRecord(
   id: string,
