@@ -8,7 +8,7 @@ import type { PartyName } from '../core/errors.js';
 import { appendAt, setAt, textOf } from './json-edits.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
-/** A passkey that an approver has used at two consoles. */
+/** An approver's new passkey. It was created at one console, and confirmed at another. */
 export interface NewPasskey {
   readonly person: string;
   readonly passkey: Passkey;
@@ -18,8 +18,8 @@ const DEFAULT_APPROVALS = 2;
 
 /**
  * The conditions that both payment rules below have. They allow the recipients in the list `payees`, and the
- * key's own address (`@own`). To cancel a stuck transaction, the key replaces it with a payment to its own
- * address.
+ * key's own address (`@own`). `@own` is needed because a stuck transaction is cancelled by a payment to
+ * oneself.
  */
 const PAYMENT = { operation: 'sign', to: ['@payees', '@own'] };
 

@@ -38,8 +38,8 @@ export function* passphraseForms(given: Secret): Generator<Secret> {
 
 /** Converts the passphrase to UTF-8 with LF line ends. Returns undefined if it is not text. */
 function decoded({ bytes }: Secret): Secret | undefined {
-  // Code that reads a passphrase may have removed the final byte 0A as a line end. But in UTF-16BE a newline
-  // is the two bytes 00 0A, so half a character then remains. In that case, add the byte back.
+  // The caller may have removed a final byte 0A as a line end. In UTF-16BE a newline is 00 0A, so that leaves
+  // half a character. In that case, add the byte back.
   using withNewline = Secret.own(concatBytes(bytes, Uint8Array.of(LF)));
   const saved =
     bytes.length % 2 === 1 && encodingOf(withNewline.bytes) === 'UTF-16BE' ? withNewline.bytes : bytes;

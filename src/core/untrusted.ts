@@ -60,8 +60,8 @@ function shortened(safe: string, max: number): string {
 }
 
 /**
- * If the length limit is at least `MIN_LIMIT_FOR_WORD_CUT` characters, `shortened` cuts the text at a space.
- * It cuts inside a word only if there is no space within the last `LONGEST_WORD` characters before the limit.
+ * With a limit of at least `MIN_LIMIT_FOR_WORD_CUT` characters, `shortened` prefers to cut at a space. It
+ * looks for one in the last `LONGEST_WORD` characters before the limit.
  */
 const MIN_LIMIT_FOR_WORD_CUT = 200;
 const LONGEST_WORD = 70;
@@ -156,8 +156,8 @@ export function quotedText(text: string, max = QUOTE_MAX): string {
 const RTL = String.raw`[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}][\p{M}\p{Join_Control}]*`;
 /**
  * Matches a phrase in a right-to-left script, such as Arabic or Hebrew. The parts of such a phrase may be
- * displayed in reverse order. That must not happen to an address, or to an amount with its unit. Both contain
- * Latin letters, so the match never includes a Latin letter.
+ * displayed in reverse order. The match never includes a Latin letter, so that an address, or an amount with
+ * its unit, keeps its order.
  */
 const RTL_PHRASE = new RegExp(`${RTL}(?:[^A-Za-z"()\n]*${RTL})?(?:[^A-Za-z"(),;:\n]+(?=[")]|$))?`, 'gu');
 
@@ -210,8 +210,8 @@ export function quotedPair(first: string, second: string, max = QUOTE_MAX): read
 }
 
 /**
- * Like {@link HIDDEN}, but for text with several lines. One or two line breaks in a row do not match. In a
- * run of three or more, all except the first and the last match.
+ * Like {@link HIDDEN}, but for text with several lines. Line breaks match only if there are three or more in
+ * a row. Even then, the first and the last one do not match.
  */
 const HIDDEN_IN_LINES = /(?<=\n)\n+(?=\n)| {2,}|^ | $|[^ -~\n]+/gmu;
 

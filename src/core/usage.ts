@@ -5,12 +5,11 @@ export interface ResourceUsage {
 }
 
 /**
- * Reports how close the largest user of a shared resource is to its personal limit. That user is the first to
- * be refused. `usedByEachUser` lists how much each user has taken, and `limit` is the total size of the
- * resource.
+ * Returns how much the largest user of a shared resource has taken, and that user's personal limit. The
+ * largest user is the first to be refused. The parameter `limit` is the total size of the resource.
  *
- * A user must leave at least as much free as it has taken. So its personal limit is half of what the other
- * users have left. For example, if `limit` is 100 and the others have taken 20, the personal limit is 40.
+ * A user may take half of what the others have left. For example, if `limit` is 100 and the others have taken
+ * 20, the personal limit is 40.
  */
 export function usageOfLargestUser(usedByEachUser: readonly number[], limit: number): ResourceUsage {
   const used = Math.max(0, ...usedByEachUser);

@@ -65,9 +65,8 @@ export class Service implements PublicParts {
     const result = this.#afterRecordsSynced(
       runCommand(this.#parts, name, params, { ...user, emit: this.#emitAfterSync(user.emit) }),
     );
-    // The commands `request-state` and `cancel` are about an existing request. If they returned a plain
-    // storage error, the caller would think that the request itself has failed. But the request may still
-    // take effect, so the error becomes `UNDECIDED` (outcome unknown).
+    // A storage error from `request-state` or `cancel` would look as if the request had failed. But the
+    // request may still take effect, so report `UNDECIDED` (outcome unknown) instead.
     const isOfRequest = (name === 'request-state' || name === 'cancel') && 'id' in params;
     return isOfRequest
       ? result.catch(rethrowAsUndecided(this.daemon.durable.entry(String(params.id))?.id))
@@ -75,8 +74,8 @@ export class Service implements PublicParts {
   }
 
   /**
-   * Submits a request for an operation on keys, such as signing. The returned promise rejects only for errors
-   * that occur before the request is submitted. Later errors reject the promise in the field `outcome`.
+   * Submits a request for an operation on keys, such as signing. Rejects only if the request cannot be
+   * submitted. For later errors, await the field `outcome` of the result.
    */
   ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<SubmittedRequest<N>> {
     if (!wantsDurableRequest(params)) return this.#ask(name, params, requester);
@@ -94,8 +93,8 @@ export class Service implements PublicParts {
   }
 
   /**
-   * Builds the response to a call with `detach`, which does not wait for the result. `id` is the id of the
-   * call's request.
+   * Builds the response for a caller that has set `detach`, and so does not wait for the result of the
+   * request `id`.
    */
   async detached(id: string): Promise<DetachedResponse> {
     const entry = this.daemon.durable.entry(id);
@@ -162,9 +161,9 @@ export class Service implements PublicParts {
   }
 
   /**
-   * Waits for `result`, and then for the audit records to reach the disk. If the records cannot be written,
-   * this throws the storage error. But if the request may take effect anyway, it throws `UNDECIDED` instead.
-   * `idIfMayTakeEffect` returns the request's id in that case, and undefined otherwise.
+   * Waits for `result`, and then for the audit records to reach the disk. If they cannot be written, throws
+   * the storage error. If the request may take effect anyway (`idIfMayTakeEffect` returns its id), throws
+   * `UNDECIDED` instead.
    */
   async #afterRecordsSynced<T>(result: Promise<T>, idIfMayTakeEffect?: () => string | undefined): Promise<T> {
     let named: string | undefined;

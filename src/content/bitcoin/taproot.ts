@@ -69,8 +69,8 @@ export function scriptsIn(fields: Omit<PsbtFields, 'unknown' | 'proprietary'>): 
 }
 
 /**
- * Whether the PSBT field `tapInternalKey` of an input or output is wrong: it differs from the internal key
- * from which the output script was built.
+ * Whether the PSBT field `tapInternalKey` is set, and differs from the real internal key of the output
+ * script.
  */
 export const namesOtherKey = (
   { tapInternalKey }: Pick<PsbtFields, 'tapInternalKey'>,

@@ -35,7 +35,7 @@ const MAX_RUNNING = 4;
 
 /**
  * The maximum number of concurrent sessions of one queue. It is below `MAX_RUNNING`, so that one busy queue
- * leaves a slot free for a request for another key.
+ * cannot block the other keys.
  *
  * A queue starts several sessions at once only if the parties are *far apart*, which means that their network
  * latency is high.
@@ -43,8 +43,8 @@ const MAX_RUNNING = 4;
 const MAX_RUNNING_PER_QUEUE = MAX_RUNNING - 1;
 
 /**
- * How long the start of a session may be delayed, so that new requests that are about to be approved can join
- * it. Waiting is worthwhile because starting a session costs as much as several signatures.
+ * How long a session may wait for new requests that are about to be approved, so that they can join it. This
+ * pays off, because starting a session costs as much as several signatures.
  */
 const GATHERING_MILLIS = 50;
 
@@ -187,8 +187,8 @@ export class Scheduler {
       try {
         return await this.#attempt(own);
       } catch (error) {
-        // A party never releases a second partial signature for a request. So a retry could only send the
-        // released partial signature again. If that is not stored on disk, no retry is possible.
+        // A party never creates a second partial signature for a request. After the release, a retry can only
+        // resend the first one, which must be stored on disk (`partialSignature`).
         if (own.commitState === 'partial-released' && own.partialSignature !== 'released') throw error;
         if (own.ending !== undefined) throw own.ending.error;
         if (own.attempts >= MAX_ATTEMPTS) {
@@ -199,8 +199,8 @@ export class Scheduler {
         const again = this.#cutOffs.failed(own, asMpcError(error));
         if (again === 'later') await this.#pause(LOSS_PAUSE_MILLIS, pauses++, signal);
         if (again !== undefined) continue;
-        // A peer of this attempt may have been excluded from the request, for example because it has refused.
-        // Then retry, because another party may take its place.
+        // If a peer of this attempt has dropped out (`withheld`), for example by refusing, retry. Another
+        // party may take its place.
         if (own.peers.some((peer) => own.quorumTracker.withheld.has(peer))) continue;
         // A durable request keeps retrying while a disk hangs, even if it is this party's own disk.
         const isStalled = [own.self, ...own.peers].some((name) => this.#context.disks.isStalled(name));
@@ -212,9 +212,8 @@ export class Scheduler {
         )
           continue;
         if (own.groupSize > 1 && isRefusal(error)) {
-          // Another request in the same session may have caused the refusal. Retry in a session with half as
-          // many requests. If that happens repeatedly, the request that causes the refusal ends up alone in
-          // its session.
+          // Another request in the same session may have caused the refusal. Retry with half as many requests
+          // in the session, until the faulty request is alone.
           own.halveGroup();
           continue;
         }
@@ -308,9 +307,9 @@ export class Scheduler {
     const session = maxParallelSessions > 1 ? await sessions.enter(signal) : undefined;
     const kind = operation.presignatures?.(content, participants);
     const ready = (): number => (kind !== undefined && mode === 'prepared' ? pool.level(kind) : 0);
-    // Normally, wait for all requests that were created just now, so that they can join the session. But if
-    // the parties are far apart, such requests are approved only after a slow round trip. So in that case,
-    // wait only for the requests that were created at about the same time as the oldest request in the queue.
+    // Normally, wait for all new requests, so that they can join the session. If the parties are far apart
+    // (`maxParallelSessions > 1`), approvals take too long for that. Then wait only for requests that are
+    // about as old as the oldest one in the queue.
     const areComing = (): boolean =>
       maxParallelSessions > 1
         ? this.#isGathering(madeAt) && signaturesIn(queue, MAX_BATCH_SIZE) < MAX_BATCH_SIZE
@@ -452,8 +451,8 @@ export class Scheduler {
    * Waits for a random time before a retry. The first pause is at most `first` milliseconds, and pauses get
    * longer with the number of `earlier` pauses.
    *
-   * A stalled session can block a peer for a limited time. The pauses of a request add up to more than that
-   * time, so that the request does not use up all its attempts while the peer is blocked.
+   * A hanging session can block a peer for a while. With shorter pauses, a request could use up all its
+   * attempts in that time.
    */
   #pause(first: number, earlier: number, signal: AbortSignal): Promise<void> {
     const longest = Math.min(first * 2 ** earlier, BUSY_PAUSE_MAX_MILLIS * Math.max(1, earlier / 10));
@@ -510,13 +509,13 @@ const isLoss = (error: unknown): boolean => error instanceof MpcError && error.c
  */
 function nextMode(mode: AttemptMode, error: unknown, { operation }: ValidRequest): AttemptMode | undefined {
   if (!(error instanceof MpcError)) return undefined;
-  // The key is busy. Retry with the shared lock, unless the operation always needs the exclusive lock. This
-  // request may have asked for the exclusive lock only to create something that is missing, such as a
-  // pairwise setup. The operation that is using the key may be creating the same thing.
+  // The key is busy. Retry with the shared lock, unless the operation always needs the exclusive one. This
+  // request may have wanted the exclusive lock only to create a pairwise setup, and the other operation may
+  // be creating that setup already.
   if (error instanceof BusyError) return operation.exclusive ? mode : 'shared';
   if (error.code === 'NOT_ALONE') return mode === 'exclusive' ? undefined : 'exclusive';
-  // Retry without presignatures from the pool. The attempt may have failed because a peer has lost its part
-  // of a presignature, and that should not make the request fail.
+  // The mode `prepared` uses presignatures from the pool. Retry without them, because a peer may have lost
+  // its part of one.
   if (mode === 'prepared') return 'shared';
   return isLoss(error) ? mode : undefined;
 }

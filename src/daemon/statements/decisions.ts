@@ -4,12 +4,12 @@
  * *deferred*: the caller keeps it in memory and tries it again later.
  *
  * An approval is kept for as long as its request is open (unfinished). A rejection is relayed for 31 days,
- * even to holders that never saw the request. Otherwise the initiator could send such a holder the request
- * and its approvals, and leave out the rejection.
+ * even to holders that never saw the request. Otherwise a dishonest initiator could show such a holder only
+ * the approvals.
  *
- * An API client's Ethereum transaction can be given another nonce, and must then be signed in a new request.
- * The old request is a *predecessor* of the new one, and the new request is its *successor*. A rejection of a
- * request also stops its successors.
+ * If an API client's Ethereum transaction gets another nonce, it must be signed in a new request. The old
+ * request is a *predecessor* of the new one, and the new request is its *successor*. A rejection of a request
+ * also stops its successors.
  */
 
 import { z } from 'zod';
@@ -43,17 +43,15 @@ const MAX_VALIDITY_MILLIS = 31 * 24 * 3_600_000;
 /**
  * How far in the future a rejected request may be dated.
  *
- * The audit log remembers a limited number of each initiator's requests, and keeps those with the latest
- * dates. This party refuses any request that is older than the remembered ones. Without this limit, a flood
- * of rejected requests with future dates could push all others out of that memory. This party would then
- * refuse current requests as too old.
+ * The audit log remembers only each initiator's newest requests, and this party refuses any older request.
+ * Without this limit, many rejected requests with future dates could fill that memory. Current requests would
+ * then be refused as too old.
  */
 const AHEAD_MILLIS = 5 * 60_000;
 
 /**
- * The maximum number of one approver's rejections that this party stores in order to relay them. Rejections
- * that are given at this party are stored even above the limit. An old rejection can be dropped to make room,
- * once its request must have expired.
+ * The maximum number of rejections per approver that this party stores for relaying. Rejections from this
+ * party's own console are stored even above the limit.
  */
 export const MAX_RELAYED = 1_024;
 
@@ -246,10 +244,9 @@ export class Decisions {
       throw invalidApprovalError(why);
     }
     const earlier = open.given.get(`${person} ${console}`);
-    // The approver has already approved at this console, and that approval is still valid. Storing a second
-    // one would only fill the audit log. But if the second approval comes from a peer, throw so that it is
-    // deferred and not lost. The first approval may have expired at that peer, and may be about to expire
-    // here too.
+    // Do not store a second approval from the same approver and console while the first is valid. It would
+    // only fill the audit log. But if it comes from a peer, throw so that it is deferred and not lost: the
+    // first one may be about to expire.
     if (earlier !== undefined && !this.#whyInvalid(earlier.approval)) {
       if (sender === self) return false;
       throw invalidApprovalError('an earlier one still counts');
@@ -331,8 +328,8 @@ export class Decisions {
     const [end, made] = [begun.endOf(id), creationTimeOf(request.nonce)];
     if (end === undefined && made > begun.forgotten) return false;
     if (end === 'done' || end === 'signing' || this.#storedRejection(request.from, id)) return true;
-    // The request itself is over, but a successor may still arrive. Only an API client's Ethereum transaction
-    // can have a successor, and only until the original request would have expired.
+    // The request is over, but a successor may still arrive. That is possible only for an API client's
+    // Ethereum transaction (`isMovable`), and only until the request's expiry time.
     const isMovable = request.client !== undefined && request.items?.[0]?.startsWith('ethereum ');
     const mayFollow = isMovable && boundsOf(clock).earliest < made + settings.requestTimeoutMillis;
     return !mayFollow && this.#successorsOf(id).length === 0;

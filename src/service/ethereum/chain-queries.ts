@@ -32,9 +32,9 @@ const DEFINITE_ERRORS = [
 ];
 
 /**
- * An error that mentions the nonce normally does not prove that the transaction was dropped. The node may
- * complain about the nonce because this very transaction has just been mined. The error below is the
- * exception: it does prove a drop, although Hardhat's version of its text mentions the nonce.
+ * An error that mentions the nonce normally proves nothing: this very transaction may just have been mined.
+ * `UNDERPRICED` is the exception. It proves that the transaction was dropped, even though Hardhat's text for
+ * it mentions the nonce.
  */
 const UNDERPRICED = /replacement transaction underpriced/i;
 
@@ -116,9 +116,8 @@ export async function receiptOf(
  * Returns the hash of the transaction from the account `from` that used `nonce`, or undefined if it is not
  * found.
  *
- * The transaction is in the first block after which the account's transaction count exceeds `nonce`. The
- * search for that block asks the node for old transaction counts, so it can fail if the node has pruned its
- * old state.
+ * It searches for the first block at which the account's transaction count exceeds `nonce`. That can fail if
+ * the node has deleted (pruned) the state of old blocks.
  */
 export async function findTransactionWithNonce(
   node: ChainNode,

@@ -17,8 +17,8 @@ export class RequestError extends MpcError {
     readonly request: string,
     { code, message, hint }: Pick<MpcError, 'code' | 'message'> & MpcErrorDetails,
     /**
-     * Whether the request or its transaction is still in progress, so that repeating the same call can get
-     * the result.
+     * Whether the signing request or its transaction is still in progress. If so, the client can repeat its
+     * API call to get the result.
      */
     readonly goesOn = false,
   ) {

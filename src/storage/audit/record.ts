@@ -197,20 +197,19 @@ export const recordSchema = z.discriminatedUnion('event', [
     noteHash: request.noteHash,
   }),
   /**
-   * The party `by` has suspended an approver, whose approvals then do not count, or has lifted such a
-   * suspension.
+   * The party `by` has suspended an approver, or has lifted a suspension. The approvals of a suspended
+   * approver do not count.
    *
-   * If `by` is this party and lifts a suspension, all suspensions of that approver stop counting at this
-   * party, whoever issued them. Later suspensions by the parties in `ignored` do not count either.
+   * When this party lifts a suspension, it also stops counting its peers' suspensions of that approver. It
+   * even disregards later ones from the parties in `ignored`.
    */
   record('suspension', {
     person: passkeyApproval.person,
     by: party,
     suspended: z.boolean(),
     /**
-     * Each lifting of a suspension has an id. This is the id of the latest lifting that the party `by` made
-     * for this approver. From this record on, an approval counts only if the passkey has also signed this id.
-     * Approvals from before the lifting therefore stay invalid.
+     * The id of the last lifting of this approver's suspension by the party `by`. From this record on, the
+     * approver's passkey must also sign this id. So approvals from before the lifting stay invalid.
      */
     lifting: z
       .string()
@@ -243,8 +242,8 @@ export const recordSchema = z.discriminatedUnion('event', [
    */
   record('committed', { id, ...verdict }),
   /**
-   * A command that runs without a daemon has passed its gate. `items` and the fields after it are set if the
-   * command signs.
+   * A command that runs without a daemon has passed the gate (see `verdict`). `items` and the fields after it
+   * are set if the command signs.
    */
   record('command', {
     operation: request.operation,
@@ -404,10 +403,11 @@ export const recordSchema = z.discriminatedUnion('event', [
     committed: z.literal(true).optional(),
   }),
   /**
-   * The requests of one initiator that are recorded in earlier files, and must not start again. Each entry
-   * has the first half of the id, the creation time, and the final state. The state `done` is omitted.
-   * Requests that were created up to the time `forgotten` must not start either, although they are not
-   * listed. Times are in milliseconds since 1970.
+   * The requests of the initiator `from` that are recorded in earlier files, and must not start again. Each
+   * entry has the first half of the id, the creation time, and the final state unless that is `done`.
+   *
+   * Requests that were created up to the time `forgotten` are not listed, but must not start either. Times
+   * are in milliseconds since 1970.
    */
   record('begun', {
     from: party,

@@ -76,8 +76,8 @@ function* newestFirst(folder: string): Generator<LogFile> {
 }
 
 /**
- * Whether this file has a record after the mark that produces a history line. Returns undefined if the file
- * does not contain the mark's record.
+ * Whether the file has a record after the mark that produces a history line, such as the end of a request.
+ * Returns undefined if the mark is not in this file.
  */
 function endsAfter({ record: [, hash] }: ResumeMark, file: BlockFile): boolean | undefined {
   let hasEnd = false;
@@ -100,9 +100,9 @@ function* filesAfter(
       continue;
     }
     const hasEnd = endsAfter(mark, log.file);
-    // Normally a record is new if its number is higher than the mark's. But if the file lacks the mark's
-    // record, the log may have been started afresh or restored from an old copy. New records can then have
-    // lower numbers, so a later time also makes a record new.
+    // Normally a record is new if its number is higher than the mark's. But if the mark is not in this file
+    // (`hasEnd` is undefined), the log may have been restarted or restored, with lower numbers. In that case
+    // a later time also makes a record new.
     const isNew: IsNew = ({ n, time }) => n > mark.record[0] || (hasEnd === undefined && time > mark.time);
     const isLast = hasEnd !== undefined || !isNew(log.first);
     yield { ...log, isNew, hasEnd: hasEnd ?? true };

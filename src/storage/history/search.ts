@@ -83,9 +83,8 @@ export async function* search(
           (text) => text !== undefined,
         ),
     ].filter((group) => typeof group === 'object');
-  // If a request is sent again, a new line replaces its earlier line, and the search must skip the earlier
-  // one. A search for the state `done` need not look for replaced lines, because a request that is done is
-  // never sent again.
+  // If a request is sent again, its new line replaces the earlier one, which must be skipped. A search for
+  // `done` can omit that check, because such a request is never sent again.
   for await (const line of linesWith(needles, filter, filter.state !== 'done', source))
     if (isMatch(line)) yield entryOf(line);
 }
@@ -153,7 +152,7 @@ async function* linesWith(
   source: HistorySearchOptions,
 ): AsyncGenerator<HistoryLine> {
   const newest = newestLine(source.folder, () => {});
-  /** For each request that has several lines: the hash in the field `record` of its newest line. */
+  /** For each request whose line was replaced: the hash that identifies its newest line (`record[1]`). */
   const latest = new Map<string, string>();
   /**
    * The update lines seen so far, by request id. The search runs backwards, so it sees them before the line
@@ -174,8 +173,8 @@ async function* linesWith(
       if (isLater) return;
       for (const text of textsWith(block, isAsWritten ? wanted : [], within).reverse()) {
         const line = lineIn(text);
-        // Skip lines that a daemon wrote after this search started, that is, after `newest`. `blocksOf`
-        // derives such lines from the audit log, so they could otherwise appear twice.
+        // Skip lines that a daemon wrote after this search started (after `newest`). They could appear twice,
+        // because `blocksOf` also builds them from the audit log.
         if (line !== undefined && 'id' in line && line.n <= (newest?.n ?? 0)) yield line;
         // Do not warn about a line without a newline, because the daemon may still be writing it.
         if (line === undefined && /\w/.test(text) && text.endsWith('\n'))

@@ -16,7 +16,7 @@ import { Segment, SegmentReader } from './segment.js';
 /** The number of entries that one step examines. A step takes a few milliseconds. */
 const STEP = 4_096;
 /**
- * The cost of decrypting one frame (a batch of changes, see format.ts), expressed as a number of examined
+ * Decrypting one frame (a batch of changes, see format.ts) counts as much work as examining this many
  * entries.
  */
 const FRAME_COST = 16;
@@ -46,8 +46,8 @@ export async function compact(files: JournalFiles, now: number, pause: () => Pro
   // The last file is open for appending, and is never rewritten. If it holds unneeded bytes, start a new last
   // file.
   if ((files.segments.at(-1)?.unneeded ?? 0) > 0) files.beginNext();
-  // The new files need no deletion markers, because this loop also removes the deleted values. It cannot skip
-  // a file with a deleted value, because that value counts towards the file's `unneeded` bytes.
+  // Deletion markers are not copied, because this loop also removes the deleted values. A deleted value
+  // counts as `unneeded`, so its file is never skipped.
   for (const group of groupsOf(files.segments.slice(0, -1), files.fullBytes)) {
     if (group.length === 1 && group[0]!.isCompact && group[0]!.unneeded === 0) continue;
     const kept: LiveValue[] = [];

@@ -1,7 +1,7 @@
 /**
- * Renders untrusted text, such as decoded messages and the notes of requesters. The daemon writes risky
- * characters as escapes, such as `\u{fc}` for `ü`. Harmless escapes appear as letters, amounts have thousands
- * separators, and addresses are split into groups.
+ * Renders untrusted text, such as decoded messages and the notes of requesters. The daemon sends such text
+ * with escapes, such as `\u{fc}` for `ü`. This file turns the harmless escapes back into letters. It also
+ * adds thousands separators to amounts, and splits addresses into groups.
  */
 import { address } from './components.js';
 import { type DomContent, element } from './elements.js';

@@ -138,8 +138,8 @@ export async function resultOf(
   const result = await node.callRaw(method, `[${params.join(',')}]`, callContext.reader);
   if (method !== 'eth_getTransactionCount' || block !== 'pending' || typeof subject !== 'string')
     return result;
-  // The call is `eth_getTransactionCount` for the block `pending`. Tools use the result as their next nonce.
-  // The node may not know yet of nonces that the daemon has assigned or is sending, so skip those nonces.
+  // Tools use the `pending` transaction count as their next nonce. Skip the nonces that the daemon has
+  // already assigned, because the node may not have seen them yet.
   const [pending, ids] = [numberFrom(node, valueIn(result), method), keys.map(({ keyId }) => printId(keyId))];
   return JSON.stringify(hexOf(await transactions.nextNonce(node, subject, pending, ids)));
 }
@@ -159,8 +159,8 @@ async function listAccounts(_: unknown, { accounts, caller, choice }: JsonRpcCon
 }
 
 /**
- * Signs a message or typed data. If the client repeats the same call, `session.ask` returns the first call's
- * signing request and does not create another one.
+ * Signs a message or typed data. If the client repeats the same JSON-RPC call, `session.ask` reuses the
+ * existing signing request.
  */
 async function sign(
   kind: EthereumKind,
