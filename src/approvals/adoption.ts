@@ -1,7 +1,6 @@
 /**
- * Decides which newly enrolled passkeys a command adds to the approval policy. During the first setup, peers
- * offer their approval policies to this party. This file also decides which of the offered policies the
- * operator may adopt.
+ * Decides which newly enrolled passkeys a command adds to the approval policy. Also decides which approval
+ * policies the operator may adopt, of those that peers offer during the first setup.
  *
  * Two parties must vouch for each passkey, so that no single party can enrol its own passkey under an
  * approver's name. The approver creates the passkey at the console of one party (`offeredAt`). The passkey is
@@ -64,9 +63,9 @@ export function passkeysOf(
 }
 
 /**
- * Returns the passkeys that a draft of the policy includes automatically while there are no approvers yet.
- * Each such passkey is confirmed, invited, and the only new passkey of its approver. Returns an empty list if
- * the policy in force already has `approvers`.
+ * Returns the passkeys that are added automatically to a draft of the first policy with approvers. Each such
+ * passkey is confirmed, invited, and the only new passkey of its approver. Returns an empty list if the
+ * policy in force already has `approvers`.
  */
 export function firstApprovers(
   approvers: readonly unknown[],
@@ -120,8 +119,8 @@ export function classifyOffers(
     try {
       const policy = readApprovalPolicy(text, `the approval policy of ${peer}`);
       // Accept a policy that is in force at two peers, even if `enrolments` lacks its passkeys. The operators
-      // of these two peers have vouched for the passkeys. A missing enrolment is normal here: a daemon
-      // deletes an enrolment once the daemon's own policy contains the passkey.
+      // of these two peers have vouched for the passkeys. The enrolments may well be gone: a daemon deletes
+      // an enrolment once its policy contains the passkey.
       const isVouched = offers.filter(({ hash }) => hash === policy.hash).length >= 2;
       const [, unknown] = [...fingerprintsIn(policy)].find(([each]) => !seen.has(each)) ?? [];
       if (policy.people.size === 0) doubts.push(`the approval policy of ${peer} has no approvers`);

@@ -41,8 +41,8 @@ function bitsOfVersion6(address: string): string | undefined {
 export const isNetwork = (text: string): boolean => prefixOf(text) !== undefined;
 
 /**
- * Returns a function that tests whether an address or network lies within one of `networks`. An invalid
- * string never matches, on either side of the comparison.
+ * Returns a function that tests whether an address or network lies within one of `networks`. Invalid entries
+ * in `networks` are ignored, and the test returns false for an invalid argument.
  */
 export function isInNetworks(networks: readonly string[]): (network: string) => boolean {
   const prefixes = new Set(networks.map(prefixOf));

@@ -18,14 +18,14 @@ export interface RecordedRequest {
   /** The version of the log format in which the decision was recorded. */
   readonly format: number;
   /**
-   * The version of ecdsa-mpc that recorded the decision. The log names the version only when the daemon
-   * starts. This field is undefined if that start is in a log file that was not provided.
+   * The version of ecdsa-mpc that recorded the decision. The daemon logs its version only at startup. This
+   * field is undefined if the log file with that record was not provided.
    */
   readonly version: string | undefined;
   readonly request: AuditEventOf<'requested' | 'carried'>;
   /**
-   * All names that the key has had since the request arrived. The field is undefined if a part of that time
-   * is in a log file that was not provided.
+   * All names that the key has had since the request arrived. Undefined if the provided log files do not
+   * cover that whole period.
    */
   readonly keyNames: readonly (string | undefined)[] | undefined;
   /**
@@ -128,7 +128,8 @@ function unmetByContent(
 
 /**
  * Reproduces the behaviour of version 0.3 (log format 4), so that its decisions are not reported as errors.
- * If a rule named the contract, that version treated a call that sends native coin as a payment of that coin.
+ * That version counted a contract call with attached native coin, such as ETH, as a payment of that coin. It
+ * did so only under a rule with the field `contract`.
  */
 const asInFormat4 = (part: RequestPart, rule: Rule, setting: EvaluationContext): RequestPart =>
   rule.contract !== undefined && isForCoin(rule, setting) && hasCoin(part.facts)

@@ -7,8 +7,8 @@
  * - With automatic approval (the setting `"approval": "auto"`) or an approval hook, the setting `approveAlso`
  *   must list the flags.
  *
- * This makes it safe to extend a decoder. If the newly accepted messages get a new flag, no existing
- * configuration allows them.
+ * When you extend a decoder to accept more messages, give those messages a new flag. Then no existing
+ * configuration allows them by accident.
  */
 export const RISK_FLAGS = {
   calls: 'a call of a contract, other than `transfer`, `transferFrom` and `approve` of a listed token',

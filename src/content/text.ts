@@ -48,8 +48,8 @@ function checksumSummary(content: string): string | undefined {
 
 /**
  * Whether `message` looks like binary data, and not like a text in a single-byte encoding such as Latin-1.
- * The test looks for control characters that do not occur in texts. Some control characters do occur in
- * texts, and are ignored: for example 0x07 (bell) to 0x0d (CR), and 0x1b (escape).
+ * The test looks for control characters. It ignores those that can occur in texts, such as 0x07 (bell) to
+ * 0x0d (CR), and 0x1b (escape).
  */
 const isBinary = (message: Uint8Array): boolean =>
   message.some((byte) => byte < 0x07 || (byte > 0x0d && byte < 0x1a));

@@ -82,8 +82,7 @@ export function encodeFrame(frame: Frame): Uint8Array[] {
 
 /**
  * Splits a byte stream into frames. The decoder holds at most one incomplete frame and the latest chunk. It
- * copies them into one buffer, so a peer cannot waste memory by sending many tiny chunks. When the buffer
- * must grow, its new size is twice the size of that data.
+ * copies them into one buffer, so a peer cannot waste memory by sending many tiny chunks.
  */
 export class FrameDecoder {
   #buffer = Buffer.alloc(0);

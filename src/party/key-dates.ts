@@ -16,9 +16,8 @@ import { shareFile } from '../storage/keystore/manifest.js';
 interface FirstKeyRecord {
   readonly time: number;
   /**
-   * Whether the record was written when the key was generated. The record of the `keygen` request has no key
-   * id, because the key does not exist yet. So the id first appears in a record of the new key's holders, or
-   * of the request's result.
+   * Whether the record was written when the key was generated. Such a record lists the new key's holders, or
+   * reports the result of the `keygen` request. The record of the request itself has no key id yet.
    */
   readonly isMaking: boolean;
 }

@@ -1,9 +1,9 @@
 /**
  * The interface that every operation on keys implements. The implementations are in the folder operations/.
- * Daemons, commands without a daemon, and the demo ceremony all run the same operations.
+ * The same operations run in daemons, in commands that work without a daemon, and in the demo ceremony.
  *
- * Each operation must pass the gate. The gate is a callback that the operation awaits just before its point
- * of no return (see gate.ts).
+ * The *gate* is a party's last check of a request (see gate.ts). Each operation must await this callback just
+ * before its first step that cannot be undone.
  */
 import type { z } from 'zod';
 import type { ClusterConfig } from '../config/cluster.js';
@@ -33,9 +33,8 @@ interface NamedRequest {
 }
 
 /**
- * The return types of the method {@link Operation.nameAfter}. In config/operations.ts, each operation has a
- * field `keyName` that says what the operation does to the key's name. This interface maps each value of that
- * field to a return type.
+ * The return type of {@link Operation.nameAfter}, by what the operation does to the key's name. The property
+ * names are the values of `keyName` in config/operations.ts.
  */
 interface NameAfter {
   readonly kept: undefined;
@@ -59,9 +58,8 @@ export interface Operation<
   /** The words that follow "alice asked to" in the console. */
   readonly words: string;
   /**
-   * Whether a party may approve this operation without a human by default, either with the setting
-   * `"approval": "auto"` or through an approval hook. If false, the party does so only if its setting
-   * `approveAlso` lists the operation.
+   * Whether the setting `"approval": "auto"` or an approval hook may approve this operation. If false, they
+   * may do so only if the party's setting `approveAlso` lists the operation.
    */
   readonly autoMayApprove: Not<OperationRowOf<Request['operation']>['needsPerson']>;
   /**
@@ -82,9 +80,8 @@ export interface Operation<
   participants(request: Request, party: KeyHolder): Participants;
   facts(request: Request): RequestSummaryFields;
   /**
-   * The id of a request is a hash over the fields that `facts` returns. Set this flag if these fields
-   * describe the request completely. Without the flag, the id also includes a hash of the whole encoded
-   * request.
+   * Set this flag if the fields that `facts` returns describe the request completely. The request id is then
+   * a hash of these fields alone. Without the flag, the id also covers the whole encoded request.
    */
   readonly isToldByFacts?: true;
   /** Set if several different sets of parties can perform a request. */
@@ -110,9 +107,9 @@ export interface Operation<
 }
 
 /**
- * Chooses the parties that perform a request, if the request leaves that choice open. The chosen parties can
- * change between attempts, but the request id must stay the same. So an operation with such a choice must set
- * `isToldByFacts`. Otherwise the id would include a hash of the whole request, and with it the parties.
+ * Chooses the parties that perform a request, if the request leaves that choice open. The operation must set
+ * `isToldByFacts`. Otherwise the request id would depend on the chosen parties, which can change between
+ * attempts.
  */
 export interface PartyChoice<Request> {
   /** Returns all parties from which the participants can be chosen. */
@@ -170,8 +167,8 @@ export interface KeyHolder {
   readonly store: Keystore;
   readonly clock?: Pick<Clock, 'now'> | undefined;
   /**
-   * Whether this party is checking a request again that arrived earlier and has not ended yet. This check
-   * then ignores a freeze of the key. The freeze stops the request later, when the parties try to run it.
+   * True when this party rechecks a request that it received earlier and that has not ended. The recheck
+   * ignores a freeze of the key. The freeze stops the request later, when the parties try to run it.
    */
   readonly isOpen?: boolean | undefined;
   /** Only a daemon has an approval policy. */
@@ -312,8 +309,8 @@ export interface KeygenInputs extends BackupInputs {
 
 export interface PolicyInputs {
   /**
-   * Returns the functions for an operation that a majority of the parties performs (see
-   * operations/majority.ts). Only daemons have this function.
+   * Returns the callbacks that an operation needs if a majority of the parties performs it (see
+   * operations/majority.ts). Set only in a daemon.
    */
   readonly majority?: (() => MajorityInputs) | undefined;
 }
@@ -395,9 +392,9 @@ export interface NewKeyListener {
   /** Called just before the new key is stored. If it throws, no key is created. */
   begins(keyId: Uint8Array): void;
   /**
-   * Called once all parties have proved that they have stored their shares. The key is not necessarily new:
-   * the operation may have completed a key whose generation was interrupted earlier. Another caller may have
-   * requested that earlier generation.
+   * Called once all parties have proved that they have stored their shares. The operation may have completed
+   * an earlier key generation that was interrupted. In that case, a different caller may have requested the
+   * key.
    */
   completed(keyId: Uint8Array): void;
 }

@@ -60,10 +60,9 @@ interface WantedQuorum {
 }
 
 /**
- * `chooseQuorum` gives each party a rank, and chooses the lowest ranks first. The rank is normally the
- * party's number of recent failures. The receiver and the peer `first` are preferred, and get a negative
- * multiple of this constant instead. The constant exceeds the failures of all parties together, so no
- * failures can outweigh a preference.
+ * `chooseQuorum` chooses the parties with the lowest ranks first. A party's rank is normally its number of
+ * recent failures. The receiver and the preferred peer (`first`) get a negative rank, based on this constant.
+ * It is so large that no number of failures can outweigh it.
  */
 const PREFERRED_RANK_OFFSET = 2 ** 40;
 
@@ -123,8 +122,8 @@ export function chooseQuorum(
 /**
  * Returns a subset of the `present` parties that satisfies `node`, or undefined if there is none. A signing
  * policy is a tree, in which each inner node needs `threshold` of its children. At each node, this function
- * prefers the child that contains `self`. After that, it prefers the children whose parties have the lowest
- * sum of `failuresOf`.
+ * prefers the child that contains `self`. Next come the children whose parties have the lowest sum of
+ * `failuresOf`. `chooseQuorum` passes its ranks as `failuresOf`.
  */
 function quorumAround(
   self: PartyName,
@@ -145,8 +144,8 @@ function quorumAround(
 }
 
 /**
- * Extends the hint of a signing error: the hint then suggests another quorum, if there is one. That quorum is
- * chosen from the `present` parties, without the parties that caused the error (`culprits`).
+ * Adds a suggestion of another quorum to the hint of a signing error, if such a quorum exists. It is chosen
+ * from the `present` parties, without those that caused the error (`culprits`).
  */
 export function withOtherQuorum(
   error: MpcError,

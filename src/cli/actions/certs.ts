@@ -107,7 +107,7 @@ export async function sign(files: readonly string[], options: CertsSignOptions):
   const cluster = loadCluster(options.config);
   const signed = await signCsrs(cluster, files, { out, days, publicKey });
   // With --out, create no bundles. A bundle takes its certificates from the paths in the cluster file, so it
-  // would not contain a new certificate that was written elsewhere.
+  // would miss the certificate at the --out path.
   const { bundles = [], missing = [], clusterHash = '' } = out === undefined ? makeBundles(cluster) : {};
   if (options.json) {
     for (const each of signed) printJson({ event: 'certs-sign', ...each });

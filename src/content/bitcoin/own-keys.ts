@@ -41,8 +41,8 @@ export const otherKeyError = (which: string, named: Derivations[number] | undefi
 const MAX_STEPS = 12_000;
 /**
  * The number of sub-accounts that are recognised: those with the indexes 0 to 99. A sub-account is a direct
- * child of the signing key that serves as a separate wallet. A PSBT may name a sub-account by nothing but its
- * key's fingerprint. To find that sub-account, all of these children are derived and compared.
+ * child of the signing key that serves as a separate wallet. A PSBT may give only the fingerprint of a
+ * sub-account's key. Finding its index then means deriving all these children.
  */
 export const SUB_ACCOUNTS = 100;
 
@@ -58,8 +58,8 @@ export interface OwnScript {
  */
 export class OwnKeys {
   /**
-   * Whether the signing key is a BIP-340 key. {@link ownerOf} recognises only Taproot scripts for such a key,
-   * and only other scripts for a secp256k1 key.
+   * Whether the signing key is a BIP-340 key. If so, {@link ownerOf} recognises only Taproot scripts. If not,
+   * it recognises only other scripts.
    */
   readonly isTaproot: boolean;
   readonly #key: SigningKey;
@@ -91,9 +91,9 @@ export class OwnKeys {
   }
 
   /**
-   * Finds the own key that can spend `script`. The signing key itself is tried first. Then come the public
-   * keys in `derivations`, which the PSBT lists. Such a key counts only if it is derived from the signing
-   * key, and `isWanted` accepts its path. Returns undefined if no key is found.
+   * Finds out whether the signing key, or a key derived from it, can spend `script`. The signing key is tried
+   * first, and then the public keys that the PSBT lists (`derivations`). A listed key counts only if
+   * `isWanted` accepts its path. Returns undefined if no key is found.
    */
   ownerOf(
     script: Uint8Array,

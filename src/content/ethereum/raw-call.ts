@@ -14,9 +14,7 @@ export interface RawCall extends EthereumCall {
   /**
    * How the call is made. Besides an ordinary `call` and a `delegatecall`, there are:
    *
-   * - `entry`: the top-level call of a transaction or of a user operation (ERC-4337). `nested.ts` and
-   *   `leaf.ts` do not flag such a call as a risky self-call if it is the normal use of an account, such as
-   *   `execute`.
+   * - `entry`: the top-level call of a transaction or of a user operation (ERC-4337).
    * - `shared`: a call inside `multicall`. All calls of one `multicall` see the same attached value.
    * - `init`: the `initCode` of a user operation, which sets up the account.
    */

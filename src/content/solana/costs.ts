@@ -14,9 +14,9 @@ const PER_SIGNATURE = 5000n;
 export const ACCOUNT_RENT = 2_039_280n;
 const MAX_UNITS = 1_400_000n;
 /**
- * Compute units are Solana's measure of execution cost. If a transaction sets no limit on them, Solana grants
- * at most this many for each instruction. `budget` applies to the instructions that set the compute budget,
- * and `other` to the rest.
+ * The default limit on compute units (Solana's measure of execution cost) per instruction. It applies if the
+ * transaction sets no limit. `budget` is for the instructions that set the compute budget, and `other` is for
+ * the rest.
  */
 const DEFAULT_UNITS = { budget: 3000n, other: 200_000n };
 

@@ -26,8 +26,7 @@ export interface ApprovalRequest {
   readonly key?: string | undefined;
   /**
    * The name that the request gives the key, or `null` for no name. Undefined if the operation does not set a
-   * name. In a resharing, only the parties that become holders store this name. The existing holders keep
-   * their stored name for the key.
+   * name. In a resharing, only new holders store this name. Existing holders keep the name that they have.
    */
   readonly name?: string | null | undefined;
   /**

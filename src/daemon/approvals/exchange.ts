@@ -30,8 +30,8 @@ import type { PolicyChange } from './stored-changes.js';
 const DIFFERENCE_MILLIS = 10_000;
 
 /**
- * The minimum time between handling one message from a peer and handling the next message from the same peer.
- * It applies only to messages that may cause a disk write.
+ * The minimum time between handling two messages from the same peer. It applies only to messages that may
+ * cause a disk write.
  */
 const PAUSE_MILLIS = 50;
 
@@ -55,17 +55,17 @@ export interface ExchangeOptions {
   readonly console?: ((policy: ApprovalPolicy | undefined) => string | undefined) | undefined;
   readonly logger: TransportLogger;
   /**
-   * Called when `isBehind(party)` changes to false, although this party's approval policy has stayed the
-   * same. The requests that `party` has initiated can then stop waiting for a missed policy change.
+   * Called when `isBehind(party)` becomes false without a change of this party's policy. Requests that
+   * `party` has initiated then need not wait for a missed policy change.
    */
   readonly caughtUp: (party: PartyName) => void;
 }
 
 export class ApprovalExchange {
   /**
-   * A counter that increases whenever the rules or settings of this party or of a peer may have changed.
-   * `service/clients/session.ts` uses it when an API client repeats a call that was refused. If the counter
-   * is unchanged, the client gets the stored refusal. Otherwise the call is decided again.
+   * Increases whenever the rules or settings of this party or of a peer may have changed. If an API client
+   * repeats a refused call, the call is decided again only if this counter has increased (see
+   * `service/clients/session.ts`).
    */
   rulesNumber = 0;
   readonly offers: PolicyOffers;
@@ -76,8 +76,8 @@ export class ApprovalExchange {
   /** The peers that announced a policy other than this party's within the last {@link DIFFERENCE_MILLIS}. */
   readonly #differing = new Set<PartyName>();
   /**
-   * The peers that turned out to have no successor of this party's approval policy. Each value is the hash of
-   * that policy, so an entry stops applying when this party's policy changes. An entry is removed when the
+   * The peers that have no successor of this party's approval policy. Each value is the hash of this party's
+   * policy at the time, so the entry stops applying when that policy changes. An entry is removed when the
    * peer announces another policy.
    */
   readonly #withoutSuccessor = new Map<PartyName, string | undefined>();
@@ -127,12 +127,12 @@ export class ApprovalExchange {
   }
 
   /**
-   * Whether this party may have missed a policy change that allows a request of `initiator`. While that is
-   * possible, a request that the current policy would deny waits instead.
+   * Whether this party may have missed a policy change that allows a request of `initiator`. If so, a request
+   * that the current policy denies is kept waiting instead.
    *
-   * A peer may lie about its policy, and must not be able to delay everybody's requests that way. So if only
-   * bob claims to have another policy, only bob's requests keep waiting. The requests of other parties wait
-   * for at most {@link DIFFERENCE_MILLIS}.
+   * A peer that lies about its policy must not be able to delay everybody's requests. So if only bob claims
+   * to have another policy, only bob's requests keep waiting. Other requests wait for at most
+   * {@link DIFFERENCE_MILLIS}.
    */
   isBehind(initiator: PartyName): boolean {
     const { self, cluster } = this.#options.context;
@@ -147,8 +147,8 @@ export class ApprovalExchange {
     // cannot have made a change on their own.
     if (2 * unconfirmed.length <= parties.length) return false;
     // The unconfirmed peers are a majority, so they could have changed the policy. But they may just be
-    // offline for days. The remaining parties may still be able to sign, and requests must not hang for that
-    // long. So once startup is over, requests wait only if every peer is unconfirmed.
+    // offline for days, while the other parties can still sign. So after startup, keep requests waiting only
+    // if every peer is unconfirmed.
     return this.#isStarting || unconfirmed.length === peers.length;
   }
 
@@ -182,8 +182,8 @@ export class ApprovalExchange {
   }
 
   /**
-   * Returns each party whose console runs at another origin than the one that the approval policy lists for
-   * that party. Approvals that are given at such a console do not count.
+   * Returns the parties whose console runs at a different origin than the approval policy says. Approvals
+   * that are given at such a console do not count.
    */
   partiesWithWrongConsole(): readonly PartyName[] {
     const { self, policyApprovals } = this.#options.context;
@@ -220,9 +220,9 @@ export class ApprovalExchange {
   }
 
   /**
-   * Called when the proposed policy `text` has been rejected. Withdraws the operators' invitations for the
-   * new passkeys in that policy, and tells all connected peers. A command adds an uninvited passkey to a
-   * policy only if the operator gives the passkey's fingerprint.
+   * Called when the proposed policy `text` has been rejected. Marks the new passkeys in that policy as not
+   * invited by an operator, and tells all connected peers. To add such a passkey to a policy later, the
+   * operator must give its fingerprint.
    */
   proposalRejected(text: string): void {
     const { policyApprovals, post } = this.#options.context;
@@ -252,10 +252,9 @@ export class ApprovalExchange {
       clock.after(DIFFERENCE_MILLIS, () => this.#reportDifference(peer));
     });
     await this.#inTurn(peer, () => {
-      // Each enrolment names a policy, and normally a peer can verify the enrolment only if it has that
-      // policy. The peer's policy has just changed, so send the enrolments that name its new policy. If both
-      // parties have a policy that moves the consoles to new addresses (its field `next`), all enrolments are
-      // sent.
+      // The peer's policy has changed, so send it the enrolments that were made under its new policy.
+      // Normally a peer can verify an enrolment only under that same policy. During a move of the consoles to
+      // new addresses (`policy.next`), `#sendEnrolments` may send all enrolments.
       if (hasNewPolicy && before !== undefined) this.#sendEnrolments(peer, policy);
       this.offers.send(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#reconcilePolicy(peer, policy, hasNewPolicy);
@@ -312,9 +311,9 @@ export class ApprovalExchange {
     const missed = policy && this.#changeFor(peer, policy);
     if (missed) post(peer, 'policy-change', missed);
     else if (policy !== undefined) post(peer, 'no-policy-change', { after: fromHex(policy)! });
-    // If `missed` was sent, then the peer is behind, and has no change that this party lacks. Record that,
-    // and do not greet the peer again. The peer sends a new greeting after each change that it applies, and
-    // does not need a greeting in reply.
+    // If the peer has missed a change, it is behind, and has no successor of this party's policy. Record
+    // that, and do not greet the peer again. The peer sends a new greeting anyway after it has applied the
+    // change.
     if (missed && policy === this.#greetings.get(peer)?.policy) this.noChangeAfter(peer, this.#ownHash);
     else if (hasNewPolicy) this.#greet(peer);
   }

@@ -84,9 +84,9 @@ export class AwaitedApprovers {
 }
 
 /**
- * Returns the approvers to ask if this party's rules already allow the request, but another party still needs
- * approvals. Even then, some of this party's rules may still be waiting for approvals. The result is the
- * approvers of those rules, or all approvers if no rule is waiting.
+ * Returns the approvers to ask when this party's rules already allow the request, but a peer still needs
+ * approvals. If further rules of this party are waiting for approvals, returns their approvers. Otherwise
+ * returns all approvers.
  */
 function furtherApprovers(policy: ApprovalPolicy, { verdicts }: PolicyEvaluation): readonly string[] {
   const waiting = policy.rules.filter(({ name }) =>

@@ -2,9 +2,8 @@
  * Limits the memory that all clients use together. Each stored item, such as an open request, takes one slot
  * and some bytes.
  *
- * A client can reserve more only if at least as much stays free as that client then holds. For example, of
- * 100 slots, the first client can take 50, and a second client can then take 25. So no single client can use
- * up the whole capacity.
+ * A client may hold at most as much as stays free. For example, of 100 slots, the first client can take 50,
+ * and a second client can then take 25. So no single client can use up the whole capacity.
  */
 import { MpcError } from '../../core/errors.js';
 

@@ -73,7 +73,7 @@ export const permissionsHint = (path: string): string =>
 
 /**
  * Returns the hint for a file that belongs to another user. If this process runs as root, the hint does not
- * suggest `chown`. The present owner's daemon could not read a file that belongs to root.
+ * suggest `chown`. After a `chown` to root, that user's daemon could not read the file.
  */
 function ownerHint(shown: string, owner: number, user: number): string {
   const asOwner = `run the command as that user: sudo -u '#${owner}' ecdsa-mpc …`;

@@ -112,10 +112,10 @@ const thisProcess = (): LockHolder => ({
 function stateOf(holder: LockHolder): 'running' | 'ended' | 'unknown' {
   const here = thisProcess();
   const isSameHost = holder.host === here.host;
-  // The same host name with another boot id does not prove a reboot, because a Kubernetes pod keeps its name
-  // when it moves to another machine. So the state is `unknown`, and the caller waits to see whether the lock
-  // is renewed. That does not work for a lock of version 0.1.0, which is never renewed. For such a lock,
-  // assume a reboot.
+  // The boot id differs, so either this machine has rebooted or the holder is on another machine. The host
+  // name does not tell which: a Kubernetes pod keeps its name when it moves. So return `unknown`, and the
+  // caller watches whether the lock is renewed. Version 0.1.0 never renews its locks. For such a lock, assume
+  // a reboot if the host name matches.
   if (holder.boot !== undefined && holder.boot !== here.boot)
     return isSameHost && holder.version === undefined ? 'ended' : 'unknown';
   if (holder.namespace === undefined ? !isSameHost : holder.namespace !== here.namespace) return 'unknown';
@@ -224,8 +224,8 @@ function tryTakeLock(folder: string, last: number): FolderLock | undefined {
   const lower = numbers.filter((number) => number < own).map((number) => join(folder, lockName(number)));
   // Creating the file does not prove that this process has the lock, for two reasons:
   //
-  // - The number may be outdated. Since the caller read the folder, another process may have created this
-  //   file, and a later holder with a higher number may have removed it again.
+  // - `last` may be outdated. Suppose that the caller saw `lock.3`. Meanwhile others created `lock.4` and
+  //   `lock.5`, and removed `lock.4`. Creating `lock.4` then succeeds, but `lock.5` is the lock.
   // - On a file system without hard links, a new lock file is empty for a moment. So a lock with a lower
   //   number may have looked released, although it is held.
   if (numbers.at(-1) !== own || lower.some((each) => isHeld(each))) {

@@ -1,10 +1,10 @@
 /**
- * The manifest of a key, `KEY.key`. It holds all of the party's data about the key except the secrets, and
- * determines which files hold the secrets.
+ * The manifest of a key, which is the file `KEY.key`. It holds all of the party's data about the key except
+ * the secrets. The secrets are in separate files, which the manifest names.
  *
- * `condemned` lists the secret files that are not in use, because they are being written or erased. After a
- * crash, these files are erased when the folder is next opened. A share file or setup file that no manifest
- * names is not erased.
+ * While a secret file is being written or erased, the manifest lists it in `condemned`. After a crash, the
+ * files in that list are erased when the folder is next opened. A secret file that no manifest names is not
+ * erased.
  *
  * Two terms are used below. The "record" of a sharing is its encoded public data
  * (protocol/stored-sharing.ts). The "confirmation" of a sharing is a proof from each of its parties that the
@@ -135,8 +135,8 @@ export const emptyManifest = ({ curve, publicKey, keyId }: Sharing): KeyManifest
   condemned: [],
 });
 
-// A file name consists of the key id and, where they apply, the first 16 bytes of the sharing id (`shid`) and
-// of the pairwise setup's id, all in hex.
+// File names are built from ids in hex: `KEY.key`, `KEY.SHARING.share` and `KEY.SHARING.SETUP.setup`. The ids
+// of the sharing (`shid`) and of the pairwise setup are cut to their first 16 bytes.
 
 const ID_DIGITS = 32;
 const shortId = (id: Uint8Array): string => toHex(id).slice(0, ID_DIGITS);

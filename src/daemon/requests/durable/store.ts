@@ -114,8 +114,8 @@ export const errorOf = ({ error }: StoredEnd): MpcError | undefined =>
 export class DurableStore {
   readonly catalogue: DurableCatalogue;
   /**
-   * The entries that are still in the table of open requests, although their requests already have a stored
-   * result. Such an entry is left over if the daemon crashed between {@link end} and {@link close}.
+   * The entries in the table of open requests whose requests have already ended. They are left over from a
+   * crash between {@link end} and {@link close}.
    */
   readonly leftOver: readonly CatalogueEntry[];
   readonly #open: JournalTable<StoredOpenRequest>;

@@ -25,7 +25,7 @@ export class NodeRateLimit {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #turn = new Semaphore(1);
-  /** Counts the polling calls that `#waitOwed` has not yet waited for. Each of them costs `POLL_MILLIS`. */
+  /** The number of polling calls whose delay of `POLL_MILLIS` has not begun yet. */
   #owed = 0;
   /**
    * The number of active pauses. Pauses can overlap, because the node may refuse several concurrent calls.
@@ -76,8 +76,9 @@ export class NodeRateLimit {
   async turnToPoll(): Promise<void> {
     const turn = await this.#turn.enter(this.#signal);
     await this.resumed(this.#signal);
-    // Do not wait here: the caller polls in the meantime. The next account gets its turn after a delay of
-    // `POLL_MILLIS` for each call. The delay fails only when the daemon stops, so the error can be ignored.
+    // Release the turn in the background, so that the caller can poll at once. The next account gets its turn
+    // `POLL_MILLIS` later for each call that the caller makes. `#waitOwed` rejects only when the daemon
+    // stops, so ignore the error.
     this.#waitOwed().then(turn[Symbol.dispose], () => {});
   }
 
