@@ -189,6 +189,8 @@ export class Scheduler {
       } catch (error) {
         // A party never creates a second partial signature for a request. After the release, a retry can only
         // resend the first one, which must be stored on disk (`partialSignature`).
+        // A party never releases a second partial signature for a request. So a retry can only resend the
+        // first one, which must be stored on disk (`partialSignature`).
         if (own.commitState === 'partial-released' && own.partialSignature !== 'released') throw error;
         if (own.ending !== undefined) throw own.ending.error;
         if (own.attempts >= MAX_ATTEMPTS) {
