@@ -23,9 +23,10 @@ import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
 import { titled } from './wording.js';
 
 /**
- * Whether the text to edit is the policy in force or a draft. An edit of the policy in force sets the field
- * `previous` to that policy's hash. An edit of a draft leaves `previous` unchanged. When you apply several
- * changes in a row, pass `'draft'` for all but the first.
+ * Whether the text to edit is the policy in force or a draft. A new policy must have the hash of the policy
+ * that it replaces in its field `previous`. With `'in force'`, the edit sets that field to the hash of the
+ * given text. With `'draft'`, the field stays unchanged. So in a series of edits, pass `'draft'` for all but
+ * the first.
  */
 export type EditBase = 'in force' | 'draft';
 
@@ -39,8 +40,8 @@ function listing(what: string, names: Iterable<string>): string {
 }
 
 /**
- * Wraps `apply`, which returns the changed text of a policy. The resulting {@link PolicyTextEdit} also sets
- * the field `previous` and validates the new policy.
+ * Turns `apply` into a {@link PolicyTextEdit}. `apply` only changes the text. This wrapper sets the field
+ * `previous` (see {@link EditBase}) and validates the new policy.
  */
 export const edit =
   <Change>(apply: (policy: ApprovalPolicy, change: Change) => string): PolicyTextEdit<Change> =>
@@ -138,9 +139,9 @@ export const addApprover: PolicyTextEdit<NewApprover> = edit(
 );
 
 /**
- * Removes an approver from the policy, and from all groups and rules that name the approver. The policy's
- * tests may also name the approver. Such a test gets another approver with the same permissions instead. If
- * there is no such approver, the test is removed.
+ * Removes an approver from the policy, including its groups and rules. If a test of the policy names the
+ * approver, another approver with the same permissions takes that place. If there is none, the test is
+ * removed.
  */
 export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((policy, { name }) => {
   if (!policy.people.has(name))
@@ -187,8 +188,8 @@ export interface NewPayee {
 }
 
 /**
- * Returns the names of the lists that can hold recipients. A list qualifies if some rule uses it in the
- * recipient field `to`, or if no rule uses it at all.
+ * Returns the names of the policy's lists that can hold recipients. A list qualifies if a rule refers to it
+ * in `to`, as in `"to": ["@payees"]`. A list that no rule uses also qualifies.
  */
 export function payeeLists({ lists, rules }: ApprovalPolicy): readonly string[] {
   const uses = rules.flatMap(listedOf);

@@ -4,9 +4,9 @@
  */
 
 /**
- * Matches either a string, or a typical mistake outside a string, such as a comment or a trailing comma. The
- * match of a string ends with its closing quote, which the capture group holds. If that quote is missing, the
- * match ends at the end of the line, and the group is empty.
+ * Matches a typical mistake, such as a comment or a trailing comma. It also matches whole strings, so that
+ * their content is not taken for a mistake. The capture group holds a string's closing quote. The group is
+ * empty if the line ends without that quote.
  */
 const TOKEN = /"(?:[^"\\\n]|\\.)*("?)|\/[/*]|#|['‘’“”„]|,\s*[}\]]|[\0\ufffd]|\u00a0/g;
 

@@ -80,7 +80,8 @@ export class Dialler {
     const timer = setTimeout(late, this.#limits.handshakeMillis).unref();
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
-    // `once` below reports errors while connecting. `Connection` reports later ones.
+    // Ignore the event here. The call `once(socket, 'secureConnect')` below reports errors while connecting,
+    // and `Connection` reports later ones.
     socket.on('error', () => {});
     socket.setNoDelay(true);
     try {

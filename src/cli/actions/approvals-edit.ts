@@ -46,8 +46,9 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
   const hasApprovers = report !== undefined && report.people.length > 0;
   const file = options.file ?? (hasApprovers ? undefined : defaultDraftPath(options));
   const draftExists = file !== undefined && exists(file);
-  // If a policy is installed, the command needs the daemon, because only the daemon knows which policy is
-  // active. The daemon is not needed if --file names an existing draft.
+  // `report` is undefined if the daemon is not running. That is an error if a policy is installed, because
+  // only the daemon knows which policy is active. An existing draft that --file names can be edited without
+  // the daemon.
   if (report === undefined && !(draftExists && options.file) && hasPolicy(options))
     throw noDaemon(requireSelf(options));
   const flag = file === undefined ? undefined : givenSubmitFlag(options);

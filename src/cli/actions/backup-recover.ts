@@ -104,8 +104,8 @@ async function recoverIntoStore(
   await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
     using log = new CommandLog(keystore, programVersion(), () => {});
     const { trust } = options;
-    // The operator may repeat the command only to add --trust. In that case, a share that is already stored
-    // is not an error.
+    // The operator may run the command again just to add --trust, which names the peers to rely on for key
+    // attributes, freezes and spend totals. The share is then already stored, and that is not an error.
     const isRepeated = keystore
       .key(backup.subject.keyId)
       ?.sharings.some(({ sharing }) => isSameSharing(sharing, backup.subject));
@@ -122,8 +122,8 @@ async function recoverIntoStore(
           newer,
         });
     } finally {
-      // Warn even if `restoreShare` throws, for example because the share is already stored. The backup may
-      // still show that the recovery key in the settings is out of date.
+      // Warn if the backups use another recovery key than the one in the settings. The warning is useful even
+      // if `restoreShare` throws, for example because the share is already stored.
       warning = warnOfReplacedKey(keystore, options, self);
     }
     const overruled = foundManifest && restoreManifest(new KeyRing(keystore, log), foundManifest);

@@ -43,8 +43,8 @@ export async function askForWebhook(file: string, signal: AbortSignal, ca?: stri
 }
 
 /**
- * Saves the webhook. `path` is the settings file. The URL is written to a separate file in the same folder,
- * and the settings get only the name of that URL file. Returns the path of the URL file.
+ * Saves the webhook's URL in a file of its own, and returns the path of that file. The settings file (`path`)
+ * is in the same folder, and gets only the file's name.
  */
 export function saveWebhook(
   { url, ca }: ChatWebhook,

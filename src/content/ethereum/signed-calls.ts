@@ -71,8 +71,8 @@ export function decodeSafeTx(
   if (safe === undefined) return undefined;
   const moves = [safeInnerCall({ to, value, data }, operation, safe)];
   const contents = { fields: [], moves, hasRefund: gasPrice !== 0n };
-  // Before Safe 1.3, the typed data names no chain. The calls are then decoded for the chain on which the
-  // Safe is listed. The signature is valid on every chain, though, so approval rules get no `chain` value.
+  // Before Safe 1.3, the typed data names no chain. The chain of the Safe's catalog entry is then used for
+  // decoding. Approval rules still get no `chain` value, because the signature is valid on every chain.
   const isChainless = domain.chainId === undefined;
   const entries = entriesOf(typed);
   if (entries.length === 0) return atUnlistedSafe(contents, safe, typed);
@@ -96,7 +96,7 @@ export function decodeSafeTx(
 
 /**
  * Describes a transaction of a Safe that is not listed. The calls are decoded only to give approvers a
- * summary and warnings. Approval rules get neither values nor risk flags from these calls.
+ * summary and warnings. Approval rules learn nothing about these calls.
  */
 function atUnlistedSafe(contents: WrapperContents, safe: string, typed: TypedDataContext): TypedDataMeaning {
   const { chain = 0, context, plainSummary } = typed;
@@ -149,8 +149,9 @@ export function decodeUserOperation(
 }
 
 /**
- * Builds the result from the decoded calls. `messageFacts` holds the decoded fields that apply to the whole
- * message, and is copied into each call. `fee` is the warning about a high fee, if there is one.
+ * Builds the result from the decoded calls. `messageFacts` holds the values of the whole message, such as its
+ * fee. Approval rules see these values with each call. The parameter `fee` is a warning text, given if the
+ * fee is high.
  */
 function meaningOf(
   { steps, fields, riskFlags }: CallDecoder,
@@ -172,9 +173,9 @@ function meaningOf(
 }
 
 /**
- * Builds the result for a message in which some call cannot be decoded. The result reports no calls and no
- * payment to the approval rules, so no rule for payments matches it. Its risk flags are `unread-bytes` and
- * the flags of all the calls.
+ * Builds the result for a message in which some call cannot be decoded. The result has no `calls` and empty
+ * `facts`, so no approval rule for payments matches it. It keeps the risk flags of all the calls, and adds
+ * `unread-bytes`.
  */
 function undecodedResult(
   steps: readonly DecodedCall[],

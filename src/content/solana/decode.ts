@@ -62,9 +62,9 @@ export async function decodeSolanaMessage(
     );
   const steps = await decodeInstructions(message, own, context);
   const [costs, totals] = [costsOf(message, steps, own), totalsOf(steps)];
-  // Reject a recipient whose address also looks like a Bitcoin SegWit address. The approval policy compares
-  // such addresses without regard to case. But on Solana, two addresses that differ only in case are
-  // different accounts. So the recipient could match a policy entry that is meant for another account.
+  // Reject a recipient that also looks like a Bitcoin SegWit address. The approval policy ignores upper and
+  // lower case in SegWit addresses, but on Solana the case matters. So the recipient could match the policy's
+  // entry for a different Solana account.
   const mistaken = totals.flatMap(({ to }) => to).find(isSegwit);
   if (mistaken !== undefined)
     throw refusal(
@@ -78,9 +78,8 @@ export async function decodeSolanaMessage(
   return {
     ...(await summaryOf(transaction, context)),
     fields: [...fieldsOf(transaction, context)],
-    // Amounts of different assets cannot be added up. So if there are several assets, each asset is reported
-    // as a separate item of `calls`. Approval rules that have an `allow` field evaluate these items one by
-    // one.
+    // Amounts of different assets cannot be added up. So with several assets, each asset becomes one item of
+    // `calls`. Approval rules with an `allow` field check each item separately.
     facts: parts.length === 1 ? parts[0]! : shared,
     calls: parts.length === 1 ? undefined : parts.map((facts) => ({ facts, riskFlags })),
     riskFlags,
@@ -90,9 +89,9 @@ export async function decodeSolanaMessage(
 }
 
 /**
- * Adds up the transfers of each asset. If the message creates a token account, the owner of that account
- * counts as a recipient of the token, even without a transfer. Creating the account costs a deposit (rent),
- * and the owner can take that deposit.
+ * Adds up the transfers of each asset. If the message creates a token account, the account's owner counts as
+ * a recipient even without a transfer. The reason is that a new account gets a deposit (rent), which its
+ * owner can take.
  */
 function totalsOf(steps: readonly DecodedInstruction[]): AssetTotal[] {
   const moves = steps.filter((step) => step.is === 'transfer' || step.is === 'creation');

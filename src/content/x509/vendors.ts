@@ -1,7 +1,7 @@
 /**
- * The decoders for the certificate extensions of Netscape, Microsoft, Entrust and step-ca. Several of these
- * extensions give the certificate's subject an additional name or permission. A reader who looked only at the
- * standard extensions of RFC 5280 would miss it.
+ * The decoders for the certificate extensions of Netscape, Microsoft, Entrust and step-ca. Some of these
+ * extensions give the certificate's subject an extra name or permission. Approvers would miss it if they saw
+ * only the standard extensions of RFC 5280.
  */
 import {
   asName,

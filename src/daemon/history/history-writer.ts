@@ -92,8 +92,8 @@ export class HistoryWriter {
     const last = await durable().catch(() => undefined);
     if (last === undefined || clock.millis() > this.#deadline) return;
     const written = this.#position?.last;
-    // If the file's size has changed since the last write, somebody has removed or rewritten the file. Find
-    // the position again.
+    // If the file's size has changed since the last write, somebody has removed or rewritten the file. The
+    // remembered position is then invalid.
     if (written !== undefined && sizeOf(written.path) !== written.size) this.#position = undefined;
     this.#position ??= this.#findPosition();
     for (const lines of this.#position.follower.read(last)) {

@@ -35,15 +35,14 @@ const MAX_PRECOMPUTED = 8;
 const QUIET_MILLIS = 250;
 
 /**
- * Used instead of {@link QUIET_MILLIS} when `#isDue` postpones a small refill. In a pool that is busy enough
- * to grow, the average gap between two signing requests is shorter than this. So an ordinary gap does not
- * start the refill.
+ * The quiet time that `#isDue` requires when it postpones a small refill. It is longer than the average gap
+ * between two requests to a busy pool. So such a gap does not start the refill.
  */
 const LONG_QUIET_MILLIS = 5_000;
 
 /**
- * The maximum number of unfinished batches that one peer may have requested from this party. At most half of
- * this number run at once, and the others wait.
+ * The maximum number of unfinished batches that this party accepts from one peer. At most half of this number
+ * run at once, and the others wait.
  */
 const MAX_HELPING = 2 * MAX_PIPELINE_DEPTH;
 
@@ -119,9 +118,9 @@ export class PoolRefiller implements Disposable {
   refillIfDue(): void {
     const { settings, pool, pipelineDepth, isUp, self } = this.#context;
     if (this.#shutdown.signal.aborted) return;
-    // `#dropUseless` must run before the early return below. That return is taken for as long as a batch
-    // waits for a peer. A pairwise setup that a refresh has erased from the disk must not stay in memory all
-    // that time.
+    // Call `#dropUseless` before the early return below. While a batch waits for a peer, every call may
+    // return early. A pairwise setup that a refresh has erased from the disk would stay in memory all that
+    // time.
     this.#dropUseless();
     if (settings.presignatures === undefined) this.#shrink();
     if ([...this.#own].some(({ quorum }) => pipelineDepth.of(quorum) <= this.#own.size)) return;
@@ -172,14 +171,14 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Whether a pool should be refilled now. Refilling takes CPU time away from signing, so normally two
-   * conditions must both be met: no operation is running, and the pool is quiet or more than three quarters
-   * empty. A refill can start earlier in two cases:
+   * Whether a pool should be refilled now. Refilling takes CPU time away from signing. So normally no
+   * operation may be running, and the pool must be quiet or more than three quarters empty. A refill can
+   * start earlier in two cases:
    *
-   * - A request has found the pool empty, and the pool has room for a full batch. Creating presignatures is
-   *   then the bottleneck, so the batch runs in parallel with the signing.
-   * - The network delay between the parties is high, and the pool is at least half empty. With such a delay,
-   *   a refill takes long and the CPU is mostly idle.
+   * - A request has found the pool empty (`hasRunDry`), and the pool has room for a full batch. Signing is
+   *   then waiting for presignatures anyway.
+   * - The network delay is high (`areFar`), and the pool is at least half empty. A refill then takes long,
+   *   but leaves the CPU mostly idle.
    */
   #isDue(kind: PresignatureTarget): boolean {
     const { pool, pipelineDepth, settings, running, cluster } = this.#context;
@@ -198,9 +197,9 @@ export class PoolRefiller implements Disposable {
     )
       return true;
     if (!running.isIdle || this.#listeners.isBusy()) return false;
-    // Postpone a small refill of a pool that has grown. Such a pool is likely to get more requests soon, so a
-    // later batch can be larger. That saves work with oblivious transfer (`ot`), where a single presignature
-    // costs several times as much as one in a large batch.
+    // Postpone a small refill of a pool that has grown under load. More requests will probably come soon, and
+    // then one larger batch can be made. With oblivious transfer (`ot`), a large batch costs much less per
+    // presignature.
     const hasGrown = settings.presignatures === undefined && size > MIN_POOL_SIZE;
     const canWait = isSmall && hasGrown && cluster.multiplication === 'ot';
     return pool.quietFor(kind) >= (canWait ? LONG_QUIET_MILLIS : QUIET_MILLIS) || 4 * level < size;
@@ -214,9 +213,8 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Waits until this party has its parts of the presignatures `names`, which `peer` owns. Only the batches
-   * that are already unfinished can deliver these parts, so the wait also ends when all of those batches have
-   * ended.
+   * Waits until this party holds its parts of the presignatures `names`, which `peer` owns. Gives up when the
+   * batches that are in progress for `peer` at the time of the call have all ended.
    */
   async waitUntilHeld(peer: PartyName, names: readonly Uint8Array[]): Promise<void> {
     const batches = this.#helpingFor(peer);
@@ -343,9 +341,8 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Creates presignatures for `owner`, together with the rest of the quorum. The callback `begin` asks the
-   * peers to start, and is passed only if this party is the owner. It is called as soon as this party holds
-   * the key's lock in shared mode.
+   * Creates presignatures for `owner`, together with the rest of the quorum. Only the owner passes `begin`, a
+   * callback that asks the peers to start. `begin` is called once this party has a shared lock on the key.
    */
   async #presign(
     owner: PartyName,
@@ -387,8 +384,7 @@ export class PoolRefiller implements Disposable {
     });
   }
 
-  // The methods below use idle time. They precompute the values for future presignatures that need no input
-  // from a peer.
+  // The methods below use idle time to precompute the part of a presignature that needs no peer.
 
   /**
    * Wipes the precomputed values of a kind if its pairwise setup has been erased, or if no party needs that

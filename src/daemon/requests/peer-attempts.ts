@@ -1,6 +1,7 @@
 /**
  * Takes part in the attempts that peers begin. An attempt is one try to execute requests, in one session (one
- * run of the protocol). It runs only if this party has approved each request for the parties of that attempt.
+ * run of the protocol). The initiator starts it with a `begin` message, which says who takes part. The
+ * attempt runs only if this party has approved each request for those participants.
  *
  * A partial signature is "released" once it may be sent to other parties. For a durable request it is also
  * stored on disk, so that it can be sent again after an interruption.
@@ -34,8 +35,9 @@ export class PeerAttempts {
   }
 
   /**
-   * Handles a `reserve` message from an initiator that needs a key exclusively. Reserves the key, and answers
-   * when this party's own operations on it have finished.
+   * Handles a `reserve` message: the initiator needs exclusive use of a key. Reserves the key, and answers
+   * once this party's own operations on the key have finished. With `on: false`, ends the reservation
+   * instead.
    */
   async reserve(
     from: PartyName,
@@ -45,9 +47,9 @@ export class PeerAttempts {
     const open = this.#requests.of(from, id);
     const reply = (answer: ControlBody<'reserved'>['answer']): void =>
       this.#context.post(from, 'reserved', { id: idBytes, turn, answer });
-    // A reservation blocks other operations on the key, so only a request that was approved here may make
-    // one. A batch operation (an operation on many keys) may not, even if it is approved. It needs no key
-    // itself, and it may have been approved without the approval hook seeing it.
+    // A reservation blocks other operations on the key, so it requires a request that this party has
+    // approved. A batch operation (an operation on many keys) can never reserve a key. It needs none, and the
+    // approval hook may not have seen it.
     if (!open?.isApproved || isBatchOperation(open.request.operation.name)) {
       if (on) reply('unknown');
       return;
@@ -80,8 +82,8 @@ export class PeerAttempts {
   }
 
   /**
-   * If this party has stored and released a partial signature for the open request `id`, tells `from` in
-   * which attempt that happened. Returns whether there is such a partial signature.
+   * Tells `from` which attempt has released this party's stored partial signature for the request `id`.
+   * Returns false, and sends nothing, if there is no such partial signature.
    */
   reportReleasedPartial(from: PartyName, id: string): boolean {
     const { partials, post } = this.#context;
@@ -92,9 +94,9 @@ export class PeerAttempts {
   }
 
   /**
-   * Waits briefly for this party's decision on a request. This is needed if the initiator sent `begin`
-   * together with the request, without waiting for approvals. This party does not lock or reserve the key
-   * during the wait. Afterwards, {@link run} checks the approval as it does for any other `begin`.
+   * Waits briefly until this party has decided on a request. The initiator may send `begin` together with the
+   * request, before anybody has approved it. The key is not locked or reserved in the meantime. {@link run}
+   * still checks the approval afterwards.
    */
   async waitForDecision(from: PartyName, { requests }: ControlBody<'begin'>): Promise<void> {
     const { clock, policyApprovals, synced } = this.#context;
@@ -112,8 +114,8 @@ export class PeerAttempts {
       attempt <= open.attemptNumber ||
       policyApprovals.isWaiting(open.request.id);
     await open.condition.until(isOver, open.signal).catch(() => {});
-    // The session's first message shows the initiator that this party has approved. So wait until the
-    // approval's audit record is on disk and the `answer` message has been sent, before the session begins.
+    // The session's first message would reveal this party's approval to the initiator. Before that, the
+    // approval must be in the audit log on disk, and the `answer` message must have been sent.
     await synced();
   }
 
@@ -145,9 +147,9 @@ export class PeerAttempts {
     const lock = locks.of(facts.key);
     try {
       using _lock = exclusive ? await lock.exclusive(id, running.signal) : lock.join();
-      // The gate (the final check of the approval rules) may find that the requests cannot run yet. It then
-      // calls `deferred` before it aborts the session. That order matters: the initiator must first learn
-      // from the `failed` message that it can try again, and only then see the session fail.
+      // The gate is the final check of the approval rules. If the requests cannot run yet, the gate calls
+      // `deferred` and only then aborts the session. So the initiator learns that it can try again before it
+      // sees the session fail.
       const deferred = (error: MpcError): Promise<void> => {
         post(from, 'failed', { ...requests[0]!, ...failureForPeer(error) });
         return synced();
@@ -164,10 +166,9 @@ export class PeerAttempts {
         gate,
         presignatures: this.#presignatures(valid, presignatures),
         signal: running.signal,
-        // If the attempt began without waiting for approvals, another peer may never approve. So the
-        // operation should be listed as running only after all parties have exchanged the session's first
-        // messages. `runOperation` waits for that moment if it gets an `opened` callback, even one that does
-        // nothing.
+        // `early` means that the attempt began before all peers had approved, so it may never really start.
+        // It should not be listed as running yet. Any `opened` callback, even an empty one, makes
+        // `runOperation` delay the listing until all parties have joined the session.
         opened: early && !exclusive ? () => undefined : undefined,
 
         done: (i) => group[i]!.close('done'),
@@ -175,9 +176,9 @@ export class PeerAttempts {
       for (const open of group) if (open.hasEnded) this.#requests.close(open, 'done');
     } catch (cause) {
       const error = asMpcError(cause);
-      // If a partial signature was released but is not stored, the attempt cannot be finished later. So
-      // record immediately that the outcome is unknown, without waiting for the initiator's report. This
-      // party's users must learn that somebody may have the complete signatures.
+      // If a partial signature was released but not stored, the attempt cannot be finished later. Yet
+      // somebody may already have the complete signatures. So record the unknown outcome at once, without
+      // waiting for the initiator's report.
       const unstored = group.filter((open) => open.partialSignature !== 'released');
       if (error.code === 'UNDECIDED') for (const open of unstored) this.#requests.fail(open, error);
       // If a partial signature is stored, throw the original error instead of the `UNDECIDED` error that
@@ -234,9 +235,8 @@ export class PeerAttempts {
   }
 
   /**
-   * Takes this party's parts of the presignatures `names` out of the pool, which holds the presignatures that
-   * were prepared in advance. The initiator has chosen `names` for this attempt. Throws if a presignature is
-   * missing, or is for another key or quorum.
+   * Takes this party's parts of the prepared presignatures `names` out of the pool. The initiator has chosen
+   * them for this attempt. Throws if a presignature is missing, or is for another key or quorum.
    */
   #presignatures(requests: readonly ValidRequest[], names: readonly Uint8Array[]): Presignature[] {
     const [{ from, operation, content, participants }] = requests as [ValidRequest];

@@ -2,6 +2,9 @@
  * The list of the open (unfinished) requests that peers have sent to this party. The list enforces each
  * peer's quota, which limits the number and total size of that peer's open requests. It also writes the first
  * and the last audit record of each request.
+ *
+ * An *attempt* is one try to execute a request. A request ends in two steps. First it gets a reason to end
+ * (`ending`). Then, once no attempt is running, `settle` records its final state.
  */
 import { isBatchOperation } from '../../config/operations.js';
 import { Condition } from '../../core/condition.js';
@@ -92,14 +95,13 @@ export class PeerRequests {
   }
 
   /**
-   * Makes the request durable, so that it survives restarts. A request that has already been asked to end is
-   * left as it is. If it became durable, {@link settle} could expect it to continue after a restart, and
-   * would never record its final state.
+   * Makes the request durable, so that it survives restarts. Does nothing if the request already has an
+   * `ending`. Otherwise {@link settle} could expect the request to continue after a restart, and would never
+   * record its final state.
    */
   makeDurable(open: PeerRequest): void {
-    // A batch operation (an operation on many keys) and its requests are never durable at this party. The
-    // requests must end when the batch operation ends. If they were durable, they could survive a restart
-    // that ends the batch operation.
+    // A batch operation (an operation on many keys) is never durable at this party. Neither are its requests,
+    // which name it in `facts.lot`. A restart ends the batch operation, and its requests must end with it.
     if (isBatchOperation(open.request.operation.name) || open.request.facts.lot !== undefined) return;
     if (open.ending !== undefined) return;
     const { audit, record } = this.#context;
@@ -122,7 +124,7 @@ export class PeerRequests {
   }
 
   /**
-   * Records the final state of a request that has been asked to end. Does nothing while an attempt is still
+   * Records the final state of a request that has an `ending`. Does nothing while an attempt is still
    * running.
    */
   settle(open: PeerRequest): void {
@@ -130,9 +132,11 @@ export class PeerRequests {
     if (ending === undefined || open.isRunning || !this.has(open)) return;
     this.#endBatchOperation(request, ending);
     const isLogged = this.#context.audit.unfinished().has(request.id);
-    // Record nothing in two cases. Either the request is not open in the audit log, or it is a durable
-    // request that ends only because a daemon has stopped. Such a durable request continues after the
-    // restart.
+    // Record nothing in two cases:
+    //
+    // - The audit log does not list the request as unfinished.
+    // - The request is durable, and will continue later. An `ending` without `state` only means that a daemon
+    //   has stopped or is unreachable.
     if (!isLogged || (open.isDurable && ending.state === undefined)) this.remove(open);
     else if (report?.state === 'done' && open.isApproved && isBatchOperation(request.operation.name))
       this.close(open, 'done', { event: 'done', id: request.id });
@@ -164,8 +168,8 @@ export class PeerRequests {
     if (!this.has(open)) return;
     const after =
       ending?.state === 'done' && commitState === 'committed' ? 'undecided' : stateAfter(error, ending);
-    // `undecided` means that the outcome is unknown. But if this party has not committed to the operation, it
-    // has contributed nothing, not even a partial signature. So record the request as `failed` here.
+    // `undecided` means that the outcome is unknown. But `uncommitted` means that this party has contributed
+    // nothing, not even a partial signature. In that case, record `failed` instead.
     const state = after === 'undecided' && commitState === 'uncommitted' ? 'failed' : after;
     const isFinal = state === 'undecided' || ending?.state !== undefined;
     this.close(open, state, failureRecord(request.id, error, isFinal ? state : undefined), error);
@@ -181,9 +185,9 @@ export class PeerRequests {
     const done = state === 'done';
     if (!open.hasEnded) open.close(state);
     if (event !== undefined) record(event);
-    // A success lets the initiator send more requests (see peer-pacing.ts), so an initiator has a reason to
-    // claim successes falsely. Count a success only if this party has approved the request, and the request
-    // is not a batch operation.
+    // Each success lets the initiator send more requests (see peer-pacing.ts), so the initiator may report
+    // false successes. That is why a success counts only if this party has approved the request. The success
+    // of a batch operation never counts.
     if (done && open.isApproved && !isBatchOperation(operation.name)) this.pacing.succeeded(open.request);
     else if (!done) this.pacing.failed(open.request);
     this.remove(open);
@@ -232,8 +236,8 @@ export class PeerRequests {
   }
 
   /**
-   * Whether it is plausible that the request was executed without this party. That requires a report from the
-   * initiator, which says that a quorum without this party has executed the request, or may have executed it.
+   * Whether the initiator's report plausibly says that this party was not needed. The report must say that
+   * other parties have executed the request (`done`), or may have executed it (`undecided`).
    */
   #wasNotNeeded({ request, valid }: PeerRequest, { state, parties }: ControlBody<'end'>): boolean {
     const { self } = this.#context;
@@ -269,10 +273,7 @@ export class PeerRequests {
   }
 }
 
-/**
- * Returns the last audit record of a request that this party was asked to approve, but that other parties
- * have executed without it.
- */
+/** Returns the last audit record for a request that other parties have executed without this party. */
 export const unneededRecord = (
   id: string,
   { state, reason }: Pick<ControlBody<'end'>, 'state' | 'reason'>,

@@ -2,14 +2,14 @@
  * Executes the commands that arrive on the control socket, the Unix socket through which the operator
  * controls the daemon.
  *
- * A signing request has a list of messages, `items`. Programs that were written for version 0.1.0 know only a
- * single `message`. For those programs, this module accepts `message` in a command, and adds it to results
- * (see `party/one-message.ts`).
+ * A signing request has a list of messages, `items`. Programs written for version 0.1.0 know only a single
+ * `message`. So this module also accepts `message` in commands, and adds it to results (see
+ * `party/one-message.ts`).
  *
- * Calls from API clients do not pass through this module, for two reasons:
+ * API clients must not go through this module:
  *
- * - The permission checks for clients read only `items`, and would miss `message`.
- * - This module adds whole messages to the list of requests, and clients do not get those.
+ * - Their permission checks read only `items`, and would miss `message`.
+ * - When this module lists requests, it includes the full messages to sign. Clients do not get those.
  */
 
 import { quoted } from '../../core/untrusted.js';
@@ -64,8 +64,8 @@ async function operate<N extends OperationName>(
   const asked = await service.ask(name, params, { ...user, authorise: (whole) => whole });
   const { id } = asked;
   if (params.detach === true) return await service.detached(id);
-  // Tell the caller the id of its durable request, in the event `lasting`. If this call is a retry with the
-  // same idempotency key, no other event contains the id.
+  // The event `lasting` tells the caller the id of its durable request. A caller that retries with the same
+  // idempotency key gets the id from no other event.
   if (params.idempotencyKey !== undefined) user.emit({ event: 'lasting', party: service.context.self, id });
   return await asked.outcome;
 }
@@ -73,8 +73,8 @@ async function operate<N extends OperationName>(
 async function run(service: Service, name: CommandName, params: CallParams, user: User): Promise<object> {
   if (name === 'reject') return { ...(await service.run(name, params, user)), id: params.id };
   if (name !== 'requests' && name !== 'request') return await service.run(name, params, user);
-  // Collect the open requests before running the command. The command builds its result and then waits for
-  // the disk. A request in that result may end during the wait, and could not be looked up afterwards.
+  // Collect the open requests first, because `withMessages` needs them. `service.run` waits for the disk
+  // before it returns. A request in its result may end during that time, and could not be found afterwards.
   const open = openRequests(service, params.id);
   if (name === 'requests') {
     const result = await service.run(name, params, user);

@@ -100,9 +100,9 @@ export const refresh: CallableOperation<
     const { sharing } = newestOf(stored);
     checkParties(cluster, sharing);
     const { parties, curve, policy } = sharing;
-    // Refuse if an interrupted resharing may have given shares to parties that are not holders. A refresh
-    // would erase this party's data about that resharing. Nobody would then know that those parties must
-    // erase their shares.
+    // An interrupted resharing may have given shares to parties that are not holders (`outsiders`). Refuse in
+    // that case. A refresh would erase the record of that resharing, and nobody would know that the outsiders
+    // must erase their shares.
     const outsiders = outsidersOf(stored, parties).join(', ');
     if (outsiders !== '')
       throw refused(`${outsiders} may have a share from an interrupted resharing: run reshare first`);
@@ -192,9 +192,8 @@ async function renewShares(
     rounds: refreshRounds(sharing, multiplication),
   };
   using state = await openSession(session, plan, (run) => {
-    // Check the backup folder before any party commits to the refresh with `context.gate()`. A missing folder
-    // then gives a clear failure. If the problem were found after a party has committed, the refresh would
-    // end with an unknown outcome.
+    // Check the backup folder now, so that a missing folder gives a clear failure. Later, a party may already
+    // have committed to the refresh (`context.gate()`), and the outcome would be unknown.
     if (context.backupTarget === undefined) context.autoBackup?.checkFolder(keys.store, keyId);
     return refreshSession(run, old, multiplication, store);
   });

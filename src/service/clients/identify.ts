@@ -21,11 +21,11 @@ import { messageDigest } from '../../crypto/curve/digest.js';
 type DecodeDigests = (kind: MessageTypeName) => Promise<readonly string[]>;
 
 /**
- * Returns the first message type among `kinds` that fits `message`. A type fits if its decoder accepts the
- * message, and if the only hash to sign is the SHA-256 of the message.
+ * Returns the first message type among `kinds` that fits `message`. A type fits if `read` returns exactly one
+ * hash for it: the SHA-256 of the message.
  *
- * Throws `CONTENT` if no type fits. If the message resembles one of the types, the error comes from the
- * decoder of that type. Otherwise the error lists the reasons of all decoders.
+ * Throws `CONTENT` if no type fits. If the message resembles one of the types, the error explains why that
+ * type does not fit. Otherwise the error gives the reason for each type.
  */
 export async function identifyKind(
   message: Uint8Array,

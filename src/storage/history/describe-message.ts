@@ -8,15 +8,15 @@ import type { StoredHistoryEntry } from './entry.js';
 export type RecordedMessage = NonNullable<StoredHistoryEntry['messages']>[number];
 export type RecordedDecodedFields = NonNullable<RecordedMessage['facts']>;
 
-/** A listing shows at most this many messages of a request, calls of a message, and recipients of a call. */
+/** A listing shows at most this many messages per request, calls per message, and recipients per call. */
 export const MAX_LISTED_PARTS = 3;
 
 const valueText = (value: unknown): string => (Array.isArray(value) ? value.join(', ') : String(value));
 
 /**
- * Whether the amount means "unlimited". That is 2^256 − 1 in the token's smallest unit. For a token
- * allowance, 2^160 − 1 counts too, which is the maximum in the Permit2 contract. The decimal point is
- * ignored, because its position depends on the token.
+ * Whether the amount means "unlimited": 2^256 − 1 in the token's smallest unit. For an allowance (`approve`
+ * or `permit`), 2^160 − 1 also means "unlimited", because the Permit2 contract uses that maximum. The
+ * amount's decimal point is removed to get the smallest unit.
  */
 function isUnlimitedAmount({ amount, function: action }: RecordedDecodedFields): boolean {
   const digits = String(amount).replace('.', '').replace(/^0+/, '');

@@ -23,11 +23,11 @@ import { invariant, type PartyName } from '../../core/errors.js';
 /**
  * The file version that this release writes. This release reads all versions from 1 on.
  *
- * An older release cannot damage a key that has newer files. Every change to a key first rewrites the key's
- * main file, its manifest (manifest.ts). So if any file of the key is too new for the older release, the
- * manifest is too new as well, and that release leaves the whole key unchanged.
+ * An older release cannot damage a stored key that a newer release has changed. Every change first rewrites
+ * the key's main file (see manifest.ts). The older release cannot read that file, so it leaves the whole key
+ * alone.
  *
- * Version 1 was written by release 0.1.0. Version 2 added key attributes to manifests. In version 3, a
+ * Version 1 was written by release 0.1.0. Version 2 added key attributes to the main file. In version 3, a
  * sharing may name a Bitcoin network.
  */
 export const FILE_VERSION = 3;

@@ -54,8 +54,8 @@ export const buttons = (...parts: readonly DomContent[]): HTMLElement =>
   element('div', { class: 'buttons' }, parts);
 
 /**
- * A button that calls the handler `actions[action]` of the current page with `value`. To style the button,
- * set `attributes.class` to one or more of `first` (the primary button), `danger` and `plain`.
+ * A button. A click calls the current page's handler `actions[action]` (see `page.ts`), and passes `value` to
+ * it. For styling, `attributes.class` can contain `first` (the primary button), `danger` and `plain`.
  */
 export const button = (
   text: DomContent,

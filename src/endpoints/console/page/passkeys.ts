@@ -123,9 +123,9 @@ export async function freezeAs(person: string): Promise<string | undefined> {
 }
 
 /**
- * Returns the passkeys to offer in a prompt, as a map from passkey id to the name of its owner. For a
- * signed-in approver, these are the approver's own passkeys. If a sign-in link opened the session, they are
- * the passkeys of all approvers.
+ * Returns the passkeys to offer in a prompt, as a map from passkey id to the owner's name. A signed-in
+ * approver is offered only their own passkeys. A session that was opened with a sign-in link belongs to no
+ * particular approver, so it is offered everybody's passkeys.
  */
 async function passkeysOf(people: People): Promise<ReadonlyMap<string, string>> {
   const of = (owners: People) =>
@@ -139,8 +139,8 @@ async function passkeysOf(people: People): Promise<ReadonlyMap<string, string>> 
 let lastName = '';
 
 /**
- * Asks the user for their name. This is needed if a sign-in link opened the session and the team has too many
- * passkeys for one prompt.
+ * Asks the user for their name. This is needed if the session belongs to no particular approver, and there
+ * are too many passkeys for one prompt.
  */
 async function askWho(people: People): Promise<People[number]> {
   const name = element('input', { value: lastName, autocomplete: 'username', autocapitalize: 'none' });
@@ -193,8 +193,8 @@ export async function createPasskey(person: string, rpId: string, own: readonly 
 }
 
 /**
- * Prompts an approver to sign with a new passkey for the first time at this console, and submits the
- * signature. The passkey may have been created at another party's console.
+ * Prompts an approver to sign with a new passkey, and submits the signature to enrol the passkey at this
+ * console. The passkey may have been created at another party's console.
  */
 export async function confirmFirstUse({
   person,

@@ -23,8 +23,8 @@ export const searchSchema = filterSchema.extend({ text: z.string().max(200).opti
 export type HistorySearch = z.output<typeof searchSchema>;
 
 /**
- * Matches an address, or the start of one. If the text in the recipient filter looks like this, the search
- * compares that text with addresses. Otherwise it compares the text with the names of recipients.
+ * Matches an address, or the start of one. If the recipient filter (`payee`) matches this pattern, the search
+ * looks for an address. Otherwise it looks for a recipient's name.
  */
 const ADDRESS = /^(0x[0-9a-f]*|[0-9a-z]{26,})$/i;
 
