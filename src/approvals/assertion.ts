@@ -46,8 +46,8 @@ export const passkeyDecisionSchema: z.ZodType<PasskeyApproval> = z.strictObject(
 
 /**
  * This schema and the next are for approvals and rejections that arrive from peers and consoles. They refuse
- * an `until` after the year 9999. The two schemas above accept such a time, so that approvals stored by
- * version 0.3.0 can still be read.
+ * an `until` after the year 9999. The schemas above have no such limit, because version 0.3.0 may have stored
+ * later times.
  */
 export const receivedApprovalSchema: z.ZodType<PasskeyApproval> = z.strictObject({
   ...passkeyApproval,
@@ -59,12 +59,12 @@ export const receivedDecisionSchema: z.ZodType<PasskeyApproval> = z.strictObject
 });
 
 /**
- * An operator can suspend an approver, and can later end the suspension. Ending it is called a *lifting*, and
- * each lifting has an id. The challenge that the passkey signs for an approval includes these ids. This
- * proves that the approval was given after the liftings.
+ * An operator can suspend an approver. The end of a suspension is called a *lifting*, and has an id. When a
+ * passkey signs an approval, it also signs the ids of the liftings. This proves that the approval was given
+ * after them.
  *
- * `LIFTING_ID_BYTES` is the length of one id. `MAX_LIFTINGS` limits the number of ids, so that the challenge
- * fits into `clientData`.
+ * `LIFTING_ID_BYTES` is the length of one id. `MAX_LIFTINGS` limits the number of ids, so that they fit into
+ * `clientData`.
  */
 export const LIFTING_ID_BYTES = 6;
 export const MAX_LIFTINGS = 64;
@@ -124,8 +124,8 @@ function passkeyOf({ people }: ApprovalPolicy, { person, credential }: Assertion
 }
 
 /**
- * Verifies that the approver has signed `challenge` at a console. Returns and throws like
- * {@link checkPasskeyApproval}.
+ * Verifies that the approver has signed `challenge` at a console, and returns the party of that console.
+ * Throws `FORBIDDEN` otherwise.
  */
 export function checkAssertion(
   policy: ApprovalPolicy,
@@ -148,12 +148,11 @@ export function checkAssertion(
 }
 
 /**
- * Verifies a rejection of the request `id` against the passkeys in `policy`. Returns and throws like
- * {@link checkPasskeyApproval}.
+ * Verifies a rejection of the request `id` against the passkeys in `policy`. Returns the party at whose
+ * console it was given, or throws `FORBIDDEN`.
  *
- * Unlike an approval, a rejection may contain the hash of any policy. A rejection is final, so it must count
- * at every party. But the parties activate a new policy at different moments. If the hash had to match, some
- * parties could ignore the rejection.
+ * Unlike an approval, a rejection may have been given under any policy. The parties activate a new policy at
+ * different moments, and a rejection must count at all of them.
  */
 export const checkRejection = (policy: ApprovalPolicy, id: string, rejection: PasskeyApproval): PartyName =>
   checkPasskeyApproval({ ...policy, hash: rejection.policy }, id, rejection);

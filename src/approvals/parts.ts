@@ -32,8 +32,8 @@ export interface RequestPart {
   /** The address of the account that pays. */
   readonly own: string | undefined;
   /**
-   * The derivation paths of all keys that sign the message, or that receive the change of a Bitcoin
-   * transaction. The list is empty if the paths are unknown.
+   * The derivation paths of the keys that sign the message. For a Bitcoin transaction, the paths of its
+   * change outputs are included. The list is empty if the paths are unknown.
    */
   readonly paths: readonly Path[];
   /** The index of the message in the request. The fee of a message counts once, however many parts it has. */
@@ -41,8 +41,8 @@ export interface RequestPart {
   /** The index of the call in the message, or undefined if the part is a whole message. */
   readonly call: number | undefined;
   /**
-   * An id for the native coin that is sent along with the call (its `value`). Several calls can use the same
-   * `value`, as in a `multicall`. Such calls have the same `purse`, so that the `value` counts only once.
+   * Identifies the payment of native coin (`value`) that comes with the call. In a `multicall`, several calls
+   * share one such payment. They have the same `purse`, so that the payment counts only once.
    */
   readonly purse: string;
 }
@@ -92,9 +92,9 @@ const viewOf = memoized((messages: readonly RuleMessage[], view: 'basic' | 'whol
 );
 
 /**
- * Returns the parts that a rule evaluates. A rule without the field `allow` sees no inner calls. It also sees
- * only the decoded fields that plain payments and token permits need (`basicFacts`). Such a rule was written
- * for those messages. With all decoded fields, it could match other messages by accident.
+ * Returns the parts that a rule evaluates. A rule without the field `allow` is meant for plain payments and
+ * token permits. It sees no inner calls, and only the decoded fields in `basicFacts`. Otherwise it could
+ * match other messages by accident.
  */
 export const partsOf = (
   messages: readonly RuleMessage[],
@@ -115,21 +115,20 @@ const daily = (of: (sum: TotalName) => bigint): DailyAmounts => ({ amount: of('a
 const ZERO = daily(() => 0n);
 
 /**
- * The totals of some parts, in units of 10^-78 (see `unitsOf`). A total is undefined if one of the parts
- * lacks the decoded field of that name.
+ * The totals of some parts, in units of 10^-78 (see `unitsOf`). A total is undefined if any part lacks that
+ * field. For example, `fee` is undefined if one part has no decoded `fee`.
  */
 export interface PartTotals extends Readonly<Record<SummedField, bigint | undefined>> {
   /**
-   * The portion of each total that already counts towards the daily limit, and must not count again. It was
-   * counted for earlier transactions that these parts replace.
+   * How much of each total the daily limit has already counted, for earlier transactions that these parts
+   * replace. That portion must not count again.
    */
   readonly counted: DailyAmounts;
 }
 
 /**
- * Returns the amount or fee that a rule has already counted for one group of transactions that replace each
- * other. All messages of a group refer to the same function object. {@link PartTally} therefore uses this
- * object as the group's key in a map.
+ * Returns the amount or fee that a rule has already counted for one group of replacements. Each group has
+ * exactly one such function, so {@link PartTally} also uses the function to identify the group.
  */
 export type ReplacedTotals = (rule: string, sum: TotalName) => bigint;
 
@@ -199,9 +198,9 @@ export class PartTally {
         ? (earlier ?? ZERO)
         : (this.#largest.get(group) ?? daily((sum) => group(this.rule.name ?? '', sum)));
     const largest = daily((sum) => larger(top[sum], message[sum]));
-    // The part adds `more` to the totals. But the daily limit counts only the largest message of a group,
-    // which grows from `top` to `largest`. Only this growth is new for the daily limit. The rest of `more` is
-    // already counted.
+    // The part adds `more` to the totals. But the daily limit counts only the largest message of a group, so
+    // only `largest - top` is new. The rest of `more` is already counted. For example, if a payment of 7
+    // replaces one of 5, then 2 is new and 5 is already counted.
     const counted = daily((sum) => this.#totals.counted[sum] + more[sum] - (largest[sum] - top[sum]));
     return {
       totals: { amount: plus('amount'), fee: plus('fee'), value: plus('value'), counted },

@@ -23,8 +23,7 @@ import { DAY_MILLIS, entrySchema, isSameAccount, type SpendEntry } from './spend
 
 /**
  * The maximum number of members (transactions) in a group. Beyond this number, the oldest members are merged
- * into one. After the merge, their amounts cannot be taken back out of the spend totals, even if their
- * signing fails.
+ * into one. A merged member stays in the spend totals even if its signing fails.
  */
 const MAX_MEMBERS = 64;
 
@@ -35,9 +34,9 @@ export const groupSchema = z.strictObject({
   /** The key under which the journal stores the group. */
   key: z.string(),
   /**
-   * The nonces or inputs that all members use. A new member must use one of these, so that the chain cannot
-   * accept it together with any other member. It is not enough to have an input in common with just one
-   * member: if A and B use one input, and B and C use another, the chain may still accept both A and C.
+   * The nonces or inputs that all members use. A new member must use one of these, so that it conflicts with
+   * every other member. A conflict with just one member is not enough: if A and B use one input, and B and C
+   * use another, the chain may still accept both A and C.
    */
   common: z.array(z.string()),
   /** The transactions of the group, oldest first. */
@@ -86,9 +85,9 @@ export class Replacements {
   }
 
   /**
-   * Returns the group of each transaction, as a copy that the caller may change. Each transaction is given as
-   * the list of nonces or inputs that it uses. Transactions that replace each other get the same object. A
-   * stored group is used only if `isCounted` confirms that the spend totals still contain it.
+   * Returns the group of each transaction. A transaction is given as the list of nonces or inputs that it
+   * uses. Transactions that replace each other get the same object, which the caller may change. A stored
+   * group is ignored if the spend totals do not contain it any more (`isCounted`).
    */
   groupsOf(
     transactions: readonly (readonly string[] | undefined)[],

@@ -21,11 +21,10 @@ export const timeField = z.int().min(0).max(MAX_TIME);
 
 /**
  * A time that is covered by a signature, such as the expiry of an approval. It is like {@link timeField}, but
- * the upper limit is checked only on receiving, and not on sending.
+ * the upper limit is checked only on receiving.
  *
- * Version 0.3.0 of ecdsa-mpc stored such times without a limit, so a stored time may be too large. It cannot
- * be corrected, because that would break the signature. If sending checked the limit, a party would throw an
- * error when it forwards such a time to a peer.
+ * Version 0.3.0 of ecdsa-mpc may have stored times above the limit. Correcting them would break the
+ * signature. So a party must be able to send such a time without throwing an error.
  */
 export const signedTimeField = z.codec(z.int().min(0), z.int().min(0), {
   decode: (millis, { issues }) => {

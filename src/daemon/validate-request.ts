@@ -28,8 +28,8 @@ import { encodeRequest } from './control-messages.js';
 /** A request as it was received, before any validation. */
 export interface ReceivedRequest {
   /**
-   * A hash of the initiator's name and the content. If the requester accepts whichever quorum is available,
-   * the quorum in `content` is only a proposal, and is not part of the hash.
+   * A hash of the initiator's name and the content. If the requester has not asked for a specific quorum, the
+   * quorum in `content` is only a proposal, and is left out of the hash.
    */
   readonly id: string;
   readonly from: PartyName;
@@ -155,8 +155,7 @@ export function hasOtherHolders({ store }: KeyHolder, { participants: { sharing 
  * Decodes an unfinished request again, after the approval policy or the key's holders have changed. Throws
  * like {@link validateRequest}.
  *
- * If the request can run with different quorums, its proposed quorum is kept without a check. The quorum is
- * checked later, whenever the request is run.
+ * A quorum that is only a proposal is not checked here. It is checked when the request runs.
  */
 export async function decodeAgain(party: KeyHolder, request: ValidRequest): Promise<ValidRequest> {
   const { operation, content } = request;
@@ -182,9 +181,8 @@ export async function decodeAgain(party: KeyHolder, request: ValidRequest): Prom
 /**
  * Returns `decoded` with the quorum of `proposal`.
  *
- * One request can exist in several copies that differ in the proposed quorum. `decoded` is the result of
- * {@link decodeAgain} for one copy, and `proposal` is another copy. With this function, only one copy has to
- * be decoded again.
+ * Both are copies of one request, and may propose different quorums. Only `decoded` has been through
+ * {@link decodeAgain}. This function saves decoding `proposal` as well.
  */
 export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): ValidRequest {
   if (proposal.content === decoded.content) return decoded;
@@ -197,15 +195,15 @@ export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): Val
 }
 
 /**
- * Whether this party must refuse the request while it is recovering the key. A party is *recovering* a key if
- * it has restored the key from a backup, and still waits for the other holders to confirm the key's state.
+ * Whether this party must refuse the request while it is recovering the key. *Recovering* means that it has
+ * restored the key from a backup, and still waits for the other holders to confirm the key's state.
  *
- * Signing and resharing must be refused. But a resharing is allowed in two cases:
+ * Signing is refused. A resharing is allowed only in two cases:
  *
- * - This party does not contribute a share to the resharing.
- * - The resharing adds no holders, and its initiator is this party or a peer that this party's operator
- *   trusts (`--trust`). Such a resharing can remove a holder that delays the recovery. An untrusted peer
- *   could misuse it to remove the only holder that knows of a freeze.
+ * - This party does not contribute a share to it.
+ * - It adds no holders, and comes from this party or from a trusted peer (`--trust`). This lets the operator
+ *   remove a holder that delays the recovery. Other peers are not allowed to do so, because they could remove
+ *   the only holder that knows of a freeze.
  */
 function mustWaitForRecovery({ store }: KeyHolder, { from, content, facts }: ReceivedRequest): boolean {
   if (content.operation !== 'reshare') return facts.quorum !== undefined;

@@ -1,13 +1,10 @@
-/**
- * The fields of `status` that report missing, recovered and old shares. They are part of the table in
- * `schemas.ts`.
- */
+/** The fields in the result of `status` that report missing, recovered and old shares. */
 import { z } from 'zod';
 
 export const sharesStatus = {
   /**
    * The parties that cannot sign with a key, because their share is missing or outdated. This is judged from
-   * the epochs that the parties report. The list is limited in length, and is missing if it would be empty.
+   * the epochs that the parties report. The list is limited in length, and is omitted if it would be empty.
    */
   staleShares: z
     .array(
@@ -39,7 +36,7 @@ export const sharesStatus = {
     )
     .optional(),
   /**
-   * Messages that say which data is still missing after a recovery, and what to do about it. Missing if there
+   * Messages that say which data is still missing after a recovery, and what to do about it. Omitted if there
    * are none.
    */
   recovery: z.array(z.string()).optional(),

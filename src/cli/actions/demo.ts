@@ -133,11 +133,9 @@ const CONSEQUENCE_CODES: readonly ErrorCode[] = [
  * earliest.
  */
 export function causeOf(failures: readonly PartyFailure[]): PartyFailure | undefined {
-  // A lower rank is a more likely cause. The first matching case gives the rank:
-  //
-  // - The demo has stopped the party: the highest rank.
-  // - The party names itself as a culprit, or its error code is not in `CONSEQUENCE_CODES`: rank -1.
-  // - Otherwise: the index of its error code in `CONSEQUENCE_CODES`.
+  // The failure with the lowest rank is the most likely cause. A party that the demo has stopped ranks last.
+  // A party that names itself as a culprit ranks first (-1), and so does an error code that is not in
+  // `CONSEQUENCE_CODES`.
   const rank = ({ party, code, culprits, stopped }: PartyFailure) =>
     stopped ? CONSEQUENCE_CODES.length : culprits.includes(party) ? -1 : CONSEQUENCE_CODES.indexOf(code);
   return [...failures].sort((a, b) => rank(a) - rank(b) || a.at - b.at)[0];
@@ -160,8 +158,8 @@ class PartyProcess {
     private readonly display: DemoDisplay,
   ) {
     const main = fileURLToPath(new URL('../main.js', import.meta.url));
-    // The IPC channel lets the child notice that this process has exited: the channel closes then, even if
-    // this process was killed.
+    // The IPC channel closes when the demo process exits, even if it is killed. That is how the child notices
+    // the exit.
     this.#child = spawn(process.execPath, [main, ...partyArguments(name, options, cluster)], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });

@@ -21,8 +21,8 @@ export interface PaymentOutput {
   readonly address: string;
   readonly amount: bigint;
   /**
-   * The configured multisig wallet that owns the address. Set only if the PSBT gives a derivation path from
-   * which the address can be found in that wallet.
+   * The multisig wallet to which the address belongs, if it is one of the configured wallets. Set only if the
+   * PSBT also gives the derivation path of the address.
    */
   readonly home?: RecipientWallet | undefined;
 }
@@ -35,8 +35,8 @@ export interface RecipientWallet {
 /** Where a change output is among the addresses of the wallet that pays. */
 interface ChangeLocation {
   /**
-   * The derivation path of the key that can spend the output. For a multisig wallet, there is one path for
-   * each cosigner that is the signing key or is derived from it.
+   * The derivation path of the key that can spend the output. A multisig output can have several paths, one
+   * for each of its keys that ecdsa-mpc can sign with.
    */
   readonly paths: readonly Path[];
   /** The index of the address in its wallet. */
@@ -98,10 +98,9 @@ export function outputsOf(
       place,
     ]);
   }
-  // An output to a non-standard branch counts as change only if the transaction pays no more into that branch
-  // than it spends from that branch. Merely having an input in the branch is not enough. Otherwise an
-  // attacker could send a tiny amount to a branch that the wallet does not watch, and use that coin as an
-  // input. The attacker could then send all the change to that branch, where the wallet would never find it.
+  // An output to a non-standard branch is change only if that branch gets back no more than its inputs bring
+  // (`surplus` is not negative). Otherwise an attacker could send a tiny coin to a branch that the wallet
+  // does not watch, spend that coin, and direct all the change there. The wallet would never find the change.
   for (const [output, place] of outputs)
     if (place === undefined || (place.branch !== undefined && surplus.get(place.branch)! < 0n))
       payments.push(output);
@@ -110,8 +109,8 @@ export function outputsOf(
 }
 
 /**
- * Whether the script is standard, which means that a wallet app watches it after being set up with the data
- * that `ecdsa-mpc keys` prints. All of these must hold:
+ * Whether the script is standard. A wallet app watches the standard scripts once it is set up with the output
+ * of `ecdsa-mpc keys`. All of these must hold:
  *
  * - The script is native SegWit or Taproot.
  * - Its path is empty, `branch/index` or `account/branch/index`.
@@ -154,10 +153,9 @@ const MAX_INDEX = 1_000_000;
 /**
  * Returns a function that finds the configured multisig wallet, if any, that owns a recipient's script.
  *
- * The result is only a label for approvers, so this search must never cause the PSBT to be refused. But an
- * `OwnKeys` object throws once it has derived too many keys. The search therefore has its own `OwnKeys`
- * object, which does not use up the limit for the rest of the PSBT. If that object throws, the search returns
- * undefined.
+ * The result is only a label for approvers, so the search must not cause the PSBT to be refused. An `OwnKeys`
+ * object throws once it has derived too many keys. So the search uses a separate `OwnKeys` object, and
+ * returns undefined when that object reaches its limit.
  */
 function recipientWalletFinder({
   key,

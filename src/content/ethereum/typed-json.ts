@@ -169,8 +169,7 @@ function misfitOf(declared: readonly StructMember[], derivedMembers: readonly St
  *
  * - Names cannot contain commas or brackets, and type names cannot contain spaces. So {@link encodeType}
  *   never gives the same string for different types.
- * - Member names cannot contain dots. So a member named `a.b` cannot pose as the member `b` of a structure
- *   `a`.
+ * - Member names cannot contain dots. So the path `a.b` always means the member `b` inside `a`.
  */
 const TYPE_NAME = /^[\w$:]+$/;
 const MEMBER_NAME = /^[\w$]+(?:[ -][\w$]+)*$/;

@@ -70,10 +70,9 @@ export function approvalOf(mode: ApprovalMode, options: ApprovalOptions): Approv
   return async (request, signal) => {
     const reason = whyApproverIsNeeded(request, allowed);
     if (reason !== undefined) return { decision: 'rejected', by: 'rule', reason };
-    // A batch operation covers many keys. A hook that was not written for batch operations might approve one
-    // without understanding it. So the hook is asked about a batch operation only if the setting
-    // `approveAlso` contains the value `lots`. Otherwise the batch operation is approved here, and the hook
-    // is later asked about each key separately.
+    // A batch operation covers many keys, and a hook may not understand that. So the hook sees a batch
+    // operation only if `approveAlso` contains `lots`. Otherwise the batch operation is approved here, and
+    // the hook later decides on each key separately.
     if (isBatchOperation(request.operation) && !allowed.has('lots'))
       return { decision: 'approved', by: 'rule' };
     return await decide(knowsRiskFlags ? request : withBasicFacts(request), signal);
@@ -115,10 +114,9 @@ export function whyTooRisky(
 }
 
 /**
- * Replaces the decoded fields (`facts`) of each message with the reduced set `basicFacts`. A hook gets the
- * reduced set if `approveAlso` lists no risk flag. Such a hook may have been written only for plain payments
- * and token permits. If it saw all fields, it could mistake another type of message for a payment, and
- * approve that message.
+ * Replaces the decoded fields (`facts`) of each message with the smaller set `basicFacts`. A hook gets this
+ * set if `approveAlso` lists no risk flag. Such a hook may know only plain payments and token permits. With
+ * all fields, it could mistake another type of message for a payment and approve it.
  */
 export const withBasicFacts = (request: ApprovalRequest): ApprovalRequest => ({
   ...request,

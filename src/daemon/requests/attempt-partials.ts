@@ -27,9 +27,9 @@ export class AttemptPartials {
   #computedPartials: StoredSigning | undefined;
 
   /**
-   * For each entry of `requests`, `owners` has the object that tracks the state of that request. `isAgain` is
-   * true if the session finishes an earlier attempt. In that case, the constructor throws `DISAGREEMENT` if
-   * this party has no stored partial signature from that attempt.
+   * `owners[i]` holds the state of `requests[i]`. `isAgain` is true if the session finishes an earlier
+   * attempt. This party must then have a stored partial signature from that attempt, or the constructor
+   * throws `DISAGREEMENT`.
    */
   constructor(
     context: AttemptPartialsContext,
@@ -62,8 +62,8 @@ export class AttemptPartials {
       },
       signed: (signatures) => {
         const { self, partials, synced } = this.#context;
-        // The initiator does not store the finished signatures here, because it stores them as the result of
-        // its request. If it is killed before the result is stored, it repeats the attempt after the restart.
+        // The initiator skips this step, because it later stores the signatures as the result of its request.
+        // If it is killed before that, it repeats the attempt after the restart.
         if (this.#requests[0]!.from === self || !this.#owners.some(hasReleasedCopy)) return undefined;
         for (const [i, part] of partsOf(this.#requests, signatures).entries())
           if (hasReleasedCopy(this.#owners[i]!)) partials.putSignatures(this.#requests[i]!.id, part);
@@ -91,9 +91,8 @@ export class AttemptPartials {
 
   /**
    * Erases the partial signatures that are marked as released, and syncs the journal. Called when another
-   * signer's partial signature is wrong, and this party is the only receiver of the signature. Erasing is
-   * safe in that case: a sole receiver does not send its own partial signatures, so they have never left this
-   * party.
+   * signer's partial signature is wrong, and only this party was to receive the finished signature. This
+   * party has then sent its own partial signatures to nobody, so erasing them is safe.
    */
   erase(): void {
     const { partials, sync } = this.#context;

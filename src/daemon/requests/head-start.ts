@@ -1,13 +1,16 @@
 /**
- * A head start saves one round trip for a signing request (docs/security/protocol.md §12). It applies only if
- * the protocol session signs no other request. Normally the initiator waits for the approvals of its peers
- * before it begins the session. With a head start, it sends three messages together: the request, the `begin`
- * message that starts an attempt to execute it, and the first message of the session (the "hello").
+ * A head start saves one round trip for a signing request (docs/security/protocol.md §12). Normally the
+ * initiator waits for the approvals of its peers before it begins the session (one run of the signing
+ * protocol). With a head start, it sends three messages together:
  *
- * Each peer still decides on the request first, and only then opens its session. The initiator's session
- * pauses after the exchange of hellos, until all parties have approved. During that pause, the request is in
- * the state `waiting`, as it would be without a head start. A failed head start does not count as a failure
- * of any party.
+ * - the request,
+ * - the `begin` message, which starts an attempt to execute the request,
+ * - the first message of the session (the "hello").
+ *
+ * Each peer still decides on the request before it joins the session. After the hellos, the initiator's
+ * session pauses until all parties have approved. Meanwhile the request stays in the state `waiting`.
+ *
+ * A session with a head start signs only one request. A failed head start is not blamed on any party.
  */
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
@@ -32,7 +35,9 @@ type HeadStartContext = Pick<DaemonContext, 'self' | 'clock' | 'post' | 'signal'
 export class HeadStart {
   readonly #context: HeadStartContext;
   readonly #own: OpenRequest;
-  /** The request with the proposed quorum, whose parties receive the `begin` message. */
+  /**
+   * The request, with the quorum that the initiator has proposed. That quorum receives the `begin` message.
+   */
   readonly #request: ValidRequest;
   readonly #stop = new AbortController();
   readonly #condition = new Condition();
@@ -79,9 +84,9 @@ export class HeadStart {
   }
 
   /**
-   * Turns the head start into a normal attempt, and returns its outcome. `chosen` is the request together
-   * with the quorum that has approved it. If the session cannot continue, cancels the head start and returns
-   * undefined. That happens, for example, if the session was begun with another quorum.
+   * Turns the head start into a normal attempt, and returns its outcome. `chosen` is the request with the
+   * quorum that has approved it. If the session cannot continue, for example because it began with another
+   * quorum, the head start is cancelled and the result is undefined.
    */
   finish(chosen: ValidRequest): Promise<OperationOutcome> | undefined {
     if (this.isPending && this.#session !== undefined && chosen === this.#request)

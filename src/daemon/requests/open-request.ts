@@ -105,8 +105,8 @@ export class OpenRequest {
   }
 
   /**
-   * The parties at which the request still waits for approvers. The list stays empty as long as no party has
-   * approved the request.
+   * The parties at which the request still waits for approvers. The list is filled only after at least one
+   * party has approved the request.
    */
   get approvalsWantedBy(): readonly PartyName[] {
     return this.#approvalsWantedBy;
@@ -209,9 +209,9 @@ export class OpenRequest {
   }
 
   /**
-   * Ends this request because the batch operation that it belongs to has ended. A batch operation has one
-   * request for each of many keys. If this request has a running attempt, that attempt may normally finish.
-   * The attempt is aborted only if the batch operation was rejected and this request has not passed the gate.
+   * Ends this request because its batch operation (an operation on many keys) has ended. A running attempt
+   * may normally finish. It is aborted only if the batch operation was rejected and this request has not
+   * passed the gate.
    */
   endWithBatchOperation(ending: EndReason): void {
     if (ending.state === 'rejected' && this.commitState === 'uncommitted') this.end(ending);
@@ -254,9 +254,9 @@ export const expiryOf = (
 ): number => Math.min(made, clock.now().getTime()) + settings.requestTimeoutMillis;
 
 /**
- * Calls `act` at `time`, in milliseconds since 1970. This party's clock may be wrong, so the call also waits
- * until the confirmed time has reached `time`. The confirmed time (`agreed` in core/clock.ts) is checked
- * against the clocks of peers. In any case, `act` is called within `lifetime` milliseconds.
+ * Calls `act` at `time`, in milliseconds since 1970. This party's clock may be wrong, so `time` must also be
+ * reached by the *confirmed time*, which is checked against the peers' clocks (`agreed` in core/clock.ts). At
+ * the latest, `act` is called after `lifetime` milliseconds.
  */
 export function callAtTime(clock: Clock, time: number, lifetime: number, act: () => void): Disposable {
   const last = clock.millis() + lifetime;
@@ -307,8 +307,8 @@ export class SessionGroup implements Disposable {
 
   /**
    * Called when one request of the group has ended. Aborts the session, so that the other requests can run
-   * again without the ended request. But if partial signatures have already been released, the session is
-   * aborted only when all of its requests have ended.
+   * again without it. But once partial signatures are released, the session continues unless all of its
+   * requests have ended.
    */
   left(reason: MpcError): void {
     if (this.#requests.every(({ signal }) => signal.aborted)) this.abort(reason);

@@ -24,8 +24,7 @@ export function recordRequested(
   const { id, made, content, operation, facts, lotProof: membershipProof } = request;
   // Use `store.list`, because `store.key` would throw for a damaged key.
   const [stored] = facts.key === undefined ? [] : store.list([fromHex(facts.key)!]);
-  // For a new key, take the name from the request itself. `nameAfter` would not return it: that function
-  // returns only the names that approval rules check, and rules do not check the name of a new key.
+  // `nameAfter` returns undefined for `keygen`, so take the name of a new key from the request itself.
   const after = content.operation === 'keygen' ? content.name : operation.nameAfter(content);
   const { keyName } = namesOf(stored?.terms, operation.name, after);
   const newName = after === null || after === keyName ? undefined : after;
@@ -70,9 +69,9 @@ export function recordFacts(
 }
 
 /**
- * Returns the `done` record of a request whose change has taken effect at this party, although this party has
- * not completed the protocol for it. For example, a peer may have relayed the change. This is possible only
- * for a change of the approval policy, or for the lifting of a freeze.
+ * Returns the `done` record for a request that has taken effect here although this party did not finish
+ * running it. This happens, for example, when a peer passes on a change of the approval policy. The only
+ * other such request is one that ends a freeze.
  */
 export const effectRecord = (id: string, commitState: CommitState): AuditEventOf<'done'> => ({
   event: 'done',
@@ -92,8 +91,8 @@ const unlessEmpty = (texts: readonly string[] = []): string[] | undefined =>
   texts.length === 0 ? undefined : [...texts];
 
 /**
- * Returns the details of a message that approval rules check in addition to its decoded fields, such as its
- * risk flags and derivation paths. The properties are in the same order as in the audit record.
+ * Returns the other details of a message that approval rules check, besides its decoded fields. Examples are
+ * the risk flags and the derivation paths. The properties are in the same order as in the audit record.
  */
 function recordedDecoding(read: DecodedItem): RecordedDecoding {
   const { path, digests, change = [], riskFlags, signer, basicFacts, calls } = read;

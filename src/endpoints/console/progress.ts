@@ -43,10 +43,10 @@ export function progressOf(
     const [needed, consoles] = [rule.approvals, consolesOf(rule)];
     // An approval at the console of `party` helps in two cases:
     //
-    // - The rule needs approvals at more consoles. This console has an approval already, and the console of
-    //   `party` has none.
-    // - There are enough approvers and enough consoles, but too few approvals are *independent*. Approvals
-    //   are independent if no two of them have the same approver or the same console.
+    // - The rule needs approvals at more consoles. The local console (`self`) has one already, and the
+    //   console of `party` has none.
+    // - Enough approvers and consoles have taken part, but too few approvals are *independent*. Two approvals
+    //   are independent if they differ in both approver and console.
     const isWanted = (party: PartyName): boolean =>
       used.size < consoles
         ? used.has(self) && !used.has(party)

@@ -24,9 +24,8 @@ export async function answer(call: ApiCall, request: ClientRequest, millis?: num
     return call.json(transaction === undefined ? result : { ...result, transaction });
   } catch (error) {
     const { state } = request;
-    // Set `ended` only if the request has ended with this error. `ended` adds the request's id and state to
-    // the error response. An error with a `requestId` is not final: it means that the request may still
-    // continue.
+    // Setting `ended` adds the request's id and final state to the error response. Do not set it if the error
+    // has a `requestId`. Such an error means that the request may still continue.
     if (state !== undefined && isEnd(state) && state !== 'done' && asMpcError(error).requestId === undefined)
       call.set('ended', { request: request.id, state });
     throw error;

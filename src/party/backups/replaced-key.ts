@@ -59,9 +59,8 @@ const laterBackups = (sharing: Sharing, files: readonly BackupFile[], since?: Re
 const verdicts = new WeakMap<Backup, boolean>();
 
 /**
- * Returns the first of `files` that is valid. Each backup includes a proof that it contains the share, and
- * nobody can create that proof without knowing the share. These backups are not decrypted, so only the proof
- * shows that they are genuine.
+ * Returns the first of `files` that is valid. A backup is verified without decrypting it, by the proof that
+ * it includes. Only somebody who knows the share can create that proof.
  */
 async function firstProved(
   files: readonly BackupFile[],
@@ -99,15 +98,15 @@ export async function newerBackupOf(
 }
 
 /**
- * Detects that the operator has replaced the recovery key since the key store was last up to date. That can
+ * Detects that the operator has replaced the recovery key without the key store knowing of it. That can
  * happen if the store was restored from an old copy. All `files` must be backups of the same signing key.
  *
- * For each stored share, this function finds the newest valid backup in `files`. If the store knows no backup
- * of the share with the same recovery key, that recovery key is recorded. Two kinds of backup are ignored:
+ * For each stored share, this function finds the newest valid backup in `files`. If that backup's recovery
+ * key is new for the share, the recovery key is recorded.
  *
- * - Backups that are not later than the first backup that the store has recorded for the share.
- * - Backups that use the same recovery key as that first backup. A daemon that was restored with old settings
- *   may have created them, so they prove nothing even if they are the newest.
+ * The search starts from the share's first recorded backup (`first`), and considers only later backups with
+ * another recovery key. A later backup with the same recovery key proves nothing: a daemon that was restored
+ * with old settings may have made it.
  */
 export async function noteLaterKeys(
   store: Keystore,

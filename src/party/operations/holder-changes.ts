@@ -130,9 +130,8 @@ export const changesAmong = (changes: HolderChanges, holders: readonly PartyName
 /**
  * Throws `USAGE` if the changes remove or replace a party that does not hold the key.
  *
- * `possible` lists the holders, and also the parties that may have got a share in an interrupted resharing.
- * Those additional parties can be removed. They cannot be replaced, because they are not in the signing
- * policy.
+ * `possible` is `holders` plus any party that may have received a share in an interrupted resharing. Such a
+ * party can be removed. It cannot be replaced, because it is not in the signing policy.
  */
 export function checkHeld(
   { replace = [], remove = [] }: HolderChanges,

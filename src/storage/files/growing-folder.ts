@@ -55,8 +55,8 @@ export interface GrowingFolder {
 }
 
 /**
- * Up to this many files stay open for reading, so that the process can still read them when it runs out of
- * file descriptors.
+ * Up to this many files stay open for reading. They then remain readable even if the process runs out of file
+ * descriptors.
  */
 const MAX_OPEN_FILES = 64;
 
@@ -108,8 +108,8 @@ function readPiece(handle: number, offset: number, length: number): Uint8Array {
 }
 
 /**
- * Writes and syncs a temporary file. A killed process may leave that file behind. The key store uses the same
- * folder, and erases such files when it is next opened.
+ * Writes and syncs a temporary file. If a killed process leaves that file behind, it is erased when the key
+ * store in the same folder is next opened.
  */
 async function stage(
   folder: string,

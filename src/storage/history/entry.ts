@@ -22,8 +22,8 @@ import { MAX_BLOCK_BYTES } from '../files/blocks.js';
 
 export const HISTORY_VERSION = 2;
 /**
- * The version in a request line. It is below {@link HISTORY_VERSION}, because version 2 only added update
- * lines and left request lines unchanged.
+ * The `version` of a request line. Only update lines have {@link HISTORY_VERSION}, because request lines have
+ * not changed since version 1.
  */
 export const LINE_VERSION = 1;
 
@@ -48,8 +48,8 @@ export const entrySchema = z.strictObject({
   key: text,
   keyName: text,
   /**
-   * The id of the batch operation that the request is part of, if any. A batch operation works on many keys,
-   * and is approved as a whole. So `people` then lists the approvers who decided on the batch operation.
+   * The id of the batch operation (an operation on many keys) that the request is part of, if any. In that
+   * case, `people` lists the approvers who decided on the whole batch operation.
    */
   lot: text,
   state: z.enum(END_STATES),
@@ -90,8 +90,8 @@ export const entrySchema = z.strictObject({
     )
     .optional(),
   /**
-   * Set if the audit log lacks decoded fields of the messages. Either the daemon's settings do not record
-   * them, or they did not all fit into the audit record.
+   * Set if the audit log lacks some decoded fields of the messages. Either the daemon is configured not to
+   * record them, or they did not all fit into the audit record.
    */
   lacksFacts: flag,
   /** The DER or Schnorr signatures, in hex. Only the parties in `receivers` have them. */

@@ -28,9 +28,9 @@ export class MergedHistory implements Disposable {
   /**
    * The state of each party's log. `open` has an entry for each request that has not ended.
    *
-   * A party *commits* to a request just before a step that it cannot take back, such as releasing its partial
-   * signature. The value in `open` is the audit record of that commitment, or undefined if the party has not
-   * committed.
+   * The entry is undefined until the party *commits* to the request, which it does just before an
+   * irreversible step such as sending its partial signature. From then on, the entry is the audit record of
+   * that commitment.
    */
   readonly #logs = new Map<
     PartyName,

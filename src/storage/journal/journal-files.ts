@@ -29,9 +29,9 @@ export class JournalFiles implements Disposable {
   /** The last file, open for appending. Undefined until the journal's first change. */
   #file: GrowingFile | undefined;
   /**
-   * Whether an earlier version of ecdsa-mpc created the last file. Nothing is appended to such a file,
-   * because its header names the earlier version. After a downgrade, the earlier version would accept the
-   * file, and misread the newer values in it.
+   * Whether an older version of ecdsa-mpc created the last file. Nothing is appended to such a file.
+   * Otherwise, after a downgrade, the older version would recognise its own file header and misread the newer
+   * values.
    */
   #isOutdated = false;
   #waiting: QueuedChange[] = [];
@@ -171,13 +171,13 @@ export class JournalFiles implements Disposable {
   }
 
   /**
-   * Replaces the files of `group` with `compact`, a new file that holds only their needed values (see
-   * compaction.ts). The callback `placed` must update the index, so that the entries for the old files point
-   * at the new file. Throws like {@link sync}.
+   * Replaces the files of `group` with the new file `compact`, which holds only the values that are still
+   * needed (see compaction.ts). The callback `placed` must point the index entries at the new file. Throws
+   * like {@link sync}.
    */
   replace(group: readonly Segment[], compact: Segment, staged: StagedFile, placed: () => void): void {
-    // Sync first. The new file omits values that were overwritten or deleted, but the changes that did so may
-    // still be queued. Without the sync, a crash could lose both the old value and its replacement.
+    // Sync first. The new file omits values that were overwritten, but their replacements may still be in the
+    // queue. Without the sync, a crash could lose both the old value and the new one.
     this.sync();
     this.#guarded(() => {
       staged.place();

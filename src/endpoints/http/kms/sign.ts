@@ -20,8 +20,9 @@ const blob = base64Field.refine(({ length }) => length > 0, 'is empty, and must 
 
 const SIGN = {
   KeyId: keyIdMember,
-  // AWS KMS limits a message to 4 KiB, so its clients send a digest for anything larger. This daemon accepts
-  // any message that fits into the HTTP body, so that approvers can see the whole message.
+  // AWS KMS limits a message to 4 KiB, so clients send only a digest of anything larger. This daemon accepts
+  // any message that fits into the HTTP body. Clients can then send the whole message, and approvers can read
+  // it.
   Message: blob,
   MessageType: z.enum(['RAW', 'DIGEST']).default('RAW'),
   SigningAlgorithm: z.string(),
