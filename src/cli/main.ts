@@ -25,10 +25,7 @@ import { printError } from './ui.js';
 const GRACE_MILLIS = 800;
 
 const interruption = new AbortController();
-/**
- * Set by a long-running command, such as `serve`, when it calls `becomeService`. This file calls such a
- * command a service.
- */
+/** Set when a long-running command, such as `serve`, calls `becomeService`. Such a command is a *service*. */
 let service: ServiceControl | undefined;
 /** Whether the command is `serve` or another one. Undefined until the command line has been parsed. */
 let command: 'serve' | 'other' | undefined;
@@ -82,9 +79,8 @@ function endSoon(reason: MpcError): void {
 }
 
 /**
- * Prints the fatal error `cause`, and returns the exit status. If the command was interrupted, prints the
- * error of the interruption instead. The exception is a `cause` that only wraps the interruption's error to
- * add a hint. Such a `cause` is printed, so that the user sees the hint.
+ * Prints the fatal error `cause`, and returns the exit status. After an interruption, prints the
+ * interruption's error instead, unless `cause` is that same error with an added hint.
  */
 function fail(cause: unknown): number {
   const { aborted, reason } = interruption.signal;

@@ -20,8 +20,8 @@ const isPiped = ({ format, out, json }: SignatureOutputOptions): boolean =>
   format === 'signed' && out === undefined && !json;
 
 /**
- * Returns standard error as the stream for progress messages if standard output is reserved for signed
- * messages. Otherwise returns undefined, and the caller uses its default stream.
+ * Returns the stream for progress messages: standard error if {@link isPiped}, and otherwise undefined, which
+ * selects the caller's default.
  */
 export const progressStreamOf = (options: SignatureOutputOptions): NodeJS.WriteStream | undefined =>
   isPiped(options) ? process.stderr : undefined;

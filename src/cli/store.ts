@@ -20,8 +20,8 @@ export interface StoreOptions extends CommandContext {
    */
   readonly create?: boolean;
   /**
-   * Whether to print reminders about deleted keys. After a key is deleted, its share is kept for a waiting
-   * period. A reminder says that this period is over, and that the share can be erased. Default: true.
+   * Whether to remind the user of deleted keys whose shares can be erased. A deleted key's share is kept
+   * until a waiting period is over. Default: true.
    */
   readonly tellsDue?: boolean;
   /** The cluster configuration to use if the cluster file has not been written yet. */

@@ -50,9 +50,8 @@ export const textIn = (message: Uint8Array): string | undefined =>
   message.length <= MAX_INPUT_BYTES && isSavedText(message) ? savedText(message) : undefined;
 
 /**
- * Converts `text` to bytes. `texts` are the input formats of a message type, and `fits` tests whether bytes
- * look like a message of that type. Returns the result of the first format that gives such bytes, or
- * undefined if no format does.
+ * Converts `text` to the bytes of a message. Tries each input format in `texts`, and returns the first result
+ * that looks like a message of the expected type (`fits`). Returns undefined if there is none.
  *
  * Callers do not convert input that already passes `fits`, so a message is never converted twice.
  */

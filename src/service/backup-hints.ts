@@ -36,9 +36,9 @@ const MAX_NAMED = 10;
 /**
  * Returns a hint to refresh the keys whose shares were created by version 0.1.0.
  *
- * A key's attributes, such as its name, are backed up in a "manifest" file. A recovery may ignore a manifest
- * that does not prove that all holders have stored their shares. Manifests of such old shares cannot prove
- * that, so the attributes could be lost.
+ * Such a key could lose its attributes, such as its name, in a recovery. The attributes are backed up in a
+ * "manifest" file, which a recovery may ignore unless it proves that all holders have stored their shares.
+ * For shares from 0.1.0, there is no such proof.
  */
 export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): string[] {
   const names = keys.filter((key) => hasVersion010Shares(store, key)).map(nameOf);
@@ -51,9 +51,9 @@ export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): st
 
 function hasVersion010Shares(store: PublicStore, key: ListedKey): boolean {
   const { madeAt, origin } = inForce(key);
-  // Reading a whole key is slow, so first rule out keys by their entry in the list of keys. Version 0.1.0
-  // stored no date with a share, so a share with a date is from a later version. The exception is a share
-  // that was restored from a backup, which can have a date in either case.
+  // Loading a whole key is slow, so rule out most keys first. Version 0.1.0 stored no date (`madeAt`) with a
+  // share, so a share with a date is newer. Only a share that was restored from a backup can be old and still
+  // have a date.
   if (key.terms.deletedAt !== null || (madeAt !== undefined && origin !== 'backup')) return false;
   try {
     return inForce(store.key(key.keyId)!).sharing.history === undefined;

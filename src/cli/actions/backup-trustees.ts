@@ -134,8 +134,9 @@ export async function openAllWithTrustees(
       const line = await answers.ask(heard.size === 0 ? 'answers: ' : '');
       if (line === undefined || line === 'done') return;
       if (line === 'next') {
-        // A backup contains several encryptions of the share, called "rows". A request to the trustees is for
-        // one row. Move each backup to its next row, and give up a backup that has no row left.
+        // A backup contains several encryptions of the share, called "rows". The trustees are asked to
+        // decrypt one row at a time. Move each backup to its next row, and drop a backup that has no row
+        // left.
         for (const [each, { opening }] of unopened) if (!opening.nextRow()) unopened.delete(each);
         heard.clear();
         if (unopened.size > 0) showRequest();

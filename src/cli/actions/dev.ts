@@ -20,12 +20,9 @@ export async function dev(
 ): Promise<void> {
   const say = (text: string): void =>
     json ? printToStandardError('info', text) : text.split('\n').forEach(printLine);
-  // Calling `becomeService` has two effects in `main.ts`:
-  //
-  // - The process gets more time to stop after an interruption. The cleanup of the cluster needs that time.
-  // - The process keeps running after SIGHUP, or after its output is closed. But `dev` should exit then.
-  //
-  // To get only the first effect, call `becomeService` when the interruption arrives, and not earlier.
+  // `becomeService` gives the process more time to stop, which the cleanup of the cluster needs. Call it only
+  // when the interruption arrives. An earlier call would also keep `dev` running after SIGHUP, or after its
+  // output is closed (see `main.ts`).
   whenAborted(signal, () => becomeService({ stopMillis: 10_000, reload: () => {} }));
   printToStandardError('warn', WARNING);
   if (!json) say('Starting alice, bob and charlie. Any two of them can sign.');

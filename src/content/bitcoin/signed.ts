@@ -42,8 +42,8 @@ interface EcdsaInput {
 }
 
 /**
- * `next` returns the signatures for a PSBT, one for each input, in order. `publicKey` is the signing key's
- * compressed public key.
+ * The source of the signatures for a PSBT. Each call of `next` returns the signature for the next input.
+ * `publicKey` is the signing key's compressed public key.
  */
 interface PsbtSignatures {
   readonly next: () => { readonly der: Uint8Array; readonly compact: Uint8Array };
@@ -78,8 +78,8 @@ interface InputSigner {
 
 /**
  * Finds the public key that can spend an input alone. Returns undefined for a multisig input. The candidates
- * are the signing key's encodings (`own`), and the public keys that the input lists. That list may include
- * unrelated keys, so each candidate is checked against the script of the spent output.
+ * are the signer's public key in each of its encodings (`own`), and the public keys that the input lists. The
+ * input may list unrelated keys, so each candidate is checked against the script of the spent output.
  */
 function singleSigner(
   transaction: Transaction,

@@ -21,8 +21,8 @@ import { decodeCoinPayment, decodeTokenCall, TOKEN_FUNCTIONS } from './payment.j
 
 /**
  * Decodes a payment, or a call that contains no inner calls. Throws a `CONTENT` error if the contract or the
- * function is neither listed nor built in. One exception is coin that is sent to an unlisted address with a
- * short text as call data. That counts as a payment, and the text as its reference.
+ * function is neither listed nor built in. But coin that is sent to an unlisted address may carry a short
+ * text as call data. The text is then shown as the payment's reference.
  */
 export function decodeSingleCall(call: EthereumCall, scene: CallContext): CallEffect {
   const { chain, context } = scene;

@@ -108,8 +108,8 @@ export class Deletions implements Disposable {
    * Erases this party's shares of a key. `by` says who agreed: the operator, or the listed peers. Throws
    * `USAGE` if the waiting period is not over by this party's clock.
    *
-   * `isAbandoned` skips the check of the waiting period. It is set for a key that was recovered from a
-   * backup, if all other holders deny that they hold the key together with this party.
+   * `isAbandoned` skips that check. It is set if this party has restored the key from a backup, but all other
+   * holders deny that they share the key with this party.
    */
   async erase(
     { keyId, terms: attributes }: ListedKey,
@@ -159,11 +159,11 @@ export class Deletions implements Disposable {
    * these is enough:
    *
    * - The peers that agree form a quorum without this party.
-   * - All other holders agree, and this party approved the deletion itself, rather than learning of it in a
-   *   recovery from backups.
+   * - All other holders agree, and this party has approved the deletion itself. A deletion that it knows only
+   *   from a recovery does not count.
    *
-   * Even then, a recovered key is not erased while it lacks trustworthy attributes (`lacksAttributes`),
-   * because the date of the deletion is one of them.
+   * A recovered key is not erased while its attributes are in doubt (`lacksAttributes`), because they include
+   * the date of the deletion.
    */
   async #eraseIfAgreed(key: ListedKey): Promise<void> {
     const { self, store, keys, random, signal } = this.#context;

@@ -1,11 +1,11 @@
 /**
- * Handles a signing attempt for this party's own request that was interrupted ("cut off") after the signers
- * had stored their partial signatures on disk (docs/security/protocol.md §8, Stored partial signatures). If
- * possible, the same signers finish the attempt.
+ * Handles a signing attempt that was interrupted ("cut off") after the signers had stored their partial
+ * signatures on disk. This party is the initiator. If possible, the same signers finish the attempt
+ * (docs/security/protocol.md §8, Stored partial signatures).
  *
- * A party *releases* its partial signature when it sends or uses it. This party may abandon the attempt only
- * before it has released its own partial signature. The abandoned attempt can then never produce a signature.
- * A new attempt may begin among the parties that have not released a partial signature.
+ * A party *releases* its partial signature when it sends or uses it. Until this party has released its own,
+ * it may abandon the attempt, which can then never produce a signature. A new attempt may begin among the
+ * parties that have not released theirs.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -17,9 +17,9 @@ import { mayBeSigned } from './request-errors.js';
 import type { StoredAttempt } from './stored-partials.js';
 
 /**
- * After an attempt is abandoned, a new attempt starts immediately only if the request has had fewer
- * interruptions than this. Otherwise the scheduler's usual retry rules apply. Temporary causes do not count
- * as interruptions: a timeout, or a disconnected or busy party.
+ * After an attempt is abandoned, the next one starts immediately only while the request's count of
+ * interruptions (`breaks`) is below this number. Otherwise the scheduler's usual retry rules apply. A
+ * timeout, or a disconnected or busy party, does not add to the count.
  */
 const MAX_IMMEDIATE_RETRIES = 2;
 
@@ -86,17 +86,17 @@ export class CutOffAttempts {
       return;
     }
     // This party stores every attempt before any signer releases a partial signature. So it should either
-    // have this attempt, or remember that it has abandoned the attempt. If neither is true after a restart,
-    // the state folder must be an old copy, and the request may already be signed.
+    // have the attempt `name`, or remember abandoning it. If neither is true after a restart (`isResumed`),
+    // the state folder must be an old copy. The request may then already be signed.
     if (own.caller.isResumed && !partials.isGivenUp(id, name)) own.end(mayBeSigned(own.request, from));
     else this.#chooser.exclude(own, from, { error: partialAlreadySentError(from), by: 'end' });
     this.#chooser.consider(own);
   }
 
   /**
-   * Switches the request back to the stored attempt. This is needed if a signer of that attempt was replaced
-   * while it was disconnected, and has come back. It works only as long as no later attempt has overwritten
-   * the stored one.
+   * Switches the request back to the stored attempt. For example, bob disconnected during that attempt and
+   * was replaced by charlie, but bob has come back. This works only until a later attempt overwrites the
+   * stored one.
    */
   #resumeStoredAttempt(own: OwnRequest, stored: StoredAttempt): void {
     if (own.partialSignature !== 'none' || own.commitState === 'partial-released') return;

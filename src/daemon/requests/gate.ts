@@ -40,7 +40,7 @@ type GateContext = Pick<
 >;
 
 interface GateOptions {
-  /** For each of the session's requests, the object that tracks its state, in the same order. */
+  /** `owners[i]` holds the state of the session's request number `i`. */
   readonly owners: readonly OpenRequest[];
   /** Whether the session finishes an earlier attempt, with stored partial signatures. */
   readonly isAgain: boolean;
@@ -53,9 +53,9 @@ interface GateOptions {
 }
 
 /**
- * The error codes with which a session fails if another signer's partial signature is wrong, and this party
- * is the only receiver of the signature. The code is `PROTOCOL` if the guilty signer is known. It is
- * `EQUIVOCATION` if that signer cannot be identified, as with ECDSA.
+ * The error codes that show that another signer's partial signature is wrong. They apply when only this party
+ * receives the finished signature. `PROTOCOL` means that the guilty signer is known. `EQUIVOCATION` means
+ * that the signer is unknown, as with ECDSA.
  */
 const WRONG_PARTIAL: readonly ErrorCode[] = ['EQUIVOCATION', 'PROTOCOL'];
 

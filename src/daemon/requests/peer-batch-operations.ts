@@ -59,10 +59,9 @@ export class PeerBatchOperations {
     const covered = this.#covered.size === 0 ? undefined : this.#covered.get(mapKeyOf(asked.from, asked.id));
     if (covered === undefined || covered.isUsed || this.#context.audit.unfinished().has(asked.id))
       return asked;
-    // Check that the request is the refresh or resharing that its entry describes. Otherwise a peer could
-    // replay an old signing request by putting its id into an entry. This party normally refuses requests
-    // that are so old that the audit log may have forgotten them, but it skips that check for the requests of
-    // a batch.
+    // Check that the request is really a refresh or resharing, as its entry says. The requests of a batch are
+    // not checked for their age. So a peer could otherwise replay an old signing request by putting its id
+    // into an entry.
     if (asked.operation.name !== (covered.entry.resharing === null ? 'refresh' : 'reshare')) return asked;
     covered.isUsed = true;
     return inBatchOperation(asked, covered.batchOperation, covered.tree.proofOf(covered.place));

@@ -50,9 +50,8 @@ export class SuspensionReports {
   /**
    * Returns the connected peers that report the approver as suspended.
    *
-   * Pass `isLifted` if this party has just lifted its own suspension of the approver. The peers' reports
-   * still include that suspension. With `isLifted`, a peer is returned only if it reports a suspension by
-   * another party.
+   * Pass `isLifted` if this party has just ended its own suspension of the approver. The peers' reports still
+   * include that suspension (`byReceiver`), so it is then ignored.
    */
   peersWith(person: string, isLifted = false): PartyName[] {
     return peersIn(this.#context).filter((peer) => {

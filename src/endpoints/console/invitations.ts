@@ -67,9 +67,8 @@ export interface InvitationView extends Invitation {
  * Enrols a passkey from a console session, without an invitation link. `signedInApprover` is the approver who
  * has signed in, or undefined if an operator's sign-in link opened the session.
  *
- * The passkey is marked as `invited` only if no approver has the name `person` yet. The mark says that the
- * operator vouches for the name. But the user of a sign-in link can type any name, and must not be able to
- * pose as an existing approver.
+ * `invited` means that the operator vouches that the passkey belongs to `person`. It is set only for a new
+ * name. Otherwise the user of a sign-in link, who can type any name, could pose as an existing approver.
  */
 export function enrolInSession(
   { context: { self, policyApprovals }, daemon }: Service,

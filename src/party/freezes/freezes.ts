@@ -6,10 +6,10 @@
  * have reported. There are two kinds of freeze:
  *
  * - An operator's freeze stops only the operator's own party.
- * - An approver's freeze applies at all parties. Only an approved request can lift it.
+ * - An approver's freeze applies at all parties. Only an approved request can end ("lift") it.
  *
- * The proof of such a lifting consists of the approvers' approvals and the gate records. A gate record is a
- * party's signed statement that it has committed to the request.
+ * The *proof* of a lifting consists of that request's approvals and gate records. A gate record is a party's
+ * signed statement that it has committed to the request.
  */
 import { z } from 'zod';
 import {
@@ -38,9 +38,9 @@ import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
 export const FREEZE_LIMITS = { onKey: 4, ofPerson: 256, inAll: 2_048 } as const;
 
 /**
- * A party that gets a key in a resharing also stores the key's lifted freezes. It refuses the resharing if it
- * would then have more than this many lifted freezes in total. The limit leaves space for new freezes in the
- * file `freezes`.
+ * The maximum total number of lifted freezes that a party may have after a resharing. A new holder takes over
+ * the key's lifted freezes, and refuses the resharing if it would exceed this limit. That leaves space for
+ * new freezes in the file `freezes`.
  */
 export const MAX_INHERITED_LIFTED = 20_000;
 

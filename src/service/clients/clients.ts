@@ -176,9 +176,8 @@ export class Clients implements Disposable {
    * Returns the callbacks that assign a new key to the `client` that requested it. Throws `USAGE` if the
    * client has reached its limit of created keys.
    *
-   * The client gets the key only if the client has both started and completed the key generation. A `keygen`
-   * request can also complete an interrupted key generation that somebody else started. If completing were
-   * enough, the client would gain access to that other caller's key.
+   * The client gets the key only if it has both begun and completed the key generation. Otherwise a client
+   * could complete somebody else's interrupted key generation, and so gain access to their key.
    */
   makerFor(client: Client): NewKeyListener {
     this.#checkKeyQuota(client);
@@ -197,7 +196,7 @@ export class Clients implements Disposable {
 
   /**
    * Throws `USAGE` if the client has reached its limit of created keys. First tries to make room by removing
-   * erased keys from the client's lists `made` and `begun`.
+   * erased keys from the client's lists of created keys (`made`) and unfinished keys (`begun`).
    */
   #checkKeyQuota(client: Client): void {
     const isFull = (): boolean => client.made.length + client.begun.length >= MAX_CREATED_KEYS;

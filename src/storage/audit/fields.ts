@@ -76,8 +76,8 @@ export const partySignature = z.strictObject({
   signature: base64url(5 * 1024),
 });
 /**
- * The signatures by which parties confirm that they have committed to a request. See
- * approvals/gate-records.ts.
+ * The signatures by which parties confirm that they have passed their final check of a request (the "gate"),
+ * and are committed to it. See approvals/gate-records.ts.
  */
 export const gateRecords = z.array(partySignature).max(MAX_PARTIES);
 
@@ -159,8 +159,8 @@ export const request = {
     .optional(),
   nonce: hex(16).optional(),
   /**
-   * Set if the request leaves open which quorum signs. The value is the party that receives the signatures,
-   * or `all`. In such a request, `quorum` and `receivers` are only the initiator's first proposal.
+   * Set if any quorum may sign the request. `quorum` and `receivers` are then only the initiator's first
+   * proposal. The value is the party that receives the signatures, or `all`.
    */
   receiver: party.optional(),
   noteHash: digest.optional(),
@@ -206,8 +206,8 @@ export const erasure = {
   /** Who vouches that the share may be erased: other parties, or this party's operator. */
   by: z.enum(['parties', 'operator']),
   /**
-   * The parties that vouch for the erasure. Either they proved that they hold a share of the newer sharing,
-   * or they agree that the waiting period before the key's deletion is over.
+   * The parties that vouch for the erasure. They have either proved that they hold a newer share, or agreed
+   * that the deleted key's waiting period is over.
    */
   parties: parties.optional(),
 };
@@ -266,9 +266,8 @@ export const decoded = z.strictObject({
   basicFacts: messageFacts.optional(),
   /**
    * `calls` has one entry for each contract call inside the message, such as each payment of a batch. An
-   * entry holds the call's decoded fields and its risk flags (`grave`). It can also have the field `purse`,
-   * which `InnerCall` in content/message-type.ts explains. Fields that are equal in all calls are stored
-   * once, in `shared`.
+   * entry holds the call's decoded fields, its risk flags (`grave`), and possibly `purse` (see `InnerCall` in
+   * content/message-type.ts). Fields that are equal in all calls are stored once, in `shared`.
    */
   shared: messageFacts.optional(),
   calls: z.array(messageFacts).optional(),

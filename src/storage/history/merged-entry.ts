@@ -18,8 +18,8 @@ export interface PartyComparison {
   readonly states: Readonly<Record<PartyName, EndState | 'open'>>;
   readonly disagreements?: readonly ('state' | 'amount')[] | undefined;
   /**
-   * The parties that took part (the initiator and the quorum), but for which no record of the request was
-   * supplied.
+   * The parties that took part (the initiator and the quorum), but whose record of the request is not among
+   * the reports.
    */
   readonly missingLogs?: readonly PartyName[] | undefined;
 }
@@ -77,9 +77,8 @@ export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & P
     complete[0] ?? lines.find(hasFacts) ?? lines.find((line) => !line.lacksFacts) ?? main;
   const topLines = lines.filter((line) => weightOf(line) === weightOf(main));
   const { by, rule, rules } = topLines.find((line) => line.rule !== undefined) ?? main;
-  // If a rule of the approval policy allowed the request, only the parties that signed know which approvals
-  // counted. So in that case, take approvals only from the lines with the highest weight. Always take
-  // rejections from all lines.
+  // Collect the approvers' decisions. Rejections come from all lines. If a rule allowed the request,
+  // approvals come only from `topLines`, because only the parties that signed know which approvals counted.
   const people = lines
     .flatMap(
       (line) =>

@@ -76,7 +76,7 @@ interface StorageUse {
 
 /**
  * The limits for all owners together. `open` limits the open requests, and `kept` limits the stored results.
- * Open requests count towards `kept` as well, so that there is always capacity for their results.
+ * An open request already counts towards `kept` too, so that there will be room for its result.
  */
 export type CatalogueLimits = Readonly<Record<'open' | 'kept', StorageUse>>;
 
@@ -110,15 +110,15 @@ const SWEEP_MILLIS = 60_000;
 const READS_PER_SWEEP = 5_000;
 
 /**
- * What the catalogue needs in order to apply the setting `keepResults` to results that are already stored. If
- * the operator shortens that setting, stored results expire earlier in the catalogue. The journal still keeps
- * each result until its original expiry, so the operator can undo a mistaken change.
+ * What the catalogue needs to apply the setting `keepResults` (how long results are kept) to existing
+ * results. If the operator shortens that time, they expire earlier in the catalogue. The journal keeps them
+ * until their original expiry, so the operator can undo a mistake.
  */
 export interface Retention {
   readonly keepMillis: () => number;
   /**
-   * The current time by this party's system clock, which may be wrong. So this time is used to free the quota
-   * of an expired entry, but never to drop the entry from the index.
+   * The time by this party's system clock. The clock may be wrong, so this time can only free an entry's
+   * quota. It never drops an entry from the index.
    */
   readonly now: () => number;
   readonly readEnd: (entry: CatalogueEntry) => number | undefined;
@@ -141,9 +141,11 @@ export class DurableCatalogue {
   #lastSweep = { at: -Infinity, keepMillis: 0 };
 
   /**
-   * `now` returns the time that decides whether lookups treat an entry as expired. `settled` returns the time
-   * that decides whether an entry is dropped from the index. It lags behind `now` while the clock is in
-   * doubt. Both are milliseconds since 1970. If two of the `entries` have the same id, the later one is used.
+   * `now` and `settled` return times in milliseconds since 1970. Lookups ignore an entry that has expired by
+   * `now`. The entry is dropped only when it has also expired by `settled`, which lags behind until the
+   * daemon trusts its clock.
+   *
+   * If two of the `entries` have the same id, the later one is used.
    */
   constructor(
     entries: readonly CatalogueEntry[],
@@ -160,8 +162,8 @@ export class DurableCatalogue {
   }
 
   /**
-   * The number for a new entry. It is at least the current time in milliseconds. If it were only the highest
-   * number plus one, a number could be used again after its entry had expired.
+   * The number for a new entry. It is at least the current time in milliseconds. Otherwise the number of an
+   * expired entry could be used again.
    */
   get nextNumber(): number {
     return Math.max((this.#entries.at(-1)?.number ?? 0) + 1, this.#now());
@@ -184,12 +186,11 @@ export class DurableCatalogue {
   }
 
   /**
-   * Throws `UNREACHABLE` unless `owner` may store another request of this size. The owner's total use must
-   * not exceed the capacity that stays free. So a single owner gets at most half of the limit, and leaves
-   * some capacity for the other owners.
+   * Throws `UNREACHABLE` unless `owner` may store another request of this size. An owner may use at most as
+   * much as remains free. So one owner gets at most half of the limit.
    *
-   * Results are never evicted to make space. Otherwise a caller that retried an API call would not find the
-   * result, and the call would be executed a second time.
+   * Results are never evicted to make space. Otherwise a retried API call would find no result, and would run
+   * again.
    */
   checkQuota(owner: string | undefined, bytes: number): void {
     this.#sweep();
@@ -273,9 +274,9 @@ export class DurableCatalogue {
     const settled = this.#settled();
     let reads = 0;
     this.#entries = this.#entries.filter((entry) => {
-      // An entry from version 0.3 has no `endedAt`, so the end time must be read from the result on disk.
-      // Skip that read if the entry is too young to have expired. Its `number` shows its age, because it is
-      // roughly the time at which the request began.
+      // An entry from version 0.3 has no `endedAt`, so the end time must be read from disk. Skip the read if
+      // the entry is too young to have expired. `entry.number` is roughly the time at which the request
+      // began.
       const mayBeOver =
         entry.endedAt === undefined && (entry.until ?? 0) > now && entry.number + keepMillis <= now;
       if (mayBeOver && !this.#endTimesFromDisk.has(entry) && reads++ < READS_PER_SWEEP)

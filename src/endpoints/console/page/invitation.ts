@@ -49,9 +49,9 @@ function unused({ party, enrolments }: InvitationView): DomContent {
 function steps(view: InvitationView): DomContent {
   const { used, enrolments, otherParties, isActive } = view;
   if (used === undefined) return unused(view);
-  // Show the fingerprint only in the browser that enrolled the passkey. Otherwise, if a thief had used the
-  // invitation first, the approver would see the fingerprint of the thief's passkey. The approver would then
-  // read that fingerprint to the operators, who would add the thief's passkey.
+  // Show the passkey's fingerprint (`used`) only in the browser that enrolled it. Otherwise a thief could use
+  // the invitation first. The approver would then read the thief's fingerprint to the operators, and they
+  // would add the thief's passkey.
   if (localStorage.getItem(used) === null)
     return notice(
       'caution',
