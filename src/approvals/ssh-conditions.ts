@@ -14,9 +14,9 @@ import { isInNetworks, isNetwork } from './networks.js';
 const KIND = 'ssh-certificate';
 
 /**
- * Whether a rule has `names`, `days` or `type`, but neither `kind` nor a field that is specific to SSH. The
- * authors of such a rule probably meant X.509, JWTs or EIP-712 typed data, and did not think of SSH. The rule
- * must therefore not match SSH certificates.
+ * Whether a rule was probably written for X.509 certificates, JWTs or EIP-712 typed data. Such a rule must
+ * not match SSH certificates. It has a field that SSH has in common with those message types, but no `kind`
+ * and no field that is only for SSH.
  */
 const isForOtherMessageTypes = (rule: RelatedRuleFields): boolean =>
   (rule.names ?? rule.days ?? rule.type) !== undefined &&
@@ -108,8 +108,8 @@ export const SSH_CONDITIONS = {
           const had = new Set(criticalOptions.flatMap((option) => asOption.forms(option)));
           const lacking = wanted.find((option) => !had.has(option));
           if (lacking !== undefined) yield `the critical option ${shown(lacking)} is missing`;
-          // The rule must name every critical option that is not in `USUAL_CRITICAL_OPTIONS`, because
-          // ecdsa-mpc cannot know what such an option makes a server do.
+          // An unusual critical option is allowed only if the rule names it, because ecdsa-mpc cannot know
+          // what that option makes a server do.
           const named = new Set([...USUAL_CRITICAL_OPTIONS, ...wanted.map(nameOf)]);
           const other = criticalOptions.map(nameOf).find((name) => !named.has(name));
           if (other !== undefined) yield `the rule does not name the critical option ${shown(other)}`;

@@ -28,8 +28,8 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {
     const warnings = [
-      // The first draft of a policy has no approvers and no recipients yet, so its rules cannot be met. While
-      // there are no approvers, warn about this only for rules that need no approvals.
+      // Skip the "can never be met" and "allows nothing" warnings for a first draft, which has no approvers
+      // yet. But always check a rule that needs no approvals.
       ...(hasApprovers || rule.approvals === 0 ? warningsOfUnmet(rule, policy) : []),
       ...warningsOfPayments(rule, policy),
       ...warningsOfCalls(rule, policy),
@@ -120,9 +120,9 @@ function* warningsOfPayments(rule: Rule, policy: ApprovalPolicy): Generator<stri
 const IMAGE_SIGNATURE = 'https://sigstore.dev/cosign/sign/v1';
 
 /**
- * Warns if a rule for attestations (`dsse`) can be misused to sign container images. `cosign verify` accepts
- * any attestation as the signature of an image. It checks only the key and the image's digest, and ignores
- * the attestation's type and names.
+ * Warns if a rule for attestations (signed statements about software, message type `dsse`) also lets
+ * container images be signed. `cosign verify` accepts any attestation about an image as a signature of that
+ * image, whatever the attestation's type and names are.
  */
 function* warningsOfAttestations(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const signsImages = ({ kind, type, names }: Rule): boolean =>
@@ -203,8 +203,8 @@ function* warningsOfBypass(rule: Rule, policy: ApprovalPolicy): Generator<string
 }
 
 /**
- * Warns about a rule that can be satisfied at a single console. Rules for policy changes are skipped, because
- * {@link warningsOfChanges} has a stronger warning for them.
+ * Warns if all approvals for a rule can be given at one party's console. Rules for policy changes are
+ * skipped, because {@link warningsOfChanges} has a stronger warning for them.
  */
 function* warningsOfOneConsole(rule: Rule): Generator<string> {
   const { unseen, bypass } = OPERATION_ROWS[rule.operation];

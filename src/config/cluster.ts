@@ -72,9 +72,9 @@ export interface ClusterConfig extends Catalog {
   /** Whether the file specifies a signing policy. */
   readonly policyGiven: boolean;
   /**
-   * Maps blockchain addresses to the labels that approvers see next to them. The labels come from the address
-   * lists in the approval policy. This field is not read from the cluster file: the daemon adds it, and only
-   * if the approval policy decides on requests.
+   * Maps blockchain addresses to the labels that approvers see next to them. This field is not in the cluster
+   * file. The daemon fills it from the address lists of the approval policy, if it decides on requests by
+   * that policy.
    */
   readonly names?: ReadonlyMap<string, string> | undefined;
   /**
@@ -82,11 +82,9 @@ export interface ClusterConfig extends Catalog {
    * list. The daemon adds this field together with `names`.
    */
   readonly payees?: ReadonlySet<string> | undefined;
-  /**
-   * `knownHostsPath` is the absolute path of a `known_hosts` file, which lists SSH servers. `hosts` maps the
-   * fingerprint of each host key in that file to the names of its servers.
-   */
+  /** The absolute path of a `known_hosts` file, which lists SSH servers. */
   readonly knownHostsPath?: string | undefined;
+  /** Maps the fingerprint of each host key in the `known_hosts` file to the names of its servers. */
   readonly hosts: ReadonlyMap<string, string>;
 }
 

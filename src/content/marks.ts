@@ -60,9 +60,8 @@ export function withMarks<T extends MarkedTexts>(texts: T): T & { readonly marks
 }
 
 /**
- * Returns the marks of the summary, for use in a list of requests. Such a list shows the summary as escaped
- * by `legible`. If that escaping changes the text, the positions of the marks would be wrong, so no marks are
- * returned.
+ * Returns the marks of the summary, for a page that lists requests. That page escapes the summary with
+ * `legible`. If escaping changes the text, the positions of the marks would be wrong, so the result is empty.
  */
 export const summaryMarks = (summary = '', marks: readonly Mark[] = []): Mark[] =>
   legible(summary, Number.POSITIVE_INFINITY) === summary

@@ -12,9 +12,8 @@ type DecodedMap = Readonly<Record<string, unknown>>;
 /**
  * Returns the path of the first byte string in `value` that appears where `schema` expects a map.
  *
- * For a union without a discriminator, all options are checked, because zod would try them all. This
- * restricts such unions: if one option expects a map at some place, no other option may expect a byte string
- * there. Otherwise this function would report a valid byte string as misplaced.
+ * Do not use it with a union such as `{ a: map } | { a: bytes }`, which has no discriminator. All options of
+ * such a union are checked, so the first option would report valid bytes in `a` as misplaced.
  */
 export function misplacedBytes(schema: Schema | null | undefined, value: unknown): string[] | undefined {
   if (!schema || typeof value !== 'object' || value === null) return undefined;

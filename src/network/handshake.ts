@@ -128,9 +128,9 @@ function callerOf(
 /** Exchanges hellos with the party that has dialled. */
 async function exchangeHellos(cluster: HandshakeCluster, link: Link, connection: Connection): Promise<void> {
   const hello = await receiveHello(cluster, link, connection);
-  // In each pair of parties, only the one whose name sorts later may dial. A peer of version 0.1.0 follows
-  // another rule. But `receiveHello` has already thrown for such a peer, so the operator is told about the
-  // version and not about a malformed hello.
+  // In each pair of parties, only the one whose name sorts later may dial. Check this after `receiveHello`,
+  // because version 0.1.0 follows another rule. For such a peer, the operator should see a version mismatch
+  // and not "malformed".
   if (link.peer < cluster.self) throw refused('malformed');
   const refusal = link.acceptHello(hello);
   if (refusal !== undefined) throw refused(refusal);

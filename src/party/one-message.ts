@@ -1,12 +1,11 @@
 /**
- * Supports approval hooks and applications that expect one message per request. They get the fields
- * `message`, `text`, `messageHash` and `messageBytes`, and the event `signature`. Programs that were written
- * for version 0.1.0 know no other fields.
+ * Supports approval hooks and applications that were written for version 0.1.0, and expect one message per
+ * request. They know only the fields `message`, `text`, `messageHash` and `messageBytes`, and the event
+ * `signature`.
  *
- * Such a program assumes that the request is plain: it has a single message of the type `bytes` or `text`,
- * and uses no derived key. For any other request, `message` and `messageHash` are omitted. Otherwise a hook
- * with an allowlist of messages could see one allowed message, and approve a request that signs something
- * else.
+ * A request is *plain* if it has a single message of the type `bytes` or `text`, and uses no derived key. For
+ * any other request, `message` and `messageHash` are omitted. Otherwise a hook could see one allowed message,
+ * and approve a request that signs something else.
  */
 import { isUtf8 } from 'node:buffer';
 import { toHex } from '../core/bytes.js';
@@ -30,9 +29,10 @@ export interface MessageFields {
  * Returns the {@link MessageFields} for the messages of a signing request.
  *
  * If the request is not plain, `text` contains all messages, even binary ones. So a hook that searches `text`
- * for forbidden words still finds them. `text` then begins with the line `[messages]` and ends with the line
- * `[end]`. These lines keep it from matching an allowlist that checks the whole text, its beginning or its
- * end.
+ * for forbidden words still finds them.
+ *
+ * The messages are enclosed in the lines `[messages]` and `[end]`. Otherwise a hook that allows every text
+ * that starts with "Release" would approve all messages because of the first one.
  */
 export function messageFields(messages: readonly MessageWithPath[]): MessageFields {
   const [first, second] = messages;

@@ -14,21 +14,22 @@ import type { CallParams } from './clients/clients.js';
 import type { PublicParts, Requester } from './parts.js';
 
 /**
- * The result of {@link recognise}. For a repeated call, `id` is the id of the existing request. For a new
- * call, `orders` holds the hashes of the call. They are stored with the new request, so that later calls can
- * be compared with this one.
+ * The result of {@link recognise}:
+ *
+ * - `id`: the call repeats an earlier call, which created the request with this id.
+ * - `orders`: the call is new, and these are its hashes. They are stored with the new request, so that a
+ *   repetition can be recognised.
  */
 export type IdempotencyLookup = { readonly id: string } | { readonly orders: readonly string[] };
 
 /**
- * Looks up the request that has the idempotency key, and checks that it was made by the same call. `content`
- * is the call without its time limits, idempotency key and `detach`. Two calls are the same in either of
- * these cases:
+ * Checks whether an API call repeats the earlier call with the same idempotency key. `content` holds the
+ * call's fields, except those that do not affect the request's content, such as time limits. Two calls are
+ * the same in either of these cases:
  *
- * - Their fields are equal, exactly as the caller sent them. This comparison works even if the signing key
- *   has been changed or erased since the first call.
- * - They mean the same, but are written differently. For example, one gives the signing key by name, and the
- *   other by id.
+ * - Their fields are equal, exactly as sent (`asSent`). This comparison works even if the signing key has
+ *   been changed or erased since the first call.
+ * - They mean the same (`inFull`). For example, one gives the signing key by name, and the other by id.
  *
  * Throws `DISAGREEMENT` if the idempotency key was used for a different call. Also throws if the call is
  * invalid.
@@ -58,8 +59,8 @@ export function recognise(
 }
 
 /**
- * Returns the call in canonical form. The signing key is given by its full id, and each message has an
- * explicit type and its plain bytes.
+ * Returns the call in canonical form. The signing key is given by its full id. Each message has an explicit
+ * type, and is converted from its input format (such as hex) to the base64 of its bytes.
  */
 function canonicalCall(name: OperationName, params: CallParams, store: PublicStore): CallParams {
   const schema = operationOf(name).params;

@@ -234,14 +234,13 @@ function checkSighash({ sighashType }: PsbtInput, { isTaproot }: OwnKeys, which:
 const [LOCK_DISABLED_BIT, LOCK_LENGTH_MASK] = [2 ** 31, 0xffff];
 
 /**
- * Returns the relative timelock of an input in blocks, or 0 if it has none. The lock makes nodes reject the
- * transaction until the coin has that many confirmations. Throws `CONTENT` if the lock is given as a time, or
- * if the input is not Taproot.
+ * Returns the relative timelock of an input in blocks, or 0 if it has none. Nodes reject the transaction
+ * until the coin has that many confirmations. Throws `CONTENT` for a lock that is given as a time, and for
+ * any lock on an input that is not Taproot.
  *
- * The lock is allowed for Taproot because wallets that follow BIP-326, such as Sparrow, use it. They set the
- * lock to the number of confirmations that the coin already has, which causes no delay. The parties do not
- * see the blockchain, so they cannot tell such a lock from a real delay. Approvers are therefore shown the
- * length of the lock.
+ * Taproot wallets that follow BIP-326, such as Sparrow, set a harmless lock: the number of confirmations that
+ * the coin already has. The parties do not see the blockchain, so they cannot tell whether a lock is
+ * harmless. Approvers are therefore shown its length.
  */
 function confirmationsOf(
   { sequence = FINAL_SEQUENCE }: PsbtInput,

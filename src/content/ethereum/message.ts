@@ -29,9 +29,9 @@ export const ethereumMessage: MessageType = {
   forms: undefined,
   signed: walletSignature,
   read: async (message, context) => {
-    // Refuse 32 bytes, even if they are a readable text. A smart account could take them for the hash of an
-    // order, and execute that order. By brute force, an attacker can find an order whose hash is a readable
-    // text.
+    // Refuse a message of exactly 32 bytes, even if it is readable text. A smart account (a contract wallet)
+    // could take the message for the hash of an order, and execute that order. An attacker can try many
+    // orders until one has a hash that is readable text.
     if (message.length === 32)
       throw refusal(
         'the message has 32 bytes: a Safe or another smart account could take it for the hash of an order',

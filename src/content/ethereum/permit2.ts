@@ -77,9 +77,8 @@ const PERMISSIONS = 'TokenPermissions(address token,uint256 amount)';
 const COMMON_MEMBERS = 'address spender,uint256 nonce,uint256 deadline';
 
 /**
- * Returns a pattern for the definition of a transfer type that has a witness. A witness is one additional
- * member, with data for the spender. Only the spender checks that data, so a witness does not limit what the
- * spender may take.
+ * Returns a pattern that matches the EIP-712 type of a transfer with a "witness". The witness is one extra
+ * field, with data that only the spender checks. So the witness does not limit what the spender may take.
  */
 function withWitness(beginning: string): RegExp {
   const literal = (text: string): string => text.replace(/[()[\]]/g, '\\$&');
@@ -121,9 +120,9 @@ function decodePermission(
       scene,
     );
   const totals = totalsByToken(grants).map((sum) => describeGrant(sum, unlimited, scene));
-  // The summary orders the tokens with unlimited allowances first, and then by amount. It names the first
-  // token, and all tokens that the configuration lists. If the permit has just two tokens, it names both. Any
-  // other tokens are only counted.
+  // The summary names the token with the largest amount (`first`), where "unlimited" is the largest. It also
+  // names all tokens that the configuration lists. Other tokens are only counted, as in "3 other tokens". If
+  // the permit has just two tokens, both are named.
   const sizeOf = ({ facts }: GrantDescription): bigint => unitsOf(facts.amount ?? '0');
   const [first, ...others] = totals.toSorted(
     (a, b) => Number(b.isAll) - Number(a.isAll) || Number(sizeOf(b) - sizeOf(a)),

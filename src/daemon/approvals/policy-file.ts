@@ -123,8 +123,8 @@ export class PolicyFile {
   }
 
   /**
-   * Parses and checks the proposed policy `text`. It must be the policy in force, or a valid policy that
-   * names the policy in force as its `previous`. Otherwise throws `CONFIG` or `DISAGREEMENT`.
+   * Parses and checks the proposed policy `text`. Its field `previous` must be the hash of the policy in
+   * force. The text of the policy in force is accepted too. Throws `CONFIG` or `DISAGREEMENT`.
    */
   next(text: string): ApprovalPolicy {
     if (text === this.#policy?.text) return this.#policy;
@@ -166,8 +166,8 @@ export class PolicyFile {
    * Puts `policy` in force as the result of the request `id`. The caller must have verified the approvals and
    * signatures in `change`. If this party missed the change, `parties` are the peers that relayed it.
    *
-   * The change counts as made once its audit record is written. If the daemon crashes after that, the next
-   * start completes the change.
+   * First `change` is saved in a file of its own (a *stored change*). Then the audit record is written. If
+   * the daemon crashes after that record, the next start completes the change.
    */
   change(policy: ApprovalPolicy, id: string, change: PolicyChange, parties?: PartyName[]): void {
     const { hash, text, previous } = policy;
@@ -233,9 +233,10 @@ export class PolicyFile {
    * Marks the stored change that led to this policy as applied. If the mark cannot be written, the next start
    * tries again.
    *
-   * `#finishChange` needs the mark when the daemon starts and `approvals.json` contains the policy from
-   * before the change. With the mark, the operator has reinstalled the old policy on purpose. Without the
-   * mark, a crash has interrupted the change.
+   * The mark matters if `approvals.json` holds the old policy at a later start (see `#finishChange`):
+   *
+   * - With the mark, the operator has reinstalled the old policy on purpose.
+   * - Without the mark, a crash has interrupted the change.
    */
   #markApplied({ previous, text }: ApprovalPolicy): void {
     const stored = unlessFileFails(() => this.#changeIfReadable(previous));
@@ -312,9 +313,9 @@ export function unlessFileFails<T>(act: () => T): T | undefined {
 }
 
 /**
- * Returns the fields that the audit record of a change needs, so that the command `audit verify` can
- * recompute the request id. Returns no fields for a change that version 0.2 made, because that version
- * computed ids differently.
+ * Returns the fields from which the command `audit verify` recomputes the request id. They go into the audit
+ * record of the change. Returns no fields if ecdsa-mpc 0.2 made the change, because that version computed ids
+ * differently.
  */
 function requestIdFieldsOf(
   id: string,

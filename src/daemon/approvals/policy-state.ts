@@ -20,8 +20,8 @@ export interface PolicyContext extends PolicyFileContext {
   readonly journal: Pick<Journal, 'table'>;
   readonly approvalMode: () => Settings['approval']['by'] | undefined;
   /**
-   * Whether this party may have missed a change of the approval policy that allows a request of `initiator`.
-   * The answer differs between initiators, because it depends on the policy that the initiator has announced.
+   * Whether this party's approval policy may be out of date, so that it could wrongly deny a request from
+   * `initiator`. The answer depends on which policy `initiator` says that it has.
    */
   readonly isBehind: (initiator: PartyName) => boolean;
   readonly statements: () => Statements;

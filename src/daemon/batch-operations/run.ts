@@ -52,8 +52,8 @@ async function runKey(
   { context: { self, signal }, daemon, backupTarget }: BatchOperationRun,
 ): Promise<BackupOutcome> {
   batchOperation.signal.throwIfAborted();
-  // A peer that has disconnected since its approval has forgotten the batch operation. It would treat this
-  // key's request as a new one, and wait for a separate decision. Fail the key instead of waiting.
+  // A peer that disconnects forgets that it has approved the batch operation. This key's request would then
+  // wait for a new decision at that peer. Fail the key instead.
   const culprits = request.participants.parties.filter(
     (name) => !batchOperation.quorumTracker.approvals.has(name),
   );
@@ -66,9 +66,8 @@ async function runKey(
   try {
     return (await daemon.run(own)) as BackupOutcome;
   } catch (cause) {
-    // This party evaluates each key's request with the approvals that were given for the whole batch
-    // operation. If it has rejected the request, those approvals are not valid any more. The other keys rely
-    // on the same approvals, so end the whole batch operation.
+    // If this party itself has rejected the key's request, the approvals for the batch operation are not
+    // valid any more. The other keys rely on the same approvals, so end the whole batch operation.
     if (own.state === 'rejected' && !own.quorumTracker.approvals.has(self))
       batchOperation.end({ error: asMpcError(cause), state: 'rejected' });
     throw cause;

@@ -11,8 +11,8 @@ import type { PlanningContext } from './plan.js';
 import { prefixOf } from './survey-messages.js';
 
 /**
- * The maximum number of keys that are marked as failed because one peer has reported them. There is a limit
- * because the peer's report cannot be verified.
+ * The maximum number of keys that one peer's report can mark as failed. A peer reports keys of which this
+ * party has no share ("foreign" keys), so this party cannot verify the report.
  */
 const MAX_FOREIGN = 100;
 
@@ -31,11 +31,11 @@ export function reportKeysWithoutLocalShare(
 }
 
 /**
- * Called at the end of a batch operation that removes parties. Marks as failed the keys that the removed
- * parties may still hold:
+ * Called at the end of a batch operation that removes parties. Marks a key as failed if a removed party may
+ * still hold it. There are two cases:
  *
- * - Keys of which they may have got a share while the batch operation was running.
- * - Keys that only peers hold. This party has no share of them, so it cannot reshare them.
+ * - The removed party may have got its share while the batch operation was running.
+ * - This party has no share of the key, and so could not reshare it.
  *
  * `except` contains the ids, or id prefixes, of keys to leave out.
  */
@@ -54,8 +54,8 @@ export function reportKeysStillHeld(
           hint: 'run the command again',
         }),
       );
-  // A command with `--policy` gives a new signing policy to the keys that this party holds, and is not meant
-  // to cover other keys. So in that case, do not report keys that only peers hold.
+  // With `--policy`, the command is meant only for the keys that this party holds. So do not report other
+  // keys.
   if (params.policy !== undefined) return;
   for (const [peer, keys] of removal.foreign)
     for (const keyId of keys.filter((key) => !handled.has(key)).slice(0, MAX_FOREIGN)) {

@@ -1,6 +1,7 @@
 /**
- * Begins an attempt, which is one try to execute requests that this party has initiated. An attempt runs in a
- * session: one run of the protocol among the participants.
+ * Begins an attempt: one try to execute requests that this party has initiated. The initiator sends the
+ * message `begin` to the other participants. Then they all run the protocol together. One such run is a
+ * session.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { OperationOutcome } from '../../party/operation.js';
@@ -39,9 +40,9 @@ export async function beginAttempt(
   const isAgain = mode === 'again';
   using running = headStart ? undefined : new SessionGroup(group, 'running', context.signal);
   const { signal } = headStart ?? running!;
-  // The constructor of `AttemptGate` throws if the approval rules do not allow the requests. So call it
-  // before `begin` is sent. Otherwise the peers would wait in a session that this party never joins, with the
-  // requests' amounts reserved against their spending limits.
+  // Create the `AttemptGate` before sending `begin`, because its constructor throws if the approval rules do
+  // not allow the requests. Otherwise the peers would wait for this party in vain. Meanwhile the requests
+  // would count against the peers' spending limits.
   using gate = new AttemptGate(context, requests, { owners: group, isAgain, signal });
   const kind =
     mode === 'prepared'
@@ -56,11 +57,11 @@ export async function beginAttempt(
   if (isAgain) begin.again = true;
   if (headStart !== undefined) begin.early = true;
   for (const peer of peers) post(peer, 'begin', begin);
-  // Let `begin` go out before this party prepares its session:
+  // Let the message `begin` go out before this party prepares its session:
   //
-  // - Normally, yield once, so that all participants prepare their sessions at the same time.
-  // - With a head start, wait for the disk sync that `post` also waits for. Otherwise the session's first
-  //   message could overtake the request and `begin`. If the sync fails, cancel the head start.
+  // - Normally, pause for one turn of the event loop. All participants then prepare at the same time.
+  // - With `headStart`, `post` holds messages back until the audit log is on disk, so wait for that
+  //   (`synced`). Otherwise the session's first message could reach the peers before the request and `begin`.
   await (headStart === undefined ? setImmediate() : synced().catch(() => headStart.callOff()));
   return await runOperation(context, requests, {
     number: attempts[0]!.attempt,

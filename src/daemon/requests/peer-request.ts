@@ -33,9 +33,7 @@ export class PeerRequest extends OpenRequest implements Disposable {
     readonly since: Date,
     /** When the request expires at this party. This party's approval expires at the same time. */
     readonly until: Date,
-    /**
-     * A handle that makes the daemon accept the decisions of approvers on this request, until it is disposed.
-     */
+    /** While this handle exists, approvers can decide on the request. Disposing it ends that. */
     private readonly decisions: Disposable,
     private readonly expiry: Disposable,
   ) {
@@ -77,8 +75,8 @@ export class PeerRequest extends OpenRequest implements Disposable {
   /**
    * Whether this party has yet to decide on the request.
    *
-   * A holder has nothing to decide if it is outside the proposed quorum and uses no approval policy. Such a
-   * holder only shows the request to its users, and this getter is false once the request is decoded.
+   * A holder outside the proposed quorum has nothing to decide, unless it uses an approval policy. For a
+   * holder with nothing to decide, this is false as soon as the request is decoded.
    */
   get isUndecided(): boolean {
     return this.step === 'received' || this.step === 'deciding';
@@ -98,8 +96,8 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Stores the quorum for which this party approves the request. `scope` is undefined if this party has
-   * nothing to decide (see {@link isUndecided}).
+   * Stores this party's approval. `scope` says for which quorum the approval is valid. It is undefined if
+   * this party has nothing to decide (see {@link isUndecided}).
    */
   decide(scope: ApprovalScope | undefined): void {
     invariant(this.step === 'deciding' && this.#valid !== undefined, 'a request was approved out of turn');
@@ -125,8 +123,7 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Switches to the proposal that {@link propose} has stored. Does nothing if that proposal needs no new
-   * decision, if the request is not in the step `waiting`, or if the request has been asked to end. Returns
+   * Switches to the proposal that {@link propose} has stored, so that this party decides again. Returns
    * whether it has switched.
    */
   takeProposal(): boolean {

@@ -1,11 +1,13 @@
 /**
  * Stores this party's partial signatures for durable requests, so that an interrupted signing attempt can be
  * finished later (docs/security/protocol.md §8, Stored partial signatures). They are stored in the journal,
- * the daemon's encrypted key-value store.
+ * the daemon's encrypted key-value store. An attempt has one partial signature for each message of the
+ * request.
  *
  * This party *releases* partial signatures when it sends them or uses them to compute a signature. Just
- * before that, it writes a `signing` record to the audit log. For each request, the partial signatures of at
- * most one attempt are stored. A later attempt may replace them only as long as the request has no `signing`
+ * before that, it writes a `signing` record to the audit log.
+ *
+ * At most one attempt is stored for each request. A later attempt may replace it, but not after the `signing`
  * record.
  */
 
@@ -38,9 +40,8 @@ export const entrySchema = z.strictObject({
   receivers: parties,
   items: z.array(storedPartialField({ digest: bytesField(32), presignature: bytesField(32) })),
   /**
-   * True if these are the partial signatures that the `signing` record refers to. The record alone does not
-   * show that. If the journal was restored from an older copy than the audit log, it may hold the partial
-   * signatures of an earlier attempt.
+   * Whether these partial signatures were stored in order to be released. A `signing` record does not prove
+   * that: a journal that was restored from an old copy may hold an earlier attempt.
    */
   isGiven: z.boolean(),
   /**
@@ -51,10 +52,7 @@ export const entrySchema = z.strictObject({
 });
 type StoredPartialsEntry = z.output<typeof entrySchema>;
 
-/**
- * What an initiator remembers about the abandoned attempts of a request, after erasing or replacing their
- * stored partial signatures.
- */
+/** What an initiator remembers about the attempts that it has abandoned (given up) for a request. */
 export const givenUpSchema = z.strictObject({
   /**
    * The names of the abandoned attempts (see {@link StoredAttempt.name}). A peer may have released its
@@ -118,8 +116,8 @@ export class StoredPartials {
   }
 
   /**
-   * Stores the partial signatures of an attempt. `state` is `released` if the `signing` record is written
-   * next.
+   * Stores the partial signatures of an attempt. Pass the state `released` if the `signing` record is about
+   * to be written.
    */
   put(id: string, signing: StoredSigning, state: 'stored' | 'released'): void {
     invariant(
@@ -168,9 +166,9 @@ export class StoredPartials {
   }
 
   /**
-   * Returns the quorum of the latest attempt for this party's own request `id`, if that attempt has replaced
-   * an abandoned one. Otherwise returns undefined. The signers of the abandoned attempt are told this quorum,
-   * so that they learn that their partial signatures were not used.
+   * Returns the quorum of the latest attempt for this party's own request `id`. Returns undefined unless that
+   * attempt has replaced an abandoned one. From this quorum, the signers of the abandoned attempt learn that
+   * their partial signatures were not used.
    */
   lastQuorumOf(id: string): PartyName[] | undefined {
     const quorum = this.#givenUp.getIfIntact(id)?.quorum;
@@ -178,13 +176,13 @@ export class StoredPartials {
   }
 
   /**
-   * Returns the last audit record for a peer's request, after this party has released its partial signature.
-   * The request is recorded as done in two cases:
+   * Builds the audit record that ends a peer's request. Use it if this party has released its partial
+   * signature. The request is recorded as done in two cases:
    *
    * - This party has the complete signatures.
    * - The initiator reports that the quorum of the stored attempt has signed.
    *
-   * Otherwise the outcome is recorded as unknown.
+   * Otherwise the outcome is recorded as unknown (`undecided`).
    */
   endRecord(id: string, report: ControlBody<'end'> | undefined, error: MpcError): AuditEvent {
     const entry = this.#entryOf(id);
@@ -228,16 +226,16 @@ export class StoredPartials {
       ...(this.#givenUp.getIfIntact(id)?.names ?? []),
       ...(entry === undefined ? [] : [nameOf(entry)]),
     ];
-    // Keep the entry for the longest possible lifetime of a request. A peer that was disconnected may ask for
-    // the final state until the request expires there.
+    // Keep the entry for the longest possible lifetime of a request. Until then, a peer that was disconnected
+    // may still ask how the request has ended.
     const until = this.#context.clock.now().getTime() + MAX_DURATION_MILLIS;
     if (names.length > 0) this.#givenUp.put(id, { names, quorum }, until);
   }
 
   /**
-   * Returns the stored entry of a request that is unfinished in the audit log. The entry is treated as
-   * missing if it is damaged, or if the `signing` record refers to other partial signatures. Treating it as
-   * missing is safe: nothing is sent again, and the audit log still forbids a second partial signature.
+   * Returns the stored entry of an unfinished request. Ignores an entry that is damaged, or that is not from
+   * the released attempt (see `isGiven`). Ignoring it is safe, because the audit log still forbids a second
+   * partial signature.
    */
   #entryOf(id: string): StoredPartialsEntry | undefined {
     const entry = this.#isOpen(id) ? this.#entries.getIfIntact(id) : undefined;

@@ -51,9 +51,8 @@ export class NotificationQueue {
   }
 
   /**
-   * Adds a message and returns whether it was queued. Once the queue has overflowed, every new message is
-   * dropped and only counted. That ends when the summary is queued. The summary is queued as soon as the
-   * queue has room and no other message is due.
+   * Adds a message and returns whether it was queued. After an overflow, new messages are dropped and counted
+   * (`#omitted`) until `#next` has queued the summary.
    */
   add(message: QueuedNotification): boolean {
     if (this.size >= MAX_QUEUED || this.#omitted > 0) {

@@ -54,8 +54,8 @@ interface FrozenKeyResharing {
 
 /**
  * Throws `DISAGREEMENT` if a resharing would bypass a freeze by this party's operator. Such a freeze stops
- * only this party, so new holders might be able to sign in spite of it. This party contributes its frozen
- * share to a resharing only in one of these cases:
+ * only this party, so the new holders might sign in spite of it. This party contributes its frozen share only
+ * in one of these cases:
  *
  * - Every new quorum needs this party.
  * - The signing policy stays the same, and all other holders contribute their shares too.
@@ -69,8 +69,8 @@ export function checkResharing(store: PublicStore, { sharing, policy, holders }:
   if (!isSatisfied(policy, new Set(others))) return;
   const isSame = formatPolicy(policy) === formatPolicy(sharing.policy);
   if (isSame && others.every((name) => holders.includes(name))) return;
-  // Find the holders whose operators have not frozen the key. Count only the peers in `freezes.reconciled`,
-  // which have reported all their freezes. Any other peer may have frozen the key too.
+  // Find the holders whose operators have not frozen the key. This is known only for peers that have reported
+  // all their freezes to this party (`freezes.reconciled`).
   const unfrozenHolders = holders.filter(
     (name) => freezes.reconciled.has(name) && !freezes.isByPeer(name, key),
   );

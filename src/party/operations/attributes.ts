@@ -1,7 +1,7 @@
 /**
- * The operation that changes the attributes of a key: its name, the message types that it signs, and whether
- * it is enabled. Each change has a higher revision number than the previous one, so that an old request
- * cannot undo a newer change.
+ * The operation that changes the attributes (`terms`) of a key: its name, the message types that it signs,
+ * and whether it is enabled. Each change has a higher revision number than the previous one, so that an old
+ * request cannot undo a newer change.
  */
 
 import { z } from 'zod';
@@ -71,11 +71,11 @@ const request = z.strictObject({
 type AttributesRequest = z.output<typeof request>;
 
 /**
- * The protocol round in which each party proposes a revision number. Without daemons, each party computes its
- * own proposal, and the proposals can differ after an interrupted change or a recovery.
+ * The protocol round in which each party proposes a revision number. Without daemons, each party proposes its
+ * own stored number plus one. These numbers can differ, for example after an interrupted change.
  *
  * The round is a broadcast, so all parties receive the same proposal from each sender. Otherwise a dishonest
- * peer could send different proposals to different parties, and they would store different numbers.
+ * peer could make the parties store different numbers.
  */
 export const numberRound = broadcastRound({
   step: 'terms',
@@ -124,9 +124,9 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
 
   requestOf({ key, name, kinds, state }, { cluster, store, clock, random, client, note, fingerprintOf }) {
     const stored = chooseKey(store, key);
-    // Attributes that the caller omits keep their stored values. With daemons (`fingerprintOf` is set), all
-    // parties adopt the values that the initiator fills in. So the initiator must know the real values.
-    // Without daemons, each party fills in its own values, and the parties compare them.
+    // An omitted attribute keeps its stored value. In a daemon (only there is `fingerprintOf` set), all
+    // parties adopt the initiator's stored value, so that value must be correct. Without daemons, the parties
+    // compare their values instead.
     if (fingerprintOf !== undefined && (name === undefined || kinds === undefined))
       checkAttributesKnown(store, stored);
     const { sharing } = newestOf(stored);
@@ -191,8 +191,9 @@ function checkAttributesKnown(store: KeyHolder['store'], { keyId }: StoredKey): 
 /**
  * Returns the parties that take part in setting the attributes. Normally these are all holders.
  *
- * After a recovery from backups, a smaller group may act alone: this party, and the peers that its operator
- * has named with `--trust`. The group must be a quorum, and one of these conditions must hold:
+ * After a recovery from backups, a smaller group (`quorum`) may be enough. It consists of this party and the
+ * peers that this party's operator has named with `--trust`. The group must be a quorum, and one of these
+ * conditions must hold:
  *
  * - This party lacks the attributes of the key.
  * - All holders outside the group report that they have no share.

@@ -2,9 +2,8 @@
  * A batch operation refreshes or reshares many keys, and has one entry for each key. This file defines the
  * entries, and describes them for approvers.
  *
- * All parties of the batch operation see every entry, even for keys that they do not hold. So that they learn
- * little about those keys, an entry contains neither the public key nor the chain code (from which child keys
- * are derived).
+ * A party sees all entries, even for keys that it does not hold. For privacy, an entry therefore omits the
+ * public key and the chain code (from which child keys are derived).
  */
 import { z } from 'zod';
 import { countOf, type DisplayField } from '../../content/message-type.js';
@@ -25,8 +24,8 @@ export const MAX_BATCH_OPERATION_BYTES = 1_000_000;
 
 const entrySchema = z.strictObject({
   /**
-   * The id of the refresh or resharing request for this key. The id is a hash, so it fixes the whole content
-   * of that request, including the sharing.
+   * The id of the refresh or resharing request for this key. The id is a hash of the request's content, so no
+   * other request can match the entry.
    */
   id: bytesField(32),
   key: keyIdField,
@@ -43,9 +42,8 @@ export type BatchEntry = z.output<typeof entrySchema>;
 export const entryBytes = (entry: BatchEntry): Uint8Array => encodeAs(entrySchema, entry);
 
 /**
- * The schema of an entry in a request. Each entry is encoded separately as a byte string. The decoder for
- * messages between parties limits the number of values in a message. As a byte string, a whole entry counts
- * as only one value.
+ * The schema of an entry in a request. Each entry is encoded as one byte string, because a message between
+ * parties may contain only a limited number of values. A byte string counts as one value.
  */
 export const entryField = decodedField((bytes) => decodeAs(entrySchema, bytes, 32_768), entryBytes);
 
@@ -115,8 +113,8 @@ const keyRow = ({ key, name, epoch }: BatchEntry): DisplayField => ({
 });
 
 /**
- * Describes the entries for approvers. Lists of requests truncate a long summary, so the summary states the
- * changes first and the key names last.
+ * Describes the entries for approvers. The summary states the changes first and the key names last, because a
+ * long summary may be cut off when it is shown.
  */
 export function describeEntries(
   entries: readonly BatchEntry[],

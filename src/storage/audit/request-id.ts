@@ -1,7 +1,7 @@
 /**
- * Computes the id of a request (docs/security/protocol.md §12). The audit log records every input of the id.
- * These inputs include the hashes of the messages, but not the messages themselves. Approvers sign the id, so
- * anyone who reads the log can link each approval to the hashes of the approved messages.
+ * Computes the id of a request (docs/security/protocol.md §12). The id is a hash of the request's fields, and
+ * the audit log records all these fields. Approvers sign the id. So anyone who reads the log can check which
+ * message hashes an approver has approved.
  */
 import { createHash } from 'node:crypto';
 import { toHex } from '../../core/bytes.js';
@@ -19,8 +19,8 @@ export interface RequestIdInputs {
   readonly client?: string | undefined;
   readonly key?: string | undefined;
   /**
-   * Set if the request leaves open which quorum signs. The value is the party that receives the signatures,
-   * or `all`. In such a request, `quorum` and `receivers` are only a proposal, and do not affect the id.
+   * The party that receives the signatures, or `all`. It is set only if the request lets any quorum sign.
+   * `quorum` and `receivers` are then only a proposal, and do not affect the id.
    */
   readonly receiver?: string | undefined;
   readonly quorum?: readonly PartyName[] | undefined;

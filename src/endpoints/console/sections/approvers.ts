@@ -12,7 +12,7 @@ export interface ApproversView {
    * `approval`.
    */
   readonly isInForce: boolean;
-  /** The reason why this session cannot make proposals. Undefined if it can. */
+  /** Why the signed-in user cannot propose changes to the policy. Undefined if the user can. */
   readonly noProposals: string | undefined;
 }
 
