@@ -76,8 +76,8 @@ const TOLERANCE = ` (plus ${durationText(CLOCK_TOLERANCE)} for clock differences
 const OWN_ADDRESS = "the key's own address";
 
 /**
- * Returns the phrase for the placeholder `@own` in a rule's recipients and arguments. In these two fields,
- * `@own` stands for the account that pays.
+ * Returns the phrase for the placeholder `@own` in the rule fields `to` and `arguments`. In these fields,
+ * `@own` means the account that pays.
  */
 const payerOf = ({ rule }: RuleInPolicy): string =>
   rule.account === undefined ? OWN_ADDRESS : 'the account that pays';
@@ -103,7 +103,7 @@ const listed = (
     'or',
   );
 
-/** Builds the wording for a decoded field that must have one of the given values. */
+/** Builds a wording of the form "the contract is A or B", where `subject` is "the contract". */
 const is =
   (subject: string) =>
   (texts: readonly string[], context: RuleInPolicy): string =>

@@ -147,9 +147,8 @@ export function installBundle(
   const cluster = parseCluster(bundle.cluster, clusterPath);
   if (self !== undefined && self !== bundle.party)
     throw new MpcError('USAGE', `${shown} is not for ${self}`, { hint: `install ${self}.bundle` });
-  // The bundle's cluster file must name the same TLS file paths as the installed cluster file. Otherwise a
-  // bundle could overwrite any file. It could also switch to its own CA: `install` accepts any CA if no file
-  // exists yet at the path for the CA's certificate.
+  // The bundle must not change the paths of the TLS files. Otherwise it could overwrite any file. It could
+  // also bring its own CA under a new path, because `install` accepts any CA if that file does not exist yet.
   if (!isDeepStrictEqual(pathsIn(cluster, bundle.party), pathsIn(installedCluster, bundle.party)))
     throw new MpcError(
       'CONFIG',

@@ -15,8 +15,7 @@ export const field = (name: string, text: string): StatusLine => [name, text];
 /**
  * Turns `lines`, the verbose output, into the short output. Each line is a label and a text.
  *
- * - If the map `instead` has a label, its value replaces all lines with that label. An empty list removes
- *   them.
+ * - For some labels, the map `instead` gives shorter lines (or none). They replace all lines with that label.
  * - Other lines are kept, but the key ids in them are replaced with key names.
  */
 export function briefStatus(status: Status, lines: readonly StatusLine[]): StatusLine[] {

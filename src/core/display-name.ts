@@ -17,9 +17,9 @@ const FORBIDDEN =
   anyOf(`0-1f 7f-9f ad 34f 61c 115f-1160 1680 17b4-17b5 180b-180f 2000-200b 200e-200f 2028-202e 205f-206f
   2800 3164 d800-f8ff fdd0-fdef fe00-fe0d feff ffa0 fff0-ffff 1bca0-1bca3 1d159 1d173-1d17a e0000-10ffff`);
 /**
- * Joiners and variation selectors: invisible characters that change how their neighbours are drawn. Persian,
- * Indic scripts and emoji need them. So the pattern `HIDDEN` below treats them as forbidden unless they
- * follow a character of those scripts or are part of an emoji.
+ * Joiners and variation selectors: invisible characters that change how their neighbours are drawn. They are
+ * allowed in emoji, and after a character of a script that needs them, such as Arabic or Devanagari.
+ * Everywhere else, `HIDDEN` below treats them as forbidden.
  */
 const JOINER = anyOf('200c-200d fe0e-fe0f');
 const HIDDEN = new RegExp(

@@ -80,14 +80,14 @@ const requestDescription = z.strictObject({
   grave: z.array(z.string()).optional(),
   earlierRejections,
   /**
-   * The ids of earlier requests for the same Ethereum payment, which had other nonces. The party `from`
-   * reports these ids. A rejection of any of those requests also rejects this request.
+   * The ids of earlier requests for the same Ethereum payment with other nonces, according to the party
+   * `from`. If one of them is rejected, this request is rejected too.
    */
   predecessors: z.array(z.string()).optional(),
   /**
-   * The remaining fields describe the messages in the form that an approval hook gets: see
-   * `party/one-message.ts`. Only the operator gets them. `shortened` is true if `message` and `text` were
-   * omitted to keep the list within its size limit.
+   * The fields from here on describe the messages as an approval hook gets them (`party/one-message.ts`).
+   * They are sent only to the operator. `shortened` is true if `message` and `text` were omitted because the
+   * list of requests was too large.
    */
   items: z.array(z.string()).optional(),
   messageHash: z.string().optional(),
@@ -230,8 +230,8 @@ export const COMMANDS = {
           keys: z.array(z.string()),
           kinds: z.array(z.string()),
           /**
-           * Set if `kinds` does not apply to the keys that the client itself creates. With such a key, the
-           * client may sign every message type that the key allows.
+           * Set if `kinds` restricts only keys that the client has not created. With its own keys, the client
+           * may sign every message type that the key allows.
            */
           allKindsOfMade: z.literal(true).optional(),
           may: z.array(z.string()),

@@ -231,10 +231,10 @@ const JSON_ONLY_FIELDS: ReadonlySet<string> = new Set([
 const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(['reason', 'note', 'rules']);
 
 /**
- * Returns `value` as JSON. A line break before a non-ASCII character is written as `\u{a}` instead of `\n`.
+ * Returns `value` as JSON, but writes a line break before a non-ASCII character as `\u{a}` instead of `\n`.
  *
- * The caller passes the result to `escapeKeepingLetters`, which escapes words that mix scripts. A Greek word
- * after `\n`, for example, would seem to start with the Latin letter `n`, and would be escaped.
+ * Otherwise `\nαβγ` would look like one word that mixes a Latin `n` with Greek letters. The caller passes the
+ * result to `escapeKeepingLetters`, which escapes such mixed words.
  */
 const textOf = (value: unknown): string =>
   JSON.stringify(value).replace(/\\\\|\\n(?=[^ -~])/g, (found) => (found === '\\n' ? '\\u{a}' : found));

@@ -80,8 +80,8 @@ export function setup(url: string | undefined, options: ConsoleOptions): void {
   const planned = planConsole(url, options, cluster);
   const file = inStateFolder(options, APPROVALS_FILE);
   const policy = exists(file) ? parseAcceptedPolicy(readText(file), file) : undefined;
-  // Approvers may still use the console address that the approval policy names. If the new address differs,
-  // keep the old one as the setting `formerConsole`, so that the daemon serves both.
+  // Approvers may still use the console's old URL, which is in the approval policy. If the URL changes, keep
+  // the old one as the setting `formerConsole`, so that the daemon serves both.
   const inUse = policy?.people.size ? consoleAt(settings, self, policy) : undefined;
   const former = inUse?.origin === planned.origin ? undefined : inUse;
   if (former?.port === planned.port)

@@ -23,8 +23,8 @@ import {
 import { signatureOf } from './function-entry.js';
 
 /**
- * The risk flags of a payment that carries extra bytes, such as a text reference. A contract that receives
- * these bytes treats them as call data, even if they are a readable text.
+ * The risk flags of a payment that carries extra bytes, such as a reference (a note like "invoice 17"). Even
+ * readable text is a risk, because a contract that receives the bytes treats them as a function call.
  */
 const WITH_BYTES: readonly RiskFlag[] = ['calls', 'unread-bytes'];
 

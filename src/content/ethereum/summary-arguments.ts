@@ -11,8 +11,8 @@ import { isUnlistedAddress, lossAt, payeeText } from './display.js';
 import { isLargest, isLikelyReceiver, isLikelyTime, likelyAmounts } from './likely-units.js';
 
 /**
- * The summary shows up to this many unlisted addresses, and only counts the others. It also shows the first
- * numbers, up to this many. {@link MAX_LENGTH} does not apply to either.
+ * The summary shows up to this many unlisted addresses, and says how many more there are. It also shows up to
+ * this many numeric arguments. Both are shown even if they exceed {@link MAX_LENGTH}.
  */
 const MIN_SHOWN = 2;
 /** Further values are added as long as the whole list has at most this many characters. */
@@ -23,8 +23,8 @@ const isReceiver = (leaf: ArgumentLeaf): boolean =>
 
 /**
  * Returns the address arguments that approvers should notice, without duplicates. These are unlisted
- * addresses, and recipients at which funds would be lost. Recipients are sorted first. Otherwise the token
- * addresses in the route of a swap could push the recipients out of the summary.
+ * addresses, and recipients at which funds would be lost. Recipients come first. Otherwise other addresses,
+ * such as the tokens of a swap, could push the recipients out of the summary.
  */
 function suspectAddressesIn(leaves: readonly ArgumentLeaf[], scene: CallContext): readonly ArgumentLeaf[] {
   const seen = new Set<unknown>();

@@ -7,10 +7,11 @@
  * - With the plain method, the signed data identifies only a session. The login could be for any server, so
  *   it has the risk flag `unbound-logins`.
  *
- * A plain login may come with a "claim" about its server: that server's host key, and its signature on the
- * session id. OpenSSH sends both to its agent as `session-bind@openssh.com`. Every party verifies the
- * server's signature. Still, a claim is not a proof. Whoever has the claimed server's private key can also
- * sign the id of a session with another server.
+ * A plain login may come with a *claim* that names its server. The claim is the server's host key and the
+ * server's signature on the session id. OpenSSH sends it to the ssh-agent as `session-bind@openssh.com`.
+ *
+ * Every party verifies the claim's signature, but a claim is not a proof. Whoever has the private key of
+ * server A can also sign the id of a session with server B.
  */
 import { concatBytes, equalBytes, toHex } from '../../core/bytes.js';
 import { quoted, visible } from '../../core/untrusted.js';
@@ -39,9 +40,9 @@ const MIN_SESSION_BYTES = 20;
 
 export const SESSION_BIND = 'session-bind@openssh.com';
 /**
- * The bytes with which a login with a claim begins: the SSH string `session-bind@openssh.com`, and then a
- * zero, which is the first byte of the next length field. In a login without a claim, the byte after the
- * first string is the message number 50. So the two forms cannot be confused.
+ * A login with a claim begins with these bytes: the SSH string `session-bind@openssh.com`, and a zero (the
+ * first byte of the next length field). A login without a claim cannot begin like this, because its first
+ * string is followed by the byte 50 (`USERAUTH_REQUEST`).
  */
 const CLAIM_PREFIX = concatBytes(string(SESSION_BIND), Uint8Array.of(0));
 
@@ -91,9 +92,9 @@ function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; reado
   const fields = new SshCursor(message.subarray(CLAIM_PREFIX.length - 1));
   const [hostKey, signature, signed] = [fields.string(), fields.string(), fields.string()];
   fields.end();
-  // Refuse the login if a lenient verifier could accept the bytes to be signed as a JWT. `decodeMessage` in
-  // `../content.ts` makes the same check, but only at the start of the whole message. That check misses these
-  // bytes, because the claim comes before them.
+  // Refuse the login if its signature could also pass as the signature of a JWT. `decodeMessage` in
+  // `../content.ts` checks this only for the start of the whole message, and here the signed bytes come after
+  // the claim.
   if (startsLikeToken(signed))
     throw refusal(
       'the login could be mistaken for a message of type jwt',

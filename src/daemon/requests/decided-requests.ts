@@ -1,7 +1,6 @@
 /**
- * The classes in src/daemon/statements handle the signed approvals and rejections of approvers. This file
- * gives those classes access to the daemon's unfinished requests: both this party's own requests and the
- * requests of its peers.
+ * Gives the classes in src/daemon/statements access to the unfinished requests of this party and of its
+ * peers. Those classes handle the approvals and rejections that approvers have signed.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';

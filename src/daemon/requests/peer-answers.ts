@@ -149,13 +149,13 @@ export class PeerAnswers {
   }
 
   /**
-   * Handles the report that the request `id` is waiting for approvers at `from`. This cancels any earlier
-   * approval by `from`.
+   * Handles the report that the peer `from` is waiting for its approvers to decide on the request `id`. If
+   * `from` has approved the request before, that approval is discarded.
    */
   waits(from: PartyName, id: string): void {
     const own = this.#own.get(id);
-    // Ignore the report for a running batch operation, because each of its keys has a request that is
-    // evaluated separately.
+    // Ignore the report for a batch operation that is already running. From then on, the peer decides on each
+    // key's request separately.
     if (!awaitsAnswer(own, from) || (own.caller.runBatchOperation && own.isApproved)) return;
     this.#noteSpeed(own, from, false);
     own.quorumTracker.lacksApprovals(from);
@@ -215,10 +215,9 @@ export class PeerAnswers {
   }
 
   /**
-   * Sends the message `recall` to the holders, for a durable request that this party has resumed after a
-   * restart. The message asks whether the request has already ended at that holder. The request does not
-   * begin until all holders have answered, or {@link ABSENT_MILLIS} have passed. A holder that connects later
-   * is still asked.
+   * Called when this party resumes a durable request after a restart. Asks the other holders whether the
+   * request has already ended there (the message `recall`). The request waits until all holders have
+   * answered, or {@link ABSENT_MILLIS} have passed. A holder that connects later is still asked.
    */
   recall(own: OwnRequest): void {
     const { self, isUp, post, clock } = this.#context;
@@ -241,9 +240,8 @@ export class PeerAnswers {
   }
 
   /**
-   * Handles the message in which `from` lists those durable requests of this party that are still open at
-   * `from`. If such a request has already ended here, `from` has missed its end, and is now sent the final
-   * state.
+   * Handles the message `pending`, in which the peer `from` lists this party's durable requests that it
+   * considers open. If one of them has already ended here, sends its final state to the peer.
    */
   pending(from: PartyName, { ids }: ControlBody<'pending'>): void {
     const { self, audit, post, partials } = this.#context;
@@ -323,12 +321,11 @@ const STATES: Readonly<Record<FinalEnd, EndState>> = {
 };
 
 /**
- * Evaluates the answer of `peer` to `recall`. Returns the reason for ending the request if the peer reports
- * that the request was cancelled, is done, or may have been signed. Returns undefined for any other answer.
+ * Evaluates the answer of `peer` to `recall`. Returns a reason to end the request if the peer reports that it
+ * was cancelled, is done, or may have been signed. Otherwise returns undefined.
  *
- * This party's state folder does not show such an end, perhaps because it is an old copy. The request must
- * still end. Otherwise it could be executed a second time, together with another holder that has missed the
- * result.
+ * This party may have forgotten that outcome, for example if its state folder is an old copy. If the request
+ * continued, it could be executed a second time, with another holder that does not know the outcome either.
  */
 function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalEnd): EndReason | undefined {
   const hint = oldCopyHint(request.from, peer);

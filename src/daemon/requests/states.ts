@@ -72,9 +72,9 @@ export const byCaller = (error: MpcError): EndReason => ({
 });
 
 /**
- * Returns the error for an operation that fails after the initiator has committed to it. Such an operation
- * may still take effect, so the error code becomes `UNDECIDED`. But a code that indicates cheating by a party
- * is kept, so that the user is still warned. This function is not used for signing.
+ * Returns the error for an operation, other than signing, that fails when the initiator can no longer call it
+ * off. The operation may still take effect, so the error code becomes `UNDECIDED`. A code that indicates
+ * cheating by a party is kept, so that the user is still warned.
  */
 export function mayHaveTakenEffect(failure: MpcError): MpcError {
   const { code, message, culprits, hint } = failure;

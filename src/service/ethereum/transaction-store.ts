@@ -3,9 +3,9 @@
  * daemon's database on disk. Only the metadata of each transaction (its *head*) is also kept in memory. The
  * rest (its *body*) is read from disk when needed.
  *
- * A signed transaction that the daemon has to send is *in the outbox*: `outbox.ts` sends it to the chain's
- * node, and watches it until its block is final. A transaction is *open* until it has a result for its
- * callers.
+ * - A transaction is *open* until there is a result (a hash or an error) to give to the client.
+ * - A signed transaction that the daemon has to send is *in the outbox*. `outbox.ts` sends it to the chain's
+ *   node, and watches it until its block is final.
  */
 
 import { z } from 'zod';
@@ -41,7 +41,7 @@ const headSchema = z.strictObject({
    *
    * - `given`: the client.
    * - `filled`: the daemon, which must not change it.
-   * - `movable`: the daemon, which may change it before signing, to fill a lower nonce that has become free.
+   * - `movable`: the daemon, which may switch to a lower nonce before signing, if that nonce becomes free.
    */
   nonceIs: z.enum(['given', 'filled', 'movable']),
   /** A hash of what the transaction does, without nonce, gas and fees. */
@@ -65,8 +65,8 @@ const headSchema = z.strictObject({
   ended: z.int().optional(),
   told: z.int().optional(),
   /**
-   * Set if the transaction's hash was returned so late that the caller may have given up. Cleared when the
-   * client queries that hash, which proves that it has received the hash.
+   * Set if the daemon answered so late that the client may have stopped waiting, and so missed the hash.
+   * Cleared when the client asks about that hash.
    */
   late: z.literal(true).optional(),
   /**
@@ -144,8 +144,8 @@ export class TrackedTransaction {
   /** Why the node does not have the signed transaction yet. */
   trouble: MpcError | undefined;
   /**
-   * Set when the daemon tries to cancel the signing request, because the nonce has to change or is already
-   * used. Settles when the request has been replaced or ended, or has turned out to be impossible to cancel.
+   * Set while the daemon cancels the signing request, because the nonce has to change or is already used.
+   * Settles when that work is over, whether or not the cancellation has succeeded.
    */
   moving: Promise<void> | undefined;
   /** Wakes waiting callers when `head` or `trouble` changes. */
@@ -162,8 +162,8 @@ export class TrackedTransaction {
 }
 
 /**
- * The minimum time that a finished transaction is kept, even if a caller has received its result. Ethereum
- * nodes use the same time limit for a transaction that waits for a lower nonce.
+ * The minimum time that a finished transaction is kept, even if the client has received its result. This
+ * matches how long Ethereum nodes keep a transaction that waits for a lower nonce.
  */
 const KEPT_MILLIS = 3 * 3_600_000;
 
@@ -193,7 +193,7 @@ function setMembership(
 }
 
 export class TransactionStore {
-  /** For each account with a stuck transaction, the text of the current alert. */
+  /** For each account that has a stuck transaction, the problem that `status` shows. */
   readonly problems = new Map<string, string>();
   readonly #context: PublicContext;
   readonly #table: JournalTable<z.output<typeof storedSchema>>;
@@ -299,9 +299,9 @@ export class TransactionStore {
   /**
    * Updates a transaction in the journal and in memory.
    *
-   * The stored entry is read only if the arguments do not supply its whole content, because a read can fail.
-   * A failure would be harmful when the caller stores the id of a new signing request: that request would
-   * stay open, and no transaction would refer to it.
+   * If the arguments supply the whole entry (`isComplete`), the old entry is not read, because a read can
+   * fail. After such a failure, the id of a new signing request would not be stored. That request would stay
+   * open without a transaction.
    */
   change(
     tracked: TrackedTransaction,
@@ -336,10 +336,9 @@ export class TransactionStore {
     if (state === tracked.head.state && Object.keys(fields).length === 0) return;
     const { request } = tracked;
     const head = { ...tracked.head, ...fields, state };
-    // A transaction that the node refused has been mined after all, but its caller has seen only the refusal.
-    // Clear `told` and `ended`, so that the next call for the same payment gets the hash instead of paying
-    // again. Skip this if the client has already retried, because the result of that retry tells the client
-    // of the payment.
+    // The node refused this transaction, but it has been mined after all. The client has seen only the
+    // refusal, and may pay again. So clear `told` and `ended`: the next call for the same payment then gets
+    // the hash. This is not needed if the client has already retried, because the retry reports the payment.
     if (
       tracked.head.state === 'refused' &&
       !paidBy(tracked.head) &&

@@ -1,7 +1,10 @@
 /**
- * Lets an approver suspend another approver, or themselves, by signing a challenge with a passkey. This
- * daemon verifies the signature. It then issues the suspension in its party's name, just as its operator
- * could. The peers do not need the passkey signature, because they accept a suspension from any party.
+ * Lets an approver suspend another approver, or themselves. The parties ignore the approvals of a suspended
+ * approver.
+ *
+ * The approver who asks signs a challenge with a passkey. This daemon verifies the signature, and then
+ * announces the suspension as if its operator had ordered it. The peers do not need the signature, because
+ * they accept a suspension from any party.
  */
 import { z } from 'zod';
 import { checkAssertion } from '../../../approvals/assertion.js';
@@ -20,8 +23,8 @@ import type { ConsoleCall } from './section.js';
 const CHALLENGE_MILLIS = 5 * 60_000;
 /**
  * The maximum number of unused challenges that are kept for one approver. At the limit, a new challenge
- * replaces the oldest one. A session that a sign-in link has opened belongs to no approver. All such sessions
- * share one limit.
+ * replaces the oldest one. All users who signed in with a link, and not with a passkey, count as one
+ * approver.
  */
 export const MAX_CHALLENGES = 64;
 
@@ -85,9 +88,8 @@ export async function suspend({
     throw refused('the passkey was used at another console', 'try again');
   const { suspended } = statements;
   if (suspended.has(person)) throw refused(`${person} is suspended`, askOperator);
-  // If somebody is already suspended, refuse a further suspension that would leave too few approvers.
-  // Otherwise a thief with one stolen passkey could suspend all other approvers. None of them could then
-  // suspend the stolen passkey's owner, or reject the thief's changes.
+  // Once somebody is suspended, each further suspension must leave enough approvers. Otherwise a thief with
+  // ann's passkey could suspend everybody else. Nobody could then suspend ann, or reject the thief's changes.
   if (suspect !== person && suspended.size > 0 && !leavesEnough(policy, new Set([...suspended, suspect])))
     throw refused('another approver is suspended, and too few would be left', askOperator);
   if (!statements.prohibitions.describe(suspect).suspendedBy.includes(self))

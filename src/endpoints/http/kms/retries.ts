@@ -37,9 +37,7 @@ export interface KmsAttempt {
   readonly invocation: string | undefined;
   /** Whether the client has disconnected. */
   readonly isGone: () => boolean;
-  /**
-   * Checks for a replay: throws if the HTTP request has an AWS signature and may have been executed before.
-   */
+  /** Throws if this HTTP request may be a replay: its AWS signature may have been used before. */
   readonly checkFresh: () => Promise<void>;
   /**
    * Records the AWS signature of a retry as used. Otherwise an attacker could replay the retry after the
@@ -47,8 +45,8 @@ export interface KmsAttempt {
    */
   readonly noteUse: () => void;
   /**
-   * Calls `ask` to create a signing request. If an HTTP request with the same AWS signature has arrived
-   * before, returns the earlier signing request instead.
+   * For the KMS call `Sign`. Runs `ask`, which asks the parties to sign. If this HTTP request is a replay,
+   * returns the request that the original has created instead.
    */
   readonly once: RequestReplayGuard['once'];
 }
@@ -64,9 +62,9 @@ export function attemptOf(
       return await use();
     } catch (error) {
       if (!(error instanceof AuthenticationError)) throw error;
-      // The replay check has failed. The client may be honest: boto3 gives identical calls within one second
-      // the same signature, so they look like replays. Wait a second and report throttling, which makes boto3
-      // retry with a later timestamp.
+      // The HTTP request looks like a replay, but the client may be honest. boto3, the AWS SDK for Python,
+      // gives the same AWS signature to identical calls within one second. So wait a second and report
+      // throttling. boto3 then retries with a later timestamp.
       await new Promise<void>((resolve) => clock.after(1_000, resolve));
       throw new KmsError('ThrottlingException', withHint(error));
     }
@@ -95,11 +93,9 @@ interface RememberedKmsCall {
   /** The hash of the call's parameters. Calls with the same parameters have the same hash. */
   readonly order: string;
   readonly request: Promise<ClientRequest>;
-  /**
-   * The latest attempt of the call. `state` below is `left` if this attempt ended without delivering a
-   * result, because the client was told to retry or has disconnected.
-   */
+  /** The latest attempt of the call. */
   attempt: KmsAttempt;
+  /** `left` means that the client got no result: it was told to retry, or has disconnected. */
   state: 'waiting' | 'left' | 'answered';
 }
 
