@@ -82,9 +82,9 @@ export interface ConditionContext {
    */
   readonly spent: (rule: string, sum: TotalName) => string;
   /**
-   * A transaction can replace earlier transactions that use the same nonce or Bitcoin input. For each message
-   * of the request, this list gives the amounts of the transactions that the message replaces. Those amounts
-   * already count towards the daily limits.
+   * For each message of the request, the amounts of the earlier transactions that it replaces. (A transaction
+   * replaces those with the same nonce or Bitcoin input.) These amounts already count towards the daily
+   * limits.
    */
   readonly replaced?: readonly (ReplacedTotals | undefined)[] | undefined;
 }
@@ -114,8 +114,8 @@ export interface RuleCondition<V, S extends z.ZodType = z.ZodType> {
   readonly lists?: 'texts' | 'addresses';
   /**
    * True if the condition limits what a signature can be used for, as `names` does for a certificate. A
-   * condition on the message type or the contract does not count, because the message could still move any
-   * amount. warnings.ts uses this flag to warn about rules that need no approvers and limit nothing.
+   * condition on the message type or the contract is no such limit, because the message could still move any
+   * amount. warnings.ts warns about a rule that has neither approvers nor a limit.
    */
   readonly narrowsUse?: true;
 }

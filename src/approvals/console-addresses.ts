@@ -13,8 +13,9 @@ import { commonDomain } from './draft.js';
 /** Debian, Ubuntu and Fedora keep the Public Suffix List here. */
 const SYSTEM_SUFFIXES = '/usr/share/publicsuffix/public_suffix_list.dat';
 /**
- * Patterns for top-level domains and for the most common other public suffixes, such as `co.uk`. They apply
- * if the Public Suffix List is not installed, or has no line that matches the domain.
+ * Patterns for the most common public suffixes: domains such as `com` or `co.uk`, under which anybody can
+ * register a name. They apply if the Public Suffix List is not installed, or has no line that matches the
+ * domain.
  */
 const COMMON_SUFFIXES = [
   /^[^.]+$/,
@@ -25,8 +26,8 @@ const COMMON_SUFFIXES = [
 
 function isPublicSuffix(domain: string): boolean {
   const listed = new Set(exists(SYSTEM_SUFFIXES) ? readText(SYSTEM_SUFFIXES).split('\n') : []);
-  // For example, `b.jp` counts as a public suffix if the list has one of the lines `b.jp`, `*.b.jp` or
-  // `*.jp`, unless it also has the exception `!b.jp`.
+  // The domain `b.jp` counts as a public suffix if the list has one of the lines `b.jp`, `*.b.jp` or `*.jp`.
+  // The line `!b.jp` overrides them.
   const rules = [domain, `*.${domain}`, domain.replace(/^[^.]+/, '*')];
   if (rules.some((rule) => listed.has(rule))) return !listed.has(`!${domain}`);
   return COMMON_SUFFIXES.some((pattern) => pattern.test(domain));

@@ -2,15 +2,13 @@
  * Tracks the enrolment of new passkeys that are not yet in the approval policy. The daemons exchange this
  * information, and each stores it in `people.json`.
  *
- * An approver creates a passkey at the console of one party, and then uses it at the console of a second
- * party. At each of the two consoles, this is the passkey's *first use*, and the console's party reports it
- * to all parties. Two reports are needed, so that no single party can enrol its own passkey under an
- * approver's name.
+ * An approver creates a passkey at alice's console, and then uses it at bob's console. Each of the two
+ * parties reports this *first use* at its console to all parties. Two reports are needed, so that no single
+ * party can enrol its own passkey under an approver's name.
  *
- * Anyone who enrols can claim any name. Each report therefore also says whether the passkey is *invited*,
- * which means that the reporting party's operator has invited the approver to enrol it. A command adds an
- * uninvited passkey to the policy only if the operator gives its fingerprint. Once a passkey's invitation is
- * withdrawn, the passkey stays uninvited.
+ * Anyone who enrols can claim any name. So each report also says whether that party's operator has *invited*
+ * the approver to enrol the passkey. An uninvited passkey gets into the policy only if an operator gives its
+ * fingerprint. Once its invitation is withdrawn, a passkey stays uninvited.
  */
 import { z } from 'zod';
 import { toHex } from '../core/bytes.js';
@@ -28,9 +26,12 @@ import type { ApprovalPolicy, Passkey } from './policy.js';
 export { approverField, firstUse, passkeyField };
 
 /**
- * The suspension of an approver, as versions up to 0.3 stored it. `by` is the party that issued the
- * suspension, and `times` counts how often that party issued it. The state is `stands`, unless this party's
- * operator has ended the suspension (`lifted`) or chosen to ignore it (`ignored`).
+ * The suspension of an approver, as versions up to 0.3 stored it. The party `by` has suspended the approver
+ * `times` times. The state is one of these:
+ *
+ * - `stands`: the suspension is in effect.
+ * - `lifted`: this party's operator has ended it.
+ * - `ignored`: this party's operator has chosen to ignore it.
  */
 const suspensionSchema = z.strictObject({
   person: approverField,
@@ -173,19 +174,18 @@ export class Enrolments {
     const fingerprint = enrolmentId(person, passkey);
     const before = this.#uses.get(party) ?? [];
     if (before.some((each) => enrolmentId(each.person, each.passkey) === fingerprint)) {
-      // The first use is already known, but its invitation may have changed. `party` withdraws the invitation
-      // if a proposed policy with this passkey is rejected. The local daemon may have missed that rejection,
-      // so it takes over the withdrawal here.
+      // The first use is already known, but `party` may have withdrawn the invitation since. It does that
+      // when a proposed policy with this passkey is rejected. Withdraw the invitation here too, in case this
+      // party has missed the rejection.
       if (!use.invited) this.withdrawInvitations(new Set([fingerprint]));
       return fingerprint;
     }
     if (keyOf(passkey) === undefined)
       throw new MpcError('FORBIDDEN', `the new passkey of ${person} has no valid public key`);
     const people = new Map([[person, { passkeys: [passkey], asks: [] }]]);
-    // While the consoles move to a new domain (`policy.next`), approvers enrol passkeys for that domain. The
-    // proof of such a passkey may contain the hash of any policy, because the policy can change several times
-    // during a move. If the hash had to match, a party that receives the proof after a change would never
-    // learn the passkey.
+    // The consoles may be moving to a new domain (`policy.next`). For a passkey of that domain, accept any
+    // policy hash in the proof, because the policy can change several times during the move. Otherwise a
+    // party that gets the proof after such a change would never learn the passkey.
     const site =
       policy.next && !isForDomain(proof, policy.rpId) ? { ...policy.next, hash: proof.policy } : policy;
     const console = checkPasskeyApproval({ ...policy, ...site, people }, fingerprint, proof);
@@ -196,8 +196,8 @@ export class Enrolments {
   }
 
   /**
-   * Marks the passkeys with these fingerprints as not invited. Returns those changed first uses that took
-   * place at this party's own console, so that the caller can report them to the peers.
+   * Marks the passkeys with these fingerprints as not invited. Returns the affected first uses at this
+   * party's own console, so that the caller can report them to the peers.
    */
   withdrawInvitations(fingerprints: ReadonlySet<string>): readonly FirstUse[] {
     const needsWithdrawal = ({ person, passkey, invited = false }: FirstUse): boolean =>
@@ -234,9 +234,9 @@ export class Enrolments {
       !people.get(person)?.passkeys.some(({ id }) => id === passkey.id);
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.filter(isNew)]));
     if (count() < before) this.#write();
-    // The previous policy had approvers and this one has none, so the setup is starting over. While there are
-    // no approvers, a draft of the next policy includes all invited passkeys automatically. Withdraw the
-    // invitations that were given under other policies, so that old passkeys do not get into that draft.
+    // All approvers have been removed, so the setup is starting over. The next policy draft will then include
+    // all invited passkeys automatically. To keep old passkeys out of that draft, withdraw the invitations
+    // that were given under other policies.
     if (this.#hasApprovers && people.size === 0) {
       const stale = [...this.#uses.values()].flat().filter(({ proof }) => proof.policy !== hash);
       this.withdrawInvitations(new Set(stale.map(({ person, passkey }) => enrolmentId(person, passkey))));

@@ -101,8 +101,8 @@ function weightOf(field: ConditionFailure['field'], namesCalledContract: boolean
 }
 
 /**
- * Converts a rule's distance into the number of {@link SUBJECT_FIELDS} that have failed. The count follows
- * {@link weightOf}, so a failure of `kind` counts twice.
+ * Returns about how many {@link SUBJECT_FIELDS} have failed, judging by a rule's distance. A failure of
+ * `kind` counts twice (see {@link weightOf}).
  */
 export const subjectMismatches = (distance: number): number => Math.floor(distance / MAX_REASONS);
 

@@ -38,9 +38,9 @@ const requestContinuesHint = (id: string | undefined, self: PartyName): string =
       `\`ecdsa-mpc requests cancel ${id} --self ${self}\` withdraws it`;
 
 /**
- * Returns the error for an interruption such as Ctrl-C, with a hint that the request continues. The `cause`
- * must be the abort reason of the signal. Otherwise `main.ts` would print the abort reason instead of this
- * error, and the hint would be lost.
+ * Returns the error for an interruption such as Ctrl-C, with a hint that the request continues. Its `cause`
+ * must be `signal.reason`. Otherwise `main.ts` would print `signal.reason` instead of this error, and the
+ * hint would be lost.
  */
 function interrupted(id: string | undefined, { self, context: { signal } }: PartyAccess): MpcError {
   const reason: MpcError = signal.reason;
@@ -78,9 +78,9 @@ export async function requestDurable<N extends OperationName>(
   const began = performance.now();
   let id: string | undefined;
   /**
-   * Whether the user has seen progress events for the request. Without them, this function prints a summary
-   * of the result, except for `sign` and with `--json`. The events are missing if an earlier command
-   * submitted the request with the same idempotency key, or if the connection to the daemon broke.
+   * Whether the user has seen the request's progress events. If not, the result is summarised below. The
+   * events are missing if an earlier command used the same idempotency key, or if the connection to the
+   * daemon broke.
    */
   let hasReportedProgress = false;
   const emit: EventSink = (event) => {

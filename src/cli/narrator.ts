@@ -55,9 +55,9 @@ export class Narrator {
   }
 
   /**
-   * Breaks a long line that contains text from peers, and begins each continuation with `>`. Otherwise the
-   * terminal would break the line. A peer could then pad its text so that the end lands on a new line and
-   * looks like real output.
+   * Breaks a long line that contains text from peers, and begins each continuation with `>`. If the terminal
+   * wrapped the line instead, a peer could add spaces until its text starts a new line. That line would look
+   * like this program's own output.
    */
   #folded = (line: string): string[] => folded(line, '', '  > ', WIDTH - this.#linePrefix.length);
 

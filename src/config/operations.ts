@@ -19,12 +19,12 @@ interface OperationRow {
    */
   readonly needsPerson: boolean;
   /**
-   * Set if the approval policy has no rules for this operation. The value is another operation, whose rules
+   * Set if the approval policy has no rules for this operation. The value names the operation whose rules
    * apply instead:
    *
-   * - `approvals`: the rules for changing the approval policy apply. Approvers must then decide, whatever the
+   * - `approvals`: the rules for changing the approval policy. Approvers must then decide, whatever the
    *   approval mode is.
-   * - `refresh` or `reshare`: this operation is a *batch operation*, which refreshes or reshares many keys.
+   * - `refresh` or `reshare`: used by the *batch operations*, which refresh or reshare many keys.
    */
   readonly judgedAs?: 'approvals' | 'refresh' | 'reshare';
   /** Whether a rule for the operation can name a key. */
@@ -49,10 +49,9 @@ interface OperationRow {
    */
   readonly unseen: string | null;
   /**
-   * The warning about a rule for this operation that needs fewer approvers than a rule for signing. For
-   * example, if signing needs three approvers and resharing needs one, that one approver could move the key
-   * to other holders. The text describes such a bypass, and completes the sentence "they can …". With `null`,
-   * the operation allows no bypass.
+   * How approvers could use this operation to bypass a stricter rule for signing. For example, if signing
+   * needs three approvers and resharing needs one, that one approver could move the key to other holders. The
+   * text completes the warning "they can …". With `null`, there is no such warning.
    */
   readonly bypass: string | null;
 }
@@ -74,8 +73,8 @@ const ROWS = {
   keygen: {
     needsPerson: false,
     hasKey: false,
-    // `keygen` never takes a name away from a key. A new key has no earlier name. A request may also complete
-    // an interrupted key generation, and that key keeps the name that it has.
+    // `kept`, because `keygen` never renames a key. A new key has no earlier name. If the request completes
+    // an interrupted key generation, that key keeps its name.
     keyName: 'kept',
     draft: { name: 'new keys', approvals: 2 },
     unseen: null,

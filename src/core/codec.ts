@@ -107,9 +107,8 @@ class PlainTokenizer extends cborg.Tokenizer {
   }
 
   /**
-   * Restores a byte order mark (U+FEFF) at the start of a string, because cborg drops the mark in decoding.
-   * `decode` encodes its result again, and refuses the input if the bytes differ. So without this repair, a
-   * string that begins with the mark could be stored, but never read again.
+   * Restores a byte order mark (U+FEFF) at the start of a string, which cborg drops. Otherwise such a string
+   * could be stored but never read: `decode` encodes its result again, and would get different bytes.
    */
   #keepByteOrderMark(token: cborg.Token, start: number): void {
     const { data } = this;

@@ -30,7 +30,8 @@ export function similarNames(typed: string, names: readonly string[]): string[] 
   const word = typed.toLowerCase();
   if (word.length > MAX_LENGTH || names.includes(typed)) return [];
   const distances = names.map((name) => distance(word, name.toLowerCase()));
-  // The smallest distance, capped at the number of typos that a word of this length may have: 0, 1 or 2.
+  // The smallest distance, but at most the number of typos that are tolerated: 0, 1 or 2, depending on the
+  // word's length.
   const least = distances.reduce((a, b) => Math.min(a, b), word.length < 3 ? 0 : word.length < 6 ? 1 : 2);
   const near = names.filter((_, at) => distances[at] === least);
   const prefixMatches = names.filter((name) => word.length > 1 && name.toLowerCase().startsWith(word));

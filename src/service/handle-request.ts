@@ -1,6 +1,6 @@
 /**
- * Runs an operation from the call to the result, in the same way for every endpoint. "The way of a payment"
- * in CONTRIBUTING.md follows these steps through the source.
+ * Runs an operation, such as signing, from the API call to the result. The steps are the same for every
+ * endpoint. The section "The way of a payment" in CONTRIBUTING.md explains them.
  */
 import { compiled } from '../core/codec.js';
 import type { Daemon } from '../daemon/daemon.js';
@@ -77,14 +77,14 @@ export async function handleRequest<N extends OperationName>(
   // here.
   if (requester.durable) return void running.catch(() => {});
 
-  // 6. Answer. Omit the locations of backups from a client's result.
+  // 6. Answer. A client does not get `voided`, which says where the superseded backups are.
   const answer = running.then((outcome) => {
     const result = describeOutcome(context.self, name, outcome);
     return client === undefined ? result : { ...result, voided: undefined };
   });
-  // Return the promise without `await`, so that this function's variables can be freed. That saves much
-  // memory, because thousands of requests may wait for days. A key import is the exception: it still needs
-  // `privateKey`, which `using` wipes as soon as this function returns.
+  // Return the promise without `await`, so that this function's variables can be freed. That matters because
+  // thousands of requests may wait for days. But a key import must `await`. Otherwise `using` would wipe
+  // `privateKey` while the import still needs it.
   return privateKey === undefined ? answer : await answer;
 }
 

@@ -20,9 +20,8 @@ export interface BuiltInFunction {
   /** The function's Solidity declaration. */
   readonly abi: ListedFunction;
   /**
-   * Says which parameters hold the asset, the amount and the recipient. `names` are the function's parameter
-   * names, in order. They are passed in because the catalog may declare the same function with other names
-   * than `abi` has.
+   * Says which parameters hold the asset, the amount and the recipient. `names` are the parameter names, in
+   * order. They can differ from those in `abi` if the catalog also declares the function.
    */
   readonly roles: (names: readonly string[]) => Omit<ListedFunction, 'abi'>;
   readonly meaning: BuiltInWording;
@@ -180,8 +179,8 @@ function collection({ name, functions }: Contract, scene: CallContext): readonly
       },
     },
     // Include `transferFrom` and `approve` only if the catalog declares an NFT function for the contract, or
-    // no function at all. Any other contract may be a fungible token, such as a vault. For such a contract,
-    // the catalog has to declare these two functions.
+    // no function at all. Any other contract may be an ERC-20 token, where the last argument is an amount and
+    // not an item id.
     ...(isCollection || functions.length === 0 ? likeTokens : []),
   ];
 }

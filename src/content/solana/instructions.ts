@@ -147,8 +147,8 @@ async function tokenTransfer(instruction: InstructionContext): Promise<DecodedIn
       `pays from ${source}, which is not the associated account of the key`,
       `pay from ${associatedAccount(own, mint)}`,
     );
-  // A transfer does not name the owner of the destination token account. But the message may also have an
-  // instruction that creates this token account. The third account of that instruction is the owner.
+  // A transfer names the destination token account, but not its owner. If another instruction in the message
+  // creates that token account, its `accounts[2]` is the owner.
   const created = message.instructions.filter((each) => isCreation(each) && each.accounts[1] === destination);
   const known = [...created.slice(0, 1).map(({ accounts }) => accounts[2]!), own];
   const to = await ownerOf(destination, mint, known, context);

@@ -21,8 +21,9 @@ const RSA_HASHES: ReadonlyMap<string, string> = new Map([
   ['rsa-sha2-512', 'sha512'],
 ]);
 /**
- * The RSA sizes that are accepted, in bytes: the range of the modulus, as in OpenSSH, and the maximum for the
- * exponent. With longer numbers, the verification could take so long that it blocks the daemon.
+ * The accepted RSA sizes, in bytes. `least` and `most` limit the modulus, as in OpenSSH. `exponent` is the
+ * maximum for the exponent. With longer numbers, the verification could take so long that it blocks the
+ * daemon.
  */
 const RSA_BYTES = { least: 128, most: 2048, exponent: 8 };
 

@@ -11,9 +11,8 @@ import type { PolicyChange } from './stored-changes.js';
 /**
  * Returns the request id of `change`. `content` is the decoded form of `change.request`.
  *
- * Version 0.2 of ecdsa-mpc computed request ids with another formula. A peer may still send this party a
- * missed change from that version. So this function tries the old formula first. It returns the old id if the
- * first approval in `change` is a valid signature over that id.
+ * A peer may send this party an old change from ecdsa-mpc 0.2, which computed ids with another formula
+ * (`legacyId`). That id is returned if the first approval in `change` is valid for it.
  */
 export function idOfChange(policy: ApprovalPolicy, change: PolicyChange, content: OperationRequest): string {
   const legacyId = toHex(hash('request', [change.from, change.request]));

@@ -1,10 +1,10 @@
 /**
- * The daemon's side of the two operations that a majority of the parties must commit to: a change of the
- * approval policy, and `unfreeze`.
+ * The daemon's side of the two operations that need a majority of the parties: a change of the approval
+ * policy, and `unfreeze`.
  *
- * A party commits by passing its *gate*, the last check that the request is still allowed. The party then
- * signs a *gate record* as proof. The operation is stored together with the gate records and the approvals,
- * so that a party that missed the operation can verify it later.
+ * Each party makes a last check that the request is still allowed (the *gate*). It then commits to the
+ * request by signing a *gate record*. The gate records and the approvals are stored as proof for parties that
+ * missed the operation.
  */
 
 import { requestIdOf } from '../../approvals/freeze.js';
@@ -37,9 +37,8 @@ export function majorityInputs(
     initiator: from,
     isRecordOf: (party, record) => record?.party === party && identity.verify(record, digest) === 'current',
     async commit(gate) {
-      // Collect the approvals and call `gate()` with no `await` in between, so that both see the same
-      // approvals. If the approvals were collected later, one of them could have expired by then, or its
-      // approver could have been suspended. The stored proof would then lack that approval.
+      // Collect the approvals and call `gate()` with no `await` in between. Otherwise an approval that the
+      // gate has counted could expire meanwhile, and would be missing from the stored proof.
       const at = clock.now().getTime();
       const { approvers } = policyApprovals.judge(approvalRequest(request));
       const approvals = statements.decisions
@@ -86,8 +85,8 @@ export function hasTakenEffect(
   id: string,
   content: OperationRequest,
 ): boolean {
-  // If the file that stores the policy change cannot be read at the moment, return false. If the request has
-  // already passed the gate, it then ends with an unknown outcome (`undecided`).
+  // If the stored policy change cannot be read, return false. A request that has passed the gate then ends
+  // with an unknown outcome (`undecided`).
   if (content.operation === 'approvals')
     return unlessFileFails(() => policyApprovals.file.hasApplied(id, content.text)) ?? false;
   return (

@@ -1,10 +1,9 @@
 /**
- * Tracks which SSH sessions a connection to the ssh-agent is used for. `ssh` tells the agent with a
- * `session-bind@openssh.com` request (see OpenSSH's PROTOCOL.agent), which "binds" the connection to a
- * session. The request contains the session id, the server's host key, and the server's signature on the id.
+ * Tracks which SSH sessions use a connection to the ssh-agent. `ssh` "binds" the connection to a session with
+ * the request `session-bind@openssh.com` (see OpenSSH's PROTOCOL.agent). The request contains the session id,
+ * the server's host key, and the server's signature on the id.
  *
- * `ssh` binds a connection before it uses the connection to log in. It also binds a connection before it
- * forwards the connection to a server (agent forwarding).
+ * `ssh` sends this request before a login, and before it forwards the agent to a server.
  *
  * This folder contains the parts of the agent in `../ssh-agent.ts`: session binding (this file), connection
  * limits (`connections.ts`), and certificate files (`certificates.ts`).
@@ -37,8 +36,8 @@ export class SessionBinding {
   #count = 0;
   #wasTried = false;
   /**
-   * Whether the connection may have been forwarded to a server. A forwarded connection gets no signatures. So
-   * a client gains nothing by falsely reporting a forwarding, and its report needs no proof.
+   * Whether the connection may have been forwarded to a server. A forwarded connection gets no signatures.
+   * The client's word is enough to set this flag, because a lie would only harm that client.
    */
   #mayBeForwarded = false;
 
@@ -70,9 +69,8 @@ export class SessionBinding {
    */
   objectionTo(data: Uint8Array): string | undefined {
     if (this.#mayBeForwarded) return 'a forwarded agent signs nothing';
-    // `messageFor` may wrap a login in a "claim", which adds the server's host key and signature. The parties
-    // sign only the login inside a claim. If the client sent a claim itself, it would get a signature for the
-    // inner login, and not for the bytes that it sent.
+    // A "claim" is a wrapper that `messageFor` puts around a login. The parties sign only the login inside
+    // it. So a client that sent a claim would get a signature for other bytes than it sent.
     if (hasClaim(data)) return 'only the agent adds a claim to a login';
     if (this.#login === undefined)
       return this.#wasTried ? 'a connection whose session-bind was refused signs nothing' : undefined;

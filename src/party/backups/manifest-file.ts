@@ -67,9 +67,9 @@ export interface BackupManifest {
    */
   readonly pending: BackupManifestFields['pending'];
   /**
-   * The ids (`shid`) of other sharings that have the same epoch as `sharing`, and that this party still
-   * stores. Such sharings come from repeated attempts at the same operation. Any further sharing of that
-   * epoch is superseded.
+   * The ids (`shid`) of the other sharings that this party stores with the same epoch as `sharing`. They come
+   * from repeated attempts at one operation. Apart from these and `sharing`, every sharing of that epoch is
+   * superseded.
    */
   readonly siblings: readonly string[];
 }
@@ -82,12 +82,12 @@ export const isManifestName = (name: string): boolean => /\.manifest$/i.test(nam
 export const hasLeft = ({ party, sharing }: BackupManifest): boolean => !sharing.parties.includes(party);
 
 /**
- * Whether the manifest proves that its sharing is genuine. That needs both a confirmation and the sharing's
- * `history` field. Sharings from version 0.1.0 have no `history`.
+ * Whether the manifest proves that its sharing is genuine. That needs a confirmation, and also
+ * `sharing.history`, which sharings from version 0.1.0 lack.
  *
- * The proofs in a confirmation cover only the sharing's id (`shid`), which is a hash of the sharing's data.
- * Without `history`, a reader cannot recompute that hash to check the data. A forger could then copy the id
- * and the proofs of a real sharing, and combine them with invented shares, holders and epoch.
+ * A confirmation covers only the sharing's id (`shid`), which is a hash of the sharing's data. Without
+ * `history`, that hash cannot be recomputed. A forger could then attach a real id and confirmation to
+ * invented data.
  */
 export const isConfirmed = ({ sharing, confirmation }: BackupManifest): boolean =>
   confirmation !== null && sharing.history !== undefined;

@@ -1,7 +1,7 @@
 /**
- * The operation that lifts a freeze which an approver has put on a key (docs/operate/incidents.md). Approvers
- * decide on this operation, even at a party that normally approves automatically, manually or through a hook.
- * The approval rules for policy changes (the operation `approvals`) apply to it.
+ * The operation that lifts an approver's freeze of a key (docs/operate/incidents.md). It is treated like a
+ * change of the approval policy: the same rules apply, and approvers must decide, even at a party that
+ * normally approves in another way.
  *
  * A majority of the parties takes part. Each participant signs a "gate record", which says that it has
  * committed to the request (see majority.ts). The approvals and the gate records later prove to the absent

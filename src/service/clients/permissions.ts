@@ -58,8 +58,8 @@ interface CommandPermission<N extends CommandName> extends PermissionRule {
 }
 
 const OPERATION_PERMISSIONS: { readonly [N in OperationName]?: OperationPermission | typeof NEVER } = {
-  // The default is `NEVER`. There is one exception, which bypasses this table: a client may name a key that
-  // it has created and that has no name yet (see `checkNaming`).
+  // The default is `NEVER`. One case bypasses this table: a client may name an unnamed key that it has
+  // created (see `checkNaming`).
   ...Object.fromEntries(OPERATION_NAMES.map((name) => [name, NEVER])),
   sign: { needs: 'sign', params: authoriseSigning },
   // The new key is assigned to the client: see `Clients.makerFor`.
@@ -277,11 +277,11 @@ function visibleRequest(view: ClientView, id: string): ListedRequest {
 }
 
 /**
- * Approves a request on behalf of a client. An approved signing request leads to a signature. So the client
- * must have permission for the request's message types and derivation paths.
+ * Approves a request on behalf of a client. For a signing request, the client must have permission for the
+ * request's message types and derivation paths.
  *
- * A message with risk flags normally needs the approval of a human, but a client is an application. So a
- * client can approve such a message only if the setting `approveAlso` lists all of the message's risk flags.
+ * A message with risk flags normally needs the approval of a human. A client can approve it only if the
+ * setting `approveAlso` lists all of these flags.
  */
 function approve(
   view: ClientView,
@@ -294,8 +294,8 @@ function approve(
     request: { from, content },
     valid,
   } = visibleRequest(view, id);
-  // The checks below are only for signing requests from peers. A request that started at this party never
-  // waits for manual approval, so `run` refuses to approve it.
+  // The checks below are only for signing requests from peers. This party's own requests need no check,
+  // because `run` refuses to approve them.
   if (from === service.context.self || content.operation !== 'sign') return run({ id });
   const other = content.items.find(({ kind }) => !allowsKind(client, content.key, kind));
   if (other !== undefined) throw forbidden(client, `approve ${other.kind}, only ${client.kinds.join(', ')}`);

@@ -29,9 +29,8 @@ export interface CheckedLine {
 }
 
 /**
- * Checks the hash chain of one file, line by line. If a record breaks the chain, the next record is still
- * compared with that record's number and hash. Otherwise one modification would make all later lines invalid
- * too.
+ * Checks the hash chain of one file, line by line. After a record that breaks the chain, the check continues
+ * from that record. Otherwise one modification would make all later lines invalid too.
  */
 export class HashChainChecker {
   #party: PartyName | undefined;

@@ -3,10 +3,13 @@ import type { PartyName } from '../../core/errors.js';
 import type { AuditRecord } from './record.js';
 
 /**
- * A difference between two logs. The log of `party` ends first, with the approval policy `policy` in force.
- * The party `other` did not have that policy when the log of `party` ended, or at any later time. The log of
- * `other` ends with `otherPolicy` in force. Both policies are given as hashes. An undefined hash means that
- * the party had no approval policy.
+ * Two logs that disagree about the approval policy:
+ *
+ * - The log of `party` ends first, with `policy` in force.
+ * - The log of `other` ends with `otherPolicy` in force. It does not show `policy` in force at or after the
+ *   end of the first log.
+ *
+ * The policies are given as hashes. Undefined means that the party had no approval policy.
  */
 export interface PolicyDifference {
   readonly party: PartyName;
@@ -20,9 +23,9 @@ interface PartyPolicyTimeline {
   ends: string;
   policy?: string;
   /**
-   * Maps the hash of each earlier approval policy to the time at which the policy was replaced. Another party
-   * whose log ends with such a policy may just be behind. But a party catches up by itself only on changes
-   * that approvers approved, because its peers send it those. So any other change clears the map.
+   * For each earlier approval policy (by hash), the time at which it was replaced. Another party whose log
+   * ends with such a policy may just be behind, and will get the change from its peers. But peers pass on
+   * only changes that approvers have approved, so any other change clears the map.
    */
   readonly until: Map<string | undefined, string>;
 }
