@@ -187,8 +187,6 @@ export class Scheduler {
       try {
         return await this.#attempt(own);
       } catch (error) {
-        // A party never creates a second partial signature for a request. After the release, a retry can only
-        // resend the first one, which must be stored on disk (`partialSignature`).
         // A party never releases a second partial signature for a request. So a retry can only resend the
         // first one, which must be stored on disk (`partialSignature`).
         if (own.commitState === 'partial-released' && own.partialSignature !== 'released') throw error;
