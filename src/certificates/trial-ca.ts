@@ -40,8 +40,8 @@ interface CertificateAndKey {
 }
 
 /**
- * Calls `action` and returns its result. If `action` throws `CERTIFICATE`, a function of this type either
- * lets the error pass, or saves it for later and returns undefined.
+ * Calls `action` and returns its result. An implementation may catch a `CERTIFICATE` error and save it for
+ * later. It then returns undefined.
  */
 type ErrorCollector = <T>(action: () => T) => T | undefined;
 

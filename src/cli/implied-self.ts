@@ -7,10 +7,10 @@ import { pathOf, sharedFlagsOf } from './command-tree.js';
 import type { Evidence } from './find-self.js';
 import { SELF_VARIABLE, type SharedOptions } from './options.js';
 
-/** The commands that do not use the default, `all`, to identify the party by files. See {@link Evidence}. */
+/** Which files may identify the party, by command (see {@link Evidence}). All other commands use `all`. */
 const EVIDENCE: Readonly<Record<string, Evidence>> = {
-  // These commands do not use an existing state folder. So such a folder must not overrule the TLS keys: it
-  // may belong to another party that was set up earlier on this machine.
+  // For these commands, a state folder must not overrule the TLS keys. They use no existing state folder, and
+  // one that is here may belong to another party.
   run: 'key',
   init: 'key',
   // Without a party, this command writes a first draft of the approval policy. A user who leaves out `--self`

@@ -62,9 +62,8 @@ export const APPROVAL_COMMANDS = {
           /** True if the approver is suspended, so that their approvals do not count. */
           suspended: z.boolean(),
           /**
-           * The parties that have suspended the approver. A peer may pass on another party's suspension. If
-           * the signature on that suspension cannot be verified, the peer that passed it on is listed instead
-           * of its author.
+           * The parties that have suspended the approver. If bob passes on a suspension by alice, and alice's
+           * signature on it cannot be verified, then bob is listed instead of alice.
            */
           suspendedBy: z.array(party).optional(),
           /** The parties in `suspendedBy` that have only passed on another party's suspension. */
@@ -74,9 +73,9 @@ export const APPROVAL_COMMANDS = {
           /** The parties whose suspensions of this approver are ignored at this party. */
           ignored: z.array(party).optional(),
           /**
-           * The ids of the liftings of this approver's suspensions, in hex. Each lifting gets a random id.
-           * The data that the approver's passkey signs for an approval must include these ids. That proves
-           * that the approval was given after the liftings.
+           * Each time a suspension of this approver is lifted, that lifting gets a random id. These are the
+           * ids, in hex. An approval must include them in the signed data, to prove that it was given after
+           * the liftings.
            */
           liftings: z.array(z.string()).optional(),
         }),

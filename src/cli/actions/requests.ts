@@ -101,9 +101,8 @@ export async function show(digits: string, options: SharedOptions, context: Comm
     throw new MpcError('USAGE', 'there is no open request with that id, and no durable one of this party', {
       hint: `list the open requests: ecdsa-mpc requests; or see what became of it: ecdsa-mpc audit show --request ${id.slice(0, 16)}`,
     });
-  // A script may poll a durable request with --json. Once the request has finished, `state` is a top-level
-  // field of the output. Put `state` there for an open request too, so that the script always finds it in the
-  // same place.
+  // A script may poll a durable request with `--json`. It should always find `state` at the top level of the
+  // output, as it does for a finished request.
   if (options.json)
     return printJson({ ...found, state: durable?.state, idempotencyKey: durable?.idempotencyKey });
   requestLines({ ...found.request, contents: [], more: undefined, cut: undefined }, options).forEach(

@@ -2,10 +2,9 @@
  * The message type `bitcoin-message`: a human-readable text, signed in the format of Bitcoin wallets
  * (BIP-137).
  *
- * Bitcoin transactions use the same hash function, but the signature of a text can never authorise a
- * transaction. The signed data of a transaction ends with the four-byte sighash type, which contains three
- * zero bytes. The data signed here ends with the text, and a text with a zero byte is refused. So the two
- * cannot be equal.
+ * The signature of a text can never authorise a Bitcoin transaction, although both use the same hash
+ * function. For a transaction, the signed data ends with the four-byte sighash type, which contains zero
+ * bytes. For a text, the signed data ends with the text, which must not contain a zero byte.
  */
 
 import { concatBytes } from '../../core/bytes.js';

@@ -50,17 +50,16 @@ export const crl: MessageType = {
     checkUnsigned(message, 'revocation list');
     const { issuer, period, extensions, entries, issuers, isOther } = partsOf(await loadAsn1(), message);
     // A delta CRL lists only the changes since an earlier CRL, and says so in an extension. Treat the CRL as
-    // a delta only if that extension is critical. A verifier may ignore a non-critical extension, and would
-    // then conclude that every certificate that this CRL does not list is valid.
+    // a delta only if that extension is critical. Otherwise a verifier may ignore the extension, and take all
+    // unlisted certificates as valid.
     const isDelta = extensions.some(({ id, isCritical }) => id === DELTA && isCritical);
     const scope = extensions.find(({ id }) => id === SCOPE);
     const removed = entries.filter(({ reason }) => reason === REMOVAL);
     const revoked = entries.filter(({ reason }) => reason !== REMOVAL);
     const shown = [entryFields('good again', removed), entryFields('revoked', revoked)];
     const stated: readonly (readonly [CertificateStatus, boolean])[] = [
-      // The CRL states `good` in two cases. A full CRL implies that every certificate that it does not list
-      // is good. And in any CRL, a certificate whose revocation is dated in the future is good until that
-      // date.
+      // A CRL declares certificates `good` (not revoked) in two ways. In a full CRL, all unlisted
+      // certificates are good. In any CRL, a certificate with a future revocation date is good until then.
       ['good', !isDelta || revoked.some(({ isPostdated }) => isPostdated)],
       ['revoked', revoked.length > 0],
       [REMOVAL, removed.length > 0],
@@ -149,8 +148,8 @@ function scopeText({ fields }: RevocationExtension): string {
 function claimOf(entries: readonly CrlEntry[]): string {
   const foreign = entries.filter(({ isForeign }) => isForeign);
   const own = entries.filter(({ isForeign }) => !isForeign);
-  // A removal is an entry that cancels a revocation. Include the removals that seem to belong to another
-  // issuer, because that issuer's name may be this CA's own name in a different encoding.
+  // A removal is an entry that cancels a revocation. Count it even if it names another issuer (`isForeign`).
+  // That name may be this CA's own name in a different encoding.
   const removed = entries.filter(({ reason }) => reason === REMOVAL);
   const postdated = own.filter(({ reason, isPostdated }) => isPostdated && reason !== REMOVAL);
   const good = new Set([...removed, ...postdated].map(({ serial }) => serial));

@@ -150,9 +150,9 @@ export function summaryOf(subject: string, claim: string, periods: readonly Upda
 }
 
 /**
- * Whether the revocation time `at` is more than one day after `thisUpdate`, and so counts as being in the
- * future. Java and Windows accept a revoked certificate until its revocation time. The one day is a tolerance
- * for CAs that backdate `thisUpdate` by several hours.
+ * Whether the revocation time `at` is in the future, which here means more than one day after `thisUpdate`.
+ * This matters because Java and Windows accept a revoked certificate until its revocation time. The extra day
+ * allows for CAs that backdate `thisUpdate` by several hours.
  */
 export const isPostdated = (at: number, { from }: UpdatePeriod): boolean => at > from + DAY;
 

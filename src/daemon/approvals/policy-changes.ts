@@ -45,14 +45,16 @@ export class PolicyChanges {
   }
 
   /**
-   * Verifies and applies a change that this party missed. Valid gate records prove that the change has
-   * already taken effect at other parties, so it is too late to stop it. The change is therefore applied even
-   * if this party knows that an approver has rejected it, or that one of its approvers is suspended.
+   * Verifies and applies a change that this party missed. Valid gate records prove that it is too late to
+   * stop the change. So it is applied even if an approver has rejected it, or if one of its approvers is
+   * suspended.
    *
-   * Returns true if the change was applied. Returns false if the change does not follow the policy in force.
-   * Also returns false if too few gate records are valid, and too few peers have sent the same change to make
-   * up for that. Throws `UndecodableError`, `CONFIG`, `DISAGREEMENT` or `FORBIDDEN` if the change can never
-   * be accepted.
+   * Returns true if the change was applied. Returns false in two cases:
+   *
+   * - The change does not follow the policy in force.
+   * - Too few gate records are valid, and too few peers have relayed the same change.
+   *
+   * Throws `UndecodableError`, `CONFIG`, `DISAGREEMENT` or `FORBIDDEN` if the change can never be accepted.
    */
   takeMissed(sender: PartyName, change: PolicyChange): boolean {
     const { self, identity } = this.#context;
@@ -76,9 +78,9 @@ export class PolicyChanges {
     });
     const isApproved = judgement.decision === 'approved';
     const gateRecords = genuineRecords(identity, id, change.gateRecords);
-    // If the operator decides on policy changes at this party, the change needs no approvals from approvers.
-    // This party's own gate record then takes their place. The record proves that this party agreed to the
-    // change, and was disconnected before it could apply the change.
+    // At some parties, the operator decides on policy changes, and approvers do not. Such a party accepts its
+    // own gate record in place of approvals. The record proves that the party agreed to the change, but was
+    // disconnected before it could apply it.
     const hasAgreed =
       !this.#state.decides('approvals') &&
       gateRecords.some(

@@ -24,9 +24,9 @@ export type PolicyChange = ControlBody<'policy-change'>;
 export const storedChange = CONTROL_SCHEMAS['policy-change'].extend({
   approvals: z.array(passkeyApprovalSchema).max(MAX_APPROVALS),
   /**
-   * The ids of the requests that have replaced, at this party, the policy whose hash is in the file name.
-   * There can be several, because the operator can reinstall that policy, and another request can then
-   * replace it again. An id is added only once its change is in force.
+   * The ids of the requests that this party has applied to the policy HASH. There can be several: the
+   * operator can reinstall that policy, and another request can then replace it again. An id is added only
+   * once its change is in force.
    */
   applied: z.array(digest).max(MAX_APPLIED),
   version: z.literal(2),

@@ -23,10 +23,7 @@ export interface MissingBackups {
 
 export class BackupCoverage {
   readonly #context: CoverageContext;
-  /**
-   * The sharings that the peers last reported as backed up, by peer and then by key id in hex. Each value is
-   * the id of a sharing (`shid`).
-   */
+  /** What the peers have last reported as backed up: peer → key id (hex) → id of the sharing (`shid`). */
   readonly #reported = new Map<PartyName, Map<string, Uint8Array>>();
   readonly #folders = new Map<PartyName, BackupFolderState>();
   /** The peers to which this party has sent the state of its backup folder (`#folder`). */

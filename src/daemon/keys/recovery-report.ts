@@ -15,9 +15,9 @@ export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | und
   if (key === undefined) return { held: 'none' };
   const recoveryState = recoveryStateOf(store);
   const id = printId(key.keyId);
-  // A pending sharing comes from a key generation, import or resharing that has not finished. It is normally
-  // not used, and so is not reported. The exception is for parties that are all recovering the key and trust
-  // each other (`backup recover --trust`). They may agree to use a pending sharing.
+  // A pending sharing comes from a key generation, import or resharing that has not finished. Report it only
+  // if this party is recovering the key too, and trusts `peer` (`backup recover --trust`). Such parties may
+  // agree to use a pending sharing.
   const offersAll = recoveryState.isRecovering(id) && recoveryState.trusted.includes(peer);
   const sharings = key.sharings
     .filter((info) => info.sharing.parties.includes(peer) && (offersAll || !isPending(info)))

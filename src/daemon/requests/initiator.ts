@@ -212,8 +212,8 @@ export class Initiator {
    */
   async run(own: OwnRequest): Promise<OperationOutcome> {
     try {
-      // The calls below would wait for the approval too, but waiting here saves memory. Each of those calls
-      // holds several kilobytes while it is suspended, and thousands of requests may wait for days.
+      // `#execute` would wait for the approval too, but waiting here saves memory. Its nested async calls
+      // hold several kilobytes while they wait, and thousands of requests may wait for days.
       while (!own.isApproved && !own.signal.aborted) await own.condition.next();
       const outcome = await (own.caller.runBatchOperation
         ? this.#executeBatchOperation(own)
@@ -276,8 +276,8 @@ export class Initiator {
   }
 
   /**
-   * Handles the report that `from` has released its partial signature for the request `id`, in the attempt
-   * `name`.
+   * Handles a report from the peer `from`: it has released its partial signature for the request `id`. `name`
+   * identifies the attempt in which it did so.
    */
   given(from: PartyName, id: string, name: Uint8Array): void {
     const own = this.#own.get(id);
@@ -296,10 +296,9 @@ export class Initiator {
   }
 
   /**
-   * Returns the request `id` in the form that `reviews.ts` needs in order to evaluate the approval rules
-   * again. Returns undefined if the request is not waiting. Also returns undefined for a running batch
-   * operation (an operation on many keys), because each of its keys has a request that is evaluated
-   * separately.
+   * Returns the request `id` for `reviews.ts`, which evaluates the approval rules again. Returns undefined if
+   * the request is not waiting, or if it is a running batch operation on many keys. In such a batch, each key
+   * has its own request, which is reviewed separately.
    */
   reviewed(id: string): ReviewableRequest | undefined {
     const own = this.#own.get(id);
@@ -351,8 +350,8 @@ export class Initiator {
     this.#cutOffs.resume(own);
     const { id, made, facts } = own.request;
     const logged = audit.unfinished().get(id)!;
-    // No two protocol sessions may have the same name, and the name contains the attempt number. So do not
-    // reuse a number from before the restart. Continue from the age of the request in milliseconds, which is
+    // Attempt numbers from before the restart must not be reused. They are part of the names of protocol
+    // sessions, which must be unique. So continue counting from the request's age in milliseconds, which is
     // higher than every earlier attempt number.
     own.continueAfter(Math.max(0, clock.now().getTime() - made));
     own.restoreCommitment(logged);
@@ -443,9 +442,8 @@ export class Initiator {
   }
 
   async #executeBatchOperation(own: OwnRequest): Promise<OperationOutcome> {
-    // Remove the batch operation from the scheduler. Otherwise the daemon would count as busy until the whole
-    // batch is done. A busy daemon creates no presignatures, so it would create none in the gaps between the
-    // keys of the batch.
+    // Remove the batch operation from the scheduler. Otherwise the daemon would count as busy for the whole
+    // batch, and would create no presignatures between one key and the next.
     this.#scheduler.remove(own);
     await own.caller.runBatchOperation!(own);
     own.signal.throwIfAborted();
@@ -481,8 +479,8 @@ export class Initiator {
     const { ending, quorumTracker } = own;
     if (own.isDurable && ending !== undefined && ending.state === undefined)
       return asMpcError(afterStorageFailure(ending.error, own.request.id));
-    // If an operation other than signing fails after the gate, its outcome is unknown. Signing needs no such
-    // rule, because its error already shows whether the partial signature was released.
+    // If an operation other than signing fails after the gate, its outcome is unknown. For signing, that
+    // depends instead on whether the partial signature was released.
     const isOutcomeUnknown = own.commitState !== 'uncommitted' && own.request.operation.name !== 'sign';
     const failure = isOutcomeUnknown
       ? mayHaveTakenEffect(thrown)

@@ -106,9 +106,8 @@ export class Reviews implements Disposable {
   }
 
   /**
-   * Queues all affected requests for review, and reviews the first slice immediately. But if the review is in
-   * a pause between two slices, that pause is not cut short. Otherwise a flood of changes would remove all
-   * pauses.
+   * Queues all affected requests for review, and reviews the first slice immediately. During a pause between
+   * two slices, it only queues them. Otherwise a flood of changes would remove all pauses.
    */
   reviewAll(isAffected: (request: ReceivedRequest) => boolean = () => true): void {
     for (const role of this.#roles)
@@ -165,9 +164,9 @@ export class Reviews implements Disposable {
       facts: { key },
     } = request;
     if (this.#decoding.has(id)) return;
-    // Postpone the review if the key's holders have changed and another request, such as the resharing, still
-    // has the key reserved for exclusive use. A new holder would refuse this request until it has finished
-    // its part of the resharing.
+    // The key's holders have changed, but another request, such as the resharing, still has the key reserved.
+    // Postpone the review, because a new holder refuses requests until it has finished its part of the
+    // resharing.
     if (hasOtherHolders(context, request) && locks.takenBy(key, id)) return this.keyChanged(key!);
     const { policy } = policyApprovals.file;
     if (

@@ -1,7 +1,7 @@
 /**
- * Remembers the cancellations of peers' requests that are not in this party's audit log. A peer might later
- * restart from an old copy of its state folder, in which its request is not cancelled yet. The peer would
- * then send the request again, and must be told that the request was cancelled.
+ * Remembers that a peer has cancelled a request, if that request is not in this party's audit log. The peer
+ * might later restart from an old copy of its state folder, and send the request again. This party must then
+ * tell the peer that the request was cancelled.
  */
 import { z } from 'zod';
 import type { PartyName } from '../../core/errors.js';

@@ -16,9 +16,9 @@ const LOCATION_FILE = 'control.path';
 const defaultSocket = (folder: string): string => resolve(folder, 'control.sock');
 
 /**
- * Returns the content that `LOCATION_FILE` should have: the socket's path, the folder's device and inode
- * numbers, and the socket's change time. A reader computes this content again and compares it with the file.
- * The comparison fails if the folder is a copy, or if another socket has since been created at the same path.
+ * Returns the content for `LOCATION_FILE`: the socket's path, the folder's device and inode numbers, and the
+ * socket's change time. `socketsOf` ignores the file if these values have changed. That happens if the folder
+ * is a copy, or if another socket has been created at the same path.
  */
 const recordOf = (folder: string, socket: string): string =>
   `${socket}\n${folderIdentity(folder)} ${socketOf(socket)?.ctimeNs}\n`;

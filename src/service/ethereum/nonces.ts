@@ -15,9 +15,9 @@ import { holdsNonce, isOpen, type TrackedTransaction, type TransactionHead } fro
  */
 const PROPAGATION_MILLIS = 10_000;
 /**
- * The longest time for which a new transaction waits until an earlier one is signed or refused (see
- * {@link giveHeadStart}). That is enough for approval rules that need no human. Approvers take longer, and
- * the new transaction does not wait for them.
+ * How long a new transaction waits at most for an earlier one to be signed or refused (see
+ * {@link giveHeadStart}). That is enough for automatic approval, but is not meant to be enough for human
+ * approvers.
  */
 export const HEAD_START_MILLIS = 2_000;
 
@@ -64,12 +64,11 @@ export function checkUnused(nonce: bigint, next: bigint): void {
 
 /**
  * Checks a new transaction whose nonce the client chose. `rivals` are the earlier transactions with the same
- * nonce. If one of them holds the nonce and makes a different payment, the new transaction would replace it.
- * Throws `USAGE` if that looks like an accident, which is in two cases:
+ * nonce. One of them may still reserve the nonce (`holder`). If `holder` makes a different payment, the new
+ * transaction would replace it. Throws `USAGE` if that looks like an accident:
  *
- * - The transaction that holds the nonce belongs to another client.
- * - The new transaction repeats the payment of an earlier rival, so it is probably a retry and not a
- *   deliberate replacement.
+ * - `holder` belongs to another client, or
+ * - the new transaction repeats the payment of a rival, and so is probably just a retry.
  *
  * A cancellation (a transfer of 0 to the account itself) is always allowed.
  */
@@ -78,9 +77,9 @@ export function checkReplacement(
   isCancellation: boolean,
   rivals: readonly TrackedTransaction[],
 ): void {
-  // A transaction that was refused or replaced does not count as the holder of the nonce. For example, A and
-  // B have the same nonce, and A is mined. A chain reorganisation then puts A back into the mempool. A must
-  // still count as the holder, so that a retry of B cannot replace it.
+  // A refused or replaced transaction cannot be `holder`. Suppose that A and the later B have the same nonce,
+  // and A is mined, which replaces B. A chain reorganisation then puts A back into the mempool. If B counted
+  // as `holder`, a retry of B would be allowed, and could replace A.
   const hasLost = ({ state }: TransactionHead): boolean => state === 'refused' || state === 'replaced';
   const holders = rivals.filter((each) => holdsNonce(each) && !each.head.stopped && !hasLost(each.head));
   const holder = holders.at(-1);

@@ -61,18 +61,18 @@ export const isDeletionDue = ({ deletedAt }: KeyAttributes, now: Date): boolean 
  * is the number of seconds since the start of 2020. Without a limit, a peer could propose the largest
  * possible number, and no further change could follow.
  *
- * The limit depends only on the time, so that it is about the same at all parties. Suppose that it depended
- * on each party's stored number instead. A peer could then raise alice's number until it reached bob's limit.
- * Every later change would be too low for alice or too high for bob.
+ * The limit depends only on the time, so that it is about the same at all parties. If each party had its own
+ * limit, a peer could raise alice's number up to bob's limit. Every later change would then be too low for
+ * alice or too high for bob.
  */
 export const maxRevisionAt = (now: Date): number => Math.floor((now.getTime() - Date.UTC(2020, 0)) / 1000);
 
 /**
  * Returns the revision number that the next change must exceed. Normally this is the stored number.
  *
- * But the result is 0 if the stored number is more than a day's worth above {@link maxRevisionAt}. Such a
- * number would block all changes, because no allowed number exceeds it. It can come from a wrong clock, or
- * from a peer if an earlier version of ecdsa-mpc accepted it.
+ * Returns 0 if the stored number is so high that {@link maxRevisionAt} will not reach it within a day.
+ * Otherwise that number would block all changes. Such a number can come from a wrong clock. An earlier
+ * version of ecdsa-mpc may also have accepted it from a peer.
  */
 export const effectiveRevisionOf = (
   { number }: KeyAttributes,

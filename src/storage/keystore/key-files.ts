@@ -69,8 +69,8 @@ export class KeyFiles implements Disposable {
   /** The manifests of the keys that have been used. */
   readonly #manifests = new Map<string, KeyManifest>();
   /**
-   * Maps a key name to the id of the key that was last given this name. The key may have been renamed or
-   * erased since, so its manifest must be checked.
+   * Maps a name to the id of the last key that got this name. An entry can be outdated, because the key may
+   * have been renamed or erased since. So check the key's manifest too.
    */
   readonly #named = new Map<string, Uint8Array>();
   readonly #folder: SecretFolder;
@@ -93,8 +93,9 @@ export class KeyFiles implements Disposable {
    * affects the whole folder, not one key.
    */
   load(): void {
-    // Sync first. The process that wrote the files may have been killed before it synced them. This party
-    // will tell its peers that it has stored these files, so a power failure must not be able to lose them.
+    // Sync first, because the process that wrote the files may have been killed before it synced them.
+    // Otherwise this party could tell its peers that it has stored a share, and then lose the share in a
+    // power failure.
     this.#folder.sync();
     const files = this.#folder.list();
     for (const id of files.map(keyOfManifestFile)) {
@@ -167,8 +168,8 @@ export class KeyFiles implements Disposable {
   }
 
   /**
-   * Returns the summary of the key with this name. A key of which this party holds no share is ignored, so
-   * its name is free for another key.
+   * Returns the summary of the key with this name. If this party holds no share of a key, that key is
+   * ignored, and another key may take its name.
    */
   named(name: string): ListedManifest | undefined {
     const keyId = this.#named.get(name);

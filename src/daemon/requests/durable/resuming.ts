@@ -32,16 +32,16 @@ export interface RequestRunner {
 }
 
 /**
- * How long startup waits for the requests to be resumed. Usually all of them are resumed within this time, so
- * that even the first API call that lists requests gets a complete list.
+ * How long startup waits for the requests to be resumed. This is usually enough for all of them, so the API
+ * does not list only some of the requests just after a start.
  */
 const STARTUP_WAIT_MILLIS = 500;
 /** The pause before another try after an I/O error. */
 const RETRY_MILLIS = 1_000;
 
 /**
- * A function that starts the timer for the caller's time limit on a request. Undefined if no such limit
- * applies.
+ * A function that starts the timer for a request's `timeout`, which the requester has chosen. Undefined if no
+ * timeout applies.
  */
 type DeadlineStarter = (() => Disposable) | undefined;
 
@@ -170,9 +170,8 @@ export class RequestResumer {
   }
 
   /**
-   * For a resharing, waits until all new holders are connected. The request cannot be validated earlier: it
-   * names the TLS certificates of the new holders, and validation compares these with the certificates on the
-   * current connections.
+   * For a resharing, waits until all new holders are connected. The request names their TLS certificates.
+   * Validation must compare those with the certificates on the connections, and so cannot run earlier.
    */
   async #waitForNewHolders(
     id: string,

@@ -152,8 +152,8 @@ function steps(details: HistoryDetails): DomContent {
 }
 
 /**
- * Shows why the request ended. The reason may quote untrusted text, so escapes such as `\u{fc}` are not
- * converted to letters.
+ * Shows why the request ended. The reason may quote untrusted text, so an escape such as `\u{fc}` is shown as
+ * it is, and not as the letter that it stands for.
  *
  * Shows nothing if an approver rejected the request, because `steps` already shows the reason next to that
  * approver's name.
