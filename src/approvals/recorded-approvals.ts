@@ -71,11 +71,11 @@ export class RecordedApprovals {
   readonly #ids = new RequestIdChecker();
   readonly #open = new Map<string, OpenAuditedRequest>();
   /**
-   * A *lifting* ends the suspension of an approver, and invalidates that approver's earlier approvals. For
-   * each approver, this map has the id of each party's latest lifting.
+   * A *lifting* ends the suspension of an approver, and invalidates that approver's earlier approvals. This
+   * map has the id of the latest lifting, by approver and then by party.
    *
-   * The map is cleared when the log shows a restart of the daemon or has a gap. The record of a later lifting
-   * may then be missing, for example after a crash, so the ids may be out of date.
+   * The map is cleared at a restart of the daemon and at a gap in the log, because a newer lifting may be
+   * missing from the log there.
    */
   readonly #liftings = new Map<string, Map<PartyName, string>>();
   /**
@@ -198,9 +198,8 @@ export class RecordedApprovals {
   }
 
   /**
-   * Whether `decided` is a valid rejection. Every policy that the log has shown so far is tried. The policy
-   * hash in a rejection does not tell which policy to use: a daemon ignores that hash, and verifies the
-   * rejection against the policy that the daemon has in force.
+   * Whether `decided` is a valid rejection under any policy that the log has shown so far. The policy hash in
+   * the rejection is ignored, because the daemon ignores it too, and uses whichever policy is in force.
    */
   #isRejection(id: string, decided: PasskeyApproval): boolean {
     return (
@@ -220,9 +219,8 @@ export class RecordedApprovals {
       return undefined;
     }
     const policy = this.#policies.get(hash);
-    // An approval under an unknown policy is an error only if the log is complete. If the log is incomplete,
-    // the policy may be in an earlier log file that was not provided. The approval is then ignored: it cannot
-    // count, because its policy is not the one in force.
+    // An unknown policy is an error only if the log is complete. Otherwise the policy may be in an earlier
+    // log file that was not provided. It is not the policy in force, so the approval is simply ignored.
     if (policy === undefined)
       return this.#isLogComplete
         ? `has a decision of ${person} that no approval policy of the log proves`
@@ -263,8 +261,8 @@ export class RecordedApprovals {
 
   /**
    * Checks a `signing` or `committed` record. A party writes this record at its last check of a request (the
-   * gate), just before it signs or commits. A record that names a rule is checked like a `decided` record,
-   * except that only the approvals of the people in the record's `approvers` count.
+   * gate), just before it signs or commits. If the record names a rule, the people in its `approvers` must
+   * have given the approvals that this rule needs.
    */
   #problemOfGate(
     record: AuditRecord & { event: 'signing' | 'committed' },
@@ -376,9 +374,9 @@ export class RecordedApprovals {
 const hasNonce = ({ request }: OpenAuditedRequest): boolean => request.nonce !== undefined;
 
 /**
- * Collects the recorded data of an open request. Even while the setting `audit.facts` is on (`hasFacts`), the
- * log has no `facts` record for a request that has neither a note nor decoded fields. In that case the
- * missing record counts as an empty one.
+ * Collects the recorded data of an open request. A request with no note and no decoded fields gets no `facts`
+ * record, even while the setting `audit.facts` is on (`hasFacts`). So with `hasFacts`, a missing record
+ * counts as an empty one.
  */
 const recordedRequestOf = (
   { request, keyNames, hasFacts, read }: OpenAuditedRequest,

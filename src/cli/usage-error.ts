@@ -12,9 +12,9 @@ export function usageError(program: Command, error: CommanderError): MpcError {
   const isUnexpectedWord = ['commander.excessArguments', 'commander.unknownCommand'].includes(error.code);
   if (word !== undefined && command.commands.length > 0) {
     const names = command.commands.map((each) => each.name());
-    // Commander does not always report a mistyped command as unknown. It may treat `word` as an argument
-    // instead. That happens with the default command `run`, and with commands such as `requests` that also
-    // work without a subcommand.
+    // Commander may take a mistyped command (`word`) for an argument, and then does not report it as unknown.
+    // This happens at the top level, where `run` is the default command. It also happens after a command that
+    // works without a subcommand, such as `requests`.
     const takesArgument = command.registeredArguments.length > 0;
     if (command === program || (takesArgument ? similarNames(word, names).length > 0 : isUnexpectedWord))
       return unknownCommand(command, word);
@@ -41,8 +41,8 @@ function lastCommand(command: Command): { readonly command: Command; readonly wo
   const [first] = command.args;
   const next = command.commands.find((each) => each.name() === first);
   if (next !== undefined) return lastCommand(next);
-  // If the command line begins with an option, that option belongs to the default command `run`. In that
-  // case, take the first argument that `run` has found after its options.
+  // A command line that begins with an option runs the default command `run`. The word is then the first
+  // argument of `run`.
   const [word] = !command.parent && first?.startsWith('-') ? defaultOf(command).args : command.args;
   return { command, word: word?.startsWith('-') ? undefined : word };
 }

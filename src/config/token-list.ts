@@ -69,9 +69,8 @@ const checkedToken = tokenSchema.check(({ value: { chain, address }, issues }) =
 
 /**
  * The schema of the token list in a file. On Ethereum, users must list only ERC-20 tokens, although the
- * schema cannot check this. An NFT contract has some of the same functions, such as `transferFrom`, but their
- * number argument is the id of an item. If such a contract were listed, that id would be mistaken for an
- * amount.
+ * schema cannot check this. If they listed an NFT contract, the item id in its `transferFrom` would be
+ * mistaken for an amount.
  */
 export const tokenList = z
   .array(z.preprocess(normaliseSolanaToken, checkedToken))

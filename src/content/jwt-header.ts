@@ -23,8 +23,8 @@ import type { RiskFlag } from './risk-flags.js';
  * The header fields that make a JWT a high-risk message, with the risk flag `key-headers`:
  *
  * - `jku` and `x5u` tell a verifier where to fetch a key, and the parties cannot see which key that is.
- * - `url` turns the JWT into a request to a certificate authority (ACME, RFC 8555), whatever the JWT's claims
- *   are. Such a request can revoke any certificate of the signing key.
+ * - `url` turns any JWT into a request to a certificate authority (ACME, RFC 8555). Such a request can revoke
+ *   any certificate of the signing key.
  */
 const HIGH_RISK_PARAMETERS = ['jku', 'x5u', 'url'];
 /**

@@ -43,9 +43,10 @@ export type RecipientTotal<T> = Outflow & { readonly parts: readonly T[] };
 const bySize = (a: Outflow, b: Outflow): number => Number(unitsOf(b.amount) - unitsOf(a.amount));
 
 /**
- * Returns the key of an outflow's group. A summary shows the largest total of each group, and each asset has
- * its own groups. Guessed amounts, permissions, payments to oneself and payments by another account are in
- * separate groups too. Otherwise a large outflow of such a kind could push a real payment out of the summary.
+ * Returns a string that identifies an outflow's group. A summary shows the largest total of each group.
+ *
+ * Outflows are grouped by asset and payer. Guessed amounts, permissions and payments to oneself get separate
+ * groups. Otherwise a large one of these could push a real payment out of the summary.
  */
 const groupOf = ({ asset, payer, qualifier, to }: Outflow): string =>
   [asset, payer, qualifier, !to.isOwn].join();
@@ -57,12 +58,15 @@ export function grouped<T>(items: readonly T[], keyOf: (item: T) => unknown): T[
 }
 
 /**
- * Adds up the outflows for each recipient, and selects the totals that a summary shows. Two totals are
- * selected from each group (see `groupOf`): the largest one, and the largest one whose funds would be lost.
+ * Adds up the outflows for each recipient, and selects the totals that a summary shows. From each group (see
+ * `groupOf`), it selects the largest total, and the largest total whose funds would be lost.
  *
- * A long summary may be truncated, so the most alarming totals come first, if they exist: one whose funds
- * would be lost, and then one whose recipient has no name in the configuration. Totals of different assets
- * are compared as plain numbers, because no prices are known.
+ * A long summary may be truncated, so the result begins with the most alarming totals:
+ *
+ * - one whose funds would be lost
+ * - one whose recipient has no name in the configuration
+ *
+ * No prices are known, so 100 USDC counts as larger than 1 ETH.
  */
 export function largestOutflows<T extends Outflow>(outflows: readonly T[]): RecipientTotal<T>[] {
   const keyOf = (each: Outflow): string => groupOf(each) + each.to.address;
@@ -122,8 +126,8 @@ export function feeWarning(fee: bigint, paid: bigint, coin: string, decimals: nu
 /** Request lists never truncate a summary of up to this many characters. */
 export const SHORT_SUMMARY = 300;
 /**
- * The space that a gist (see `withGist`) always gives to all its warnings together, in characters. The
- * warnings get more space if the text of the outflows is short.
+ * The minimum number of characters that a gist (see `withGist`) reserves for all its warnings together. They
+ * get more if the text of the outflows is short.
  */
 const MIN_WARNINGS_LENGTH = 120;
 

@@ -12,9 +12,8 @@ export interface Clock {
    */
   after(millis: number, act: () => void): Disposable;
   /**
-   * Returns cautious estimates of the current time. Only the daemon's clock has this method, because only
-   * that clock compares the system time with the time of the peers. Callers should use {@link boundsOf},
-   * which works with every clock.
+   * Returns cautious estimates of the current time. Only the daemon's clock has this method. Call
+   * {@link boundsOf} instead, which works with every clock.
    */
   bounds?(): TimeBounds;
 }
@@ -26,21 +25,20 @@ export interface Clock {
  */
 export interface TimeBounds {
   /**
-   * The current time, as far as it is confirmed. It decides when a request expires, and when a payment stops
-   * counting towards a spending limit.
+   * The current time, without unconfirmed jumps of the system clock. It decides when a request expires, and
+   * when a payment stops counting towards a spending limit.
    *
-   * A jump of the system clock is ignored at first. It is accepted when the peers' clocks confirm it, or
-   * after an hour unless a majority of the connected parties disagrees. In a newly started daemon, the value
-   * can be 0 until a peer has reported its time.
+   * A jump is accepted once the peers' clocks confirm it. It is also accepted after an hour, unless most
+   * connected parties disagree. In a newly started daemon, the value can be 0 until a peer has reported its
+   * time.
    */
   readonly agreed: number;
   /**
    * The earliest time that it could plausibly be. It decides when the results of requests and other stored
    * values expire.
    *
-   * It is usually the same as `agreed`. But the clocks of all parties may jump together, and all be wrong. So
-   * for a while after a jump, `earliest` is the earlier of two times: the time with the jump, and the time
-   * without it.
+   * It usually equals `agreed`. But the clocks of all parties may jump to the same wrong time. So for a while
+   * after a jump, this value is computed both with and without the jump, and the earlier result is used.
    */
   readonly earliest: number;
   /**

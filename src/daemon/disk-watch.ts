@@ -1,9 +1,9 @@
 /**
- * Tracks which parties have a stalled (hanging) disk. This party times the syncs of its own disk, and each
- * peer reports on its disk in a `disk` message.
+ * Tracks which parties have a stalled (hanging) disk. This party measures how long its own disk takes to
+ * sync. Each peer reports the state of its disk in a `disk` message.
  *
- * The reports are needed because a daemon normally syncs its disk before it sends a message. With a stalled
- * disk, it stays connected but falls silent. So `disk` is sent without a sync (see `post` in assemble.ts).
+ * A daemon normally syncs its disk before it sends a message. So with a stalled disk, it would stay connected
+ * but say nothing. The `disk` message is therefore sent without a sync.
  */
 import type { Clock } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';

@@ -102,9 +102,8 @@ export class Host implements Disposable {
       },
       emit: (event) => {
         options.emit(event);
-        // With Paillier encryption, an operation that creates shares also makes a pairwise setup, which uses
-        // up precomputed safe primes. Such primes take long to find, so start the search for the next ones
-        // immediately.
+        // With Paillier encryption, creating shares uses up the safe primes that were computed in advance.
+        // New ones take long to find, so start the search immediately.
         if (reportsNewShares(event)) party.prepareSetups(1);
       },
       console: (policy) => reportedOrigin(settings, options.self, policy),
@@ -159,9 +158,8 @@ export class Host implements Disposable {
     this.context.settings = settings;
     this.context.backups = backups;
     this.daemon.backups.start();
-    // Announce to this daemon and its peers that the rules may have changed. This lets a client retry a
-    // refused API call under the new settings. Without the announcement, the retry would only get the stored
-    // refusal.
+    // Tell this daemon and its peers that the rules may have changed. Otherwise a client that retries a
+    // refused API call would get the stored refusal, even if the new settings allow the call.
     this.context.policyApprovals.changed();
     this.daemon.reviews.reviewAll();
     this.context.kept.sweep();

@@ -77,8 +77,8 @@ export function checkComplete(key: StoredKey): void {
 }
 
 /**
- * Throws an error with `code` unless the key is enabled at `party`. The advice on how to fix this is in the
- * error's message and not in its `hint`, because peers receive only the message.
+ * Throws an error with `code` unless the key is enabled at `party`. The advice is part of the error's
+ * message, because peers do not receive its `hint`.
  */
 export function checkEnabled(key: StoredKey, party: PartyName, code: 'USAGE' | 'DISAGREEMENT'): void {
   const { state } = key.terms;

@@ -43,7 +43,7 @@ export interface SessionPlan {
    * The session's name. It must be unique for the lifetime of the process, and the same at all participants.
    */
   readonly id: string;
-  /** The name of the operation. If participants run different operations, the error names the difference. */
+  /** The name of the operation. All participants must give the same name. */
   readonly operation: string;
   readonly parties: readonly PartyName[];
   readonly rounds: readonly AnyRound[];

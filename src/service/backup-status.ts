@@ -15,8 +15,8 @@ type BackupStatusParams = CommandParams<'backup-status'>;
 type BackupStatusResult = CommandResult<'backup-status'>;
 
 /**
- * The command waits for the peers to report their backups. A peer may finish creating its share, and so its
- * backup, later than this party. `pause` is the polling interval, and `most` is the longest wait.
+ * How long the command waits for the peers to report their backups, because a peer may finish later than this
+ * party. `pause` is the polling interval, and `most` is the time limit.
  */
 const REPORT_MILLIS = { pause: 50, most: 3_000 } as const;
 

@@ -89,8 +89,8 @@ export async function openWithTrustees(
       say('That line is not an answer to this request. Copy the whole line that the trustee was shown.');
       continue;
     }
-    // A backup contains several encryptions of the share, called "rows". A request to the trustees is for one
-    // row. This row has not opened, so try the next one.
+    // A backup contains several encryptions of the share, called "rows". The trustees are asked about one row
+    // at a time. The current row could not be decrypted, so try the next one.
     if (!opening.nextRow())
       throw new MpcError('BACKUP', 'no row of the backup opens with the answers of the trustees', {
         hint: 'use another copy or an older backup; `ecdsa-mpc backup verify` finds a valid backup',

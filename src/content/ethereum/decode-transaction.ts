@@ -49,9 +49,9 @@ export async function decodeTransaction(
   }: TransactionEffect = to === undefined
     ? decodeDeployment(transaction, scene)
     : decodeCalls(transaction, to, messageFacts, scene);
-  // In the approval policy, a rule without the field `allow` sees these few values instead of all `facts`.
-  // They are reported only if the transaction has no risk flags, which means that it is a plain payment or a
-  // call of a standard ERC-20 function.
+  // An approval rule that has no `allow` list (of permitted risk flags) sees only these few values of
+  // `facts`. They are reported only for a transaction without risk flags: a plain payment, or a call of a
+  // standard ERC-20 function.
   const basic = {
     asset: facts.asset,
     function: facts.function,
@@ -126,13 +126,12 @@ function decodeCalls(
 }
 
 /**
- * Makes it possible to decode a call to an account that gets its code in this same transaction. Returns a
- * copy of `scene` in which the account `to` has the functions of its delegate. Returns `scene` unchanged
- * unless exactly one authorization is for `to`, and the configuration lists its delegate.
+ * Lets the decoder read a call to an account that gets its code in this same transaction. Returns a copy of
+ * `scene` in which the account `to` has the functions of its delegate. This needs exactly one authorization
+ * for `to`, and a delegate that the configuration lists. Otherwise `scene` is returned unchanged.
  *
- * The account also gets the delegate's name, but only if it is the signer's own account. Otherwise a stranger
- * could make their account look trusted: they could delegate it to a trusted contract, and still control it
- * with their private key.
+ * Only the signer's own account also gets the delegate's name. A stranger's account must not look trusted
+ * just because its delegate is: the stranger's private key still controls the account.
  */
 function withDelegate({ authorizations }: ParsedTransaction, to: string, scene: CallContext): CallContext {
   const { chain, context } = scene;

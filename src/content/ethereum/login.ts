@@ -2,9 +2,8 @@
  * Decodes a Sign-In with Ethereum message (EIP-4361).
  *
  * Approval rules can check the website of a login through the decoded field `domain`. That field is set only
- * if the text has exactly the standard format and names the signing account. Websites differ in which
- * deviations from the format they accept. So for any other text, it is uncertain which website would accept
- * it.
+ * if the text has exactly the standard format and names the signing account. Websites parse non-standard
+ * texts in different ways, so nobody can tell which website would accept such a text.
  */
 import { visible } from '../../core/untrusted.js';
 import {
@@ -96,9 +95,8 @@ function partsOf(text: string): LoginParts | undefined {
 }
 
 /**
- * Explains why a login is malformed, if the cause may be whitespace at its start or end. An editor or a shell
- * may have added that whitespace, and it is hard to see. Returns words to append to the warning, or an empty
- * string.
+ * If the text begins or ends with whitespace, returns words that add this to the warning. Otherwise returns
+ * an empty string. Such whitespace is hard to see, and may come from an editor or a shell.
  */
 function causeOf(text: string): string {
   if (text.endsWith('\n')) return ', as it has a newline at its end';

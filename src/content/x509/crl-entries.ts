@@ -153,8 +153,8 @@ export function decodeEntries(
 const SINGLE_FIELDS = 20;
 
 /**
- * Formats the entries as fields for approvers. `first` has one field, labelled `name`, for each of the first
- * `SINGLE_FIELDS` entries. `rest` has a single field with all further entries.
+ * Formats the entries as fields for approvers. The first `SINGLE_FIELDS` entries each get a field labelled
+ * `name`, and are returned in `first`. All further entries share one field in `rest`.
  */
 export function entryFields(
   name: string,

@@ -1,6 +1,6 @@
 /**
- * When a human decides on a request, the daemon writes an audit record. This file stores what the daemon must
- * remember in addition to that record: the messages of the request, and whether they were rejected.
+ * When a human decides on a request, the daemon writes an audit record. This file stores two more things: the
+ * messages of the request, and whether they were rejected.
  */
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
@@ -24,8 +24,8 @@ export function rememberDecision(event: AuditEvent, context: DaemonContext, daem
   const { id, person, decision, reason } = event;
   const read = daemon.initiator.find(id)?.request ?? daemon.participant.find(id)?.valid;
   if (read !== undefined) context.kept.keep(read);
-  // Take the hashes of the rejected messages from `event` or from the audit log. Do not take them from
-  // `read`, which may be undefined after a restart.
+  // Take the hashes of the rejected messages from `event` or from the audit log. The request in memory
+  // (`read`) may be gone after a restart.
   const messages = event.event === 'rejection' ? event : context.audit.unfinished().get(id)?.request;
   if (decision === 'rejected' && messages !== undefined)
     context.earlierRejections.add(messages, { id, person, time: context.clock.now().toISOString(), reason });

@@ -34,8 +34,8 @@ const MAX_PROBLEMS = 10;
 export interface BackupKeeperOptions {
   readonly context: Pick<DaemonContext, 'store' | 'backups' | 'compute' | 'emit' | 'clock' | 'signal'>;
   /**
-   * Resolves when the folder's file system responds. The keeper awaits `reach` before it accesses the folder.
-   * The keeper's own file calls are synchronous, so a hanging mount would otherwise block the whole process.
+   * Resolves when the folder's file system responds. It is awaited before the folder is accessed. Otherwise a
+   * hanging mount would block the whole process, because this class uses synchronous file calls.
    */
   readonly reach?: ((folder: string) => Promise<unknown>) | undefined;
   readonly backedUp: (keyId: Uint8Array) => void;
@@ -50,8 +50,8 @@ export class BackupKeeper implements Disposable {
   /** The ids (in hex) of the keys whose backups and manifests wait to be checked. */
   readonly #queue = new Set<string>();
   /**
-   * For each key id in hex, the key's attributes and sharings when they were last seen, as the string that
-   * `revisionOf` returns. A key is queued when that string changes.
+   * The last seen revision of each key, by key id in hex. A revision (`revisionOf`) is a string that sums up
+   * the key's attributes and sharings. A key is queued when its revision changes.
    */
   readonly #revisions = new Map<string, string>();
   #folderError: string | undefined;
@@ -127,9 +127,9 @@ export class BackupKeeper implements Disposable {
   }
 
   /**
-   * Detects that the settings may name an outdated recovery key. The sign is that this party has recovered
-   * its shares from backups that were encrypted to another recovery key. No backups are written while this
-   * conflict lasts. Returns a message that explains the conflict, or undefined if there is none.
+   * Returns a message if the recovery key in the settings may be outdated, and undefined otherwise. That is
+   * suspected if this party has recovered its shares from backups for a different recovery key. No backups
+   * are written until the conflict is resolved.
    */
   whyReplaced(): string | undefined {
     const { store, backups } = this.#options.context;

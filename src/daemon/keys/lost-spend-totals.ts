@@ -29,9 +29,11 @@ function smallestQuorumSize(node: PolicyNode): number {
 export interface LostSpendTotals {
   readonly entries: readonly SpendEntry[];
   /**
-   * The peers whose spend totals are still needed. If the peers that have not answered form a quorum with
-   * this party, they are all needed: that quorum could have signed requests that appear in none of the totals
-   * received so far. The list is empty once the peers named with `backup recover --trust` have all answered.
+   * The peers whose spend totals are still needed. Suppose that the peers that have not answered form a
+   * quorum with this party. That quorum could have signed requests that no total received so far includes. So
+   * all those peers are needed.
+   *
+   * The list is empty once all peers named with `backup recover --trust` have answered.
    */
   readonly awaited: readonly PartyName[];
 }
@@ -43,10 +45,9 @@ export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): 
   const sharings = keys.map((key) => inForce(key).sharing);
   const hasAnswered = (name: PartyName): boolean => Object.hasOwn(recoveryRecord.sums, name);
   const awaited = new Set<PartyName>();
-  // Adding up the peers' totals counts a request once for each peer that signed it. Each lost request was
-  // signed by at least `witnesses` of the peers that have answered. So the sum can be divided by `witnesses`,
-  // and is still an upper bound. For example, with a policy of 3 of 3 and answers from both peers, each
-  // request is counted twice.
+  // The sum of the peers' totals counts a request once for each peer that signed it. With a policy of 3 of 3
+  // and answers from both peers, each request is counted twice. In general, each is counted at least
+  // `witnesses` times. So the sum divided by `witnesses` is still an upper bound.
   let witnesses = Number.POSITIVE_INFINITY;
   for (const { parties, policy } of sharings) {
     // This party never answers itself, so `silent` includes this party.

@@ -25,7 +25,7 @@ import { creationTimeOf } from '../../storage/audit/request-id.js';
 import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import type { StatementOf, StatementRules } from './statement.js';
 
-/** Returns the peers that have sent this same statement before, and whose copies are still deferred. */
+/** Returns the peers from which this party has deferred a copy of the same statement. */
 type SendersOf = (statement: StatementOf<'unfreeze'>) => readonly PartyName[];
 
 export class ApproverFreezes {
@@ -41,9 +41,9 @@ export class ApproverFreezes {
   }
 
   /**
-   * The rules for relaying a freeze. `audience` returns the parties to which the statement is relayed. Here
-   * and in `unfreeze`, these parties include the sender. The sender gets its own statement back as a receipt,
-   * and so can show its users at which parties the key is frozen.
+   * The rules for accepting and relaying a freeze. `audience` returns the parties to relay it to, and
+   * includes the sender on purpose. The copy that comes back is a receipt: it tells the sender that the key
+   * is frozen here too. The same holds for `unfreeze` below.
    */
   readonly freeze: StatementRules<StatementOf<'freeze'>> = {
     subject: ({ freeze }) => freeze.key,
@@ -78,10 +78,11 @@ export class ApproverFreezes {
   }
 
   /**
-   * Verifies and applies a completed `unfreeze`. Its approvals count even if they have since expired, or if
-   * their approvers have since been suspended. That is safe because a majority of the parties must confirm
-   * that the approvals were valid at the time. A party confirms that with a signature (its *gate record*), or
-   * by sending this statement itself.
+   * Verifies and applies a completed `unfreeze` (called `lifting` here).
+   *
+   * Its approvals count even if they have since expired, or if an approver has since been suspended. That is
+   * safe because a majority of the parties must confirm that the approvals were valid at the time. A party
+   * confirms this with a signature (its *gate record*), or by sending the statement.
    */
   #lift(statement: StatementOf<'unfreeze'>, sender: PartyName): boolean {
     const { identity, keys } = this.#context;
@@ -132,10 +133,9 @@ export class ApproverFreezes {
       // The freeze cannot be verified, perhaps because its approver has since been removed from the approval
       // policy. Accept the freeze anyway in two cases:
       //
-      // - Enough other holders have it. The word of one holder is normally not enough, because that holder
+      // - Enough other holders (`witnesses`) have the freeze. One is normally too few: a dishonest holder
       //   could use a removed passkey to freeze the key again and again.
-      // - This party is recovering the key from a backup, and a peer that this party's operator trusts
-      //   (`--trust`) has the freeze.
+      // - This party is recovering the key from a backup, and a peer named with `--trust` has the freeze.
       witnesses = parties.filter((peer) => freezes.isHeldBy(peer, freeze));
       const enough = Math.min(parties.length - 1, Math.floor(parties.length / 2) + 1);
       const recoveryState = recoveryStateOf(store);

@@ -40,8 +40,8 @@ const SINGLE: KmsAttempt = {
 };
 
 /**
- * Executes the command that `target`, the `X-Amz-Target` header, names. Use `describeKmsError` to convert a
- * thrown error to a response.
+ * Executes the command named by `target`, which is the value of the `X-Amz-Target` header. Use
+ * `describeKmsError` to convert a thrown error to a response.
  */
 export async function answerKms(
   session: ClientSession,

@@ -2,8 +2,8 @@
  * Tracks and limits the connections of the ssh-agent and of the PKCS#11 endpoint.
  *
  * There is no idle timeout. `ssh` keeps its connection open while it talks to a server, and other
- * applications may keep theirs for days. So a connection is closed only when a limit is reached. The choice
- * of that connection avoids SSH logins that are in progress.
+ * applications may keep theirs for days. So a connection is closed only when a limit is reached. Even then,
+ * this code tries to spare SSH logins that are in progress.
  */
 import type { Socket } from 'node:net';
 import type { Clock } from '../../core/clock.js';
@@ -15,8 +15,8 @@ const MAX_CONNECTIONS = 1024;
  */
 const ACTIVE_MILLIS = 120_000;
 /**
- * The maximum total size of the buffers of all connections. They hold messages that the daemon has not
- * answered, and responses that clients have not read. Data that is being signed does not count.
+ * The maximum total size of the buffers of all connections. The buffers hold unanswered messages and unread
+ * responses. Data that is being signed does not count.
  */
 const MAX_HELD_BYTES = 16 * 1024 * 1024;
 

@@ -88,8 +88,8 @@ export interface ConfirmedSharing {
 }
 
 /**
- * Called before this party erases shares of a key. `replaced` describes these shares. `isAll` is true if no
- * other share of the key will remain at this party. If the callback throws, nothing is changed.
+ * Called before this party erases the shares in `replaced`. `isAll` is true if these are its last shares of
+ * the key. If the callback throws, nothing is changed.
  */
 export type BeforeErasing = (replaced: readonly SharingInfo[], isAll: boolean) => void;
 
@@ -108,9 +108,9 @@ export type StoredSetup = NewSetup & Disposable;
 const SEED_BYTES = 32;
 
 /**
- * The maximum number of pairwise setups for a sharing. A party needs at most one setup for each peer. But an
- * interrupted attempt to create a setup leaves an extra one behind. Without a limit, a peer could use that to
- * make the number of setups grow forever.
+ * The maximum number of pairwise setups for a sharing. A party needs at most one for each peer. But each
+ * interrupted attempt to create a setup leaves an extra one behind, and a peer could interrupt attempts
+ * forever.
  */
 const MAX_SETUPS = MAX_PARTIES;
 
@@ -201,8 +201,9 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Returns the keys that a resharing has moved to other holders, so that this party has no share left. If
-   * `keyIds` is given, considers only these keys. {@link lastConfirmed} returns the proof of the resharing.
+   * Returns the keys of which this party has no share left, because a resharing has moved them to other
+   * holders. If `keyIds` is given, considers only these keys. {@link lastConfirmed} returns the proof of the
+   * resharing.
    */
   departed(keyIds?: readonly Uint8Array[]): readonly Pick<ListedKey, 'keyId' | 'terms' | 'backups'>[] {
     return this.#files
@@ -286,11 +287,11 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Makes `shid` the sharing to use, after a recovery from backups. Call this only if the key has no
-   * confirmed sharing. This method does not check that.
+   * Makes `shid` the sharing to use, after a recovery from backups. The caller must ensure that the key has
+   * no confirmed sharing.
    *
-   * The other sharings of the same or a later epoch are marked as pending (see {@link asPending}). `shid`
-   * gets the `origin` `backup`, which removes any such mark from it.
+   * Other sharings of the same or a later epoch become pending, which means that they are not used until
+   * confirmed (see {@link asPending}). `shid` itself stops being pending.
    */
   preferSharing(keyId: Uint8Array, shid: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
@@ -313,9 +314,9 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Records a new sharing that this party helps to create in a resharing, without storing a share of it.
-   * Until the new sharing is confirmed, the party keeps its old share, and reports the new sharing to the
-   * other parties in every further resharing of the key.
+   * Records the public data of a new sharing that this party helps to create in a resharing. Stores no share.
+   * Until the new sharing is confirmed, this party keeps its old share. It also tells the other parties about
+   * the unconfirmed sharing whenever the key is reshared again.
    */
   addSuccessor(sharing: Sharing): void {
     const manifest = this.#manifest(sharing.keyId);
@@ -349,8 +350,8 @@ export class Keystore implements Disposable {
     const isNew =
       info !== undefined && (!info.confirmed || (confirmation !== null && info.confirmation === null));
     // A share from a resharing must not be used until it is confirmed. A backup does not say whether its
-    // sharing came from a resharing, but only a resharing changes the signing policy. So find the unconfirmed
-    // sharings from backups whose policy differs from that of `sharing`. They are marked as pending below.
+    // share came from a resharing, but a different signing policy proves it. Find such unconfirmed sharings,
+    // and mark them as pending below.
     const reshared = manifest.sharings.filter(
       (each) =>
         each.origin === 'backup' &&
@@ -374,9 +375,8 @@ export class Keystore implements Disposable {
         each === info ? { ...info, confirmed: true, confirmation: confirmation ?? info.confirmation } : each,
       );
     const departure = info === undefined && confirmation ? { record: recordOf(sharing), confirmation } : null;
-    // If this party has no share left, keep only some backup records: the last one, and those of the shares
-    // that are erased now. These records name the backup folders in which the party must note that the key
-    // has moved to other holders.
+    // If this party has no share left, keep only the last backup record, and the records of the shares being
+    // erased. They name the backup folders in which this party must still note that the key has moved.
     const backups = manifest.backups.filter(
       (backup) =>
         sharings.length > 0 ||
@@ -451,10 +451,7 @@ export class Keystore implements Disposable {
     return { info: setup, seeds, state, [Symbol.dispose]: dispose };
   }
 
-  /**
-   * Erases the pairwise setups that the setup `id` replaces. These are the older setups that have a peer in
-   * common with the setup `id`.
-   */
+  /** Erases every older pairwise setup that has a peer in common with the setup `id`. */
   eraseSupersededSetups(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const index = info.setups.findIndex((each) => equalBytes(each.id, id));
@@ -579,9 +576,8 @@ export class Keystore implements Disposable {
 }
 
 /**
- * Marks an unconfirmed sharing as pending, so that it is not used until it is confirmed. There is no flag for
- * that. Instead, `origin` is overwritten with `reshare`, which `isPending` in party/sharings.ts treats as
- * pending. So the stored `origin` does not always say where a sharing really came from.
+ * Marks an unconfirmed sharing as pending, so that it is not used until it is confirmed. The mark is the
+ * `origin` value `reshare` (see `isPending` in party/sharings.ts). It overwrites the sharing's real origin.
  */
 const asPending = (info: SharingInfo): SharingInfo => ({ ...info, origin: 'reshare' });
 
