@@ -51,9 +51,8 @@ export interface PartyAccess {
   /** Whether to create the state folder if it does not exist. */
   readonly create?: boolean;
   /**
-   * Whether to print reminders about deleted keys when the state folder is opened. After a key is deleted,
-   * its share is kept for a waiting period. A reminder says that this period is over, and that the share can
-   * be erased. Default: true.
+   * Whether to print reminders when the state folder is opened. A reminder says that the waiting period of a
+   * deleted key is over, so its share can be erased. Default: true.
    */
   readonly tellsDue?: boolean;
 }

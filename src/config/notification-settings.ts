@@ -39,9 +39,9 @@ const hasUrl = (value: unknown, depth = 3): boolean =>
         .some((each) => hasUrl(each, depth - 1));
 
 /**
- * Throws `CONFIG` if a notification setting contains a URL. This check runs before the schema, because the
- * schema's error would quote the URL. The setting `notify` is a script with its arguments. Its arguments are
- * allowed to contain URLs, so only the script's path is checked.
+ * Throws `CONFIG` if a notification setting contains a URL. Call this before the schema validation, whose
+ * error would quote the URL. For `notify`, only the script's path is checked, because its arguments may
+ * contain URLs.
  */
 export function refuseInlineUrl(json: unknown, shown: string): void {
   const { notifications, notifyEvents, notify } = Object(json) as Record<string, unknown>;

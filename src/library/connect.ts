@@ -112,10 +112,9 @@ export interface DetachOptions extends Omit<SignOptions, 'detach'> {
  * An internal helper type, which callers never need to specify. It lets an application's tests replace `sign`
  * with a mock that returns only signatures.
  *
- * Normally such a mock would not type-check, because the overload with `detach` returns a request id instead.
- * So that overload takes its option and result types from a type parameter. TypeScript ignores the type
- * parameter when it compares the mock with the overloads. The overload without `detach` must declare the type
- * parameter too. Otherwise the arguments of the mock would be untyped.
+ * Normally such a mock would not type-check, because the overload with `detach` returns a request id. So that
+ * overload gets its types from a type parameter, which TypeScript ignores when it checks the mock. The other
+ * overload declares an unused type parameter, `_C`. Without it, the mock's arguments would be untyped.
  */
 // biome-ignore lint/suspicious/noExplicitAny: a mock may read `detach`, or pass its options on as `SignOptions`
 interface SignOverload<Options = Omit<SignOptions, 'detach'> & { readonly detach?: any }, Result = unknown> {
@@ -425,9 +424,8 @@ function itemOf(given: Message, path: string | undefined): SignParams['items'][n
     'the kind is not a string',
     'see docs/reference/message-types.md',
   );
-  // In the REST API each message has its own `path`, so a caller might set one here too. Refuse it if it
-  // differs from the key's path. If it were ignored, the message would be signed with a key that the caller
-  // did not intend.
+  // A caller might set `path` on the message, as in the REST API. Refuse a path that differs from the key's.
+  // Ignoring it would sign the message with a key that the caller did not intend.
   const named = 'path' in given ? (given.path ?? path) : path;
   checkArgument(named === path, 'a message cannot name a path', 'sign with the key of `key.derive(path)`');
   return { kind, message, path };

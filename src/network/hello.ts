@@ -30,18 +30,18 @@ export const helloSchema = z.strictObject({
   version: z.literal(TRANSPORT_VERSION),
   from: name,
   /**
-   * A random id of the sender's state for this peer. The id changes when the sender's process starts. It also
-   * changes each time that the sender gives up on the peer, for example after a long silence. A new id tells
-   * the peer that the sender has forgotten all earlier messages between the two.
+   * A random id of the sender's state for this peer. A new id tells the peer that the sender has forgotten
+   * all earlier messages between them. The id changes when the sender restarts, or gives up on the peer, for
+   * example after a long silence.
    */
   incarnation,
   /**
-   * Where the peer should continue sending. For example, in a hello from alice to bob:
+   * Where the peer should continue sending. In a hello from alice to bob:
    *
-   * - `incarnation` is bob's id, as alice last saw it.
-   * - `received` is the number of the last message that alice got from bob under that id.
+   * - `incarnation` is the last `incarnation` that alice got from bob.
+   * - `received` is the number of the last message that alice got from that incarnation.
    *
-   * Null if alice knows no id of bob.
+   * Null if alice knows no incarnation of bob.
    */
   resume: z.strictObject({ incarnation, received: number }).nullable(),
 });

@@ -70,9 +70,8 @@ export interface Requester extends User, Pick<RequestCaller, 'maker'> {
    */
   readonly repetition?: RepetitionKey | undefined;
   /**
-   * Set if the request is durable from the start. `orders` is empty unless the call has an idempotency key.
-   * It then holds two hashes: of the call as it was sent, and of its canonical form (see idempotency.ts). A
-   * later call with the same idempotency key must match one of them.
+   * Set if the request is durable from the start. If the call has an idempotency key, `orders` holds hashes
+   * of the call (see idempotency.ts). A retry with that key must match one of them.
    */
   readonly durable?: { readonly orders: readonly string[] } | undefined;
 }

@@ -47,8 +47,8 @@ export async function requireConsole(
   if (policy?.consoles.has(self) === false) return;
   const { settings } = readFiles(options, self);
   const served = (await askDaemon('offered-approvals', { peer: self }, options, context)).console;
-  // This command's `settings` may have no console because the daemon uses a different settings file. In that
-  // case, accept the console that the daemon serves, unless the policy names another address.
+  // The daemon may use another settings file than this command. So if `settings` has no console, accept the
+  // one that the daemon serves, unless the policy names another address.
   if (!settings.console && served !== undefined && served === (policy?.consoles.get(self) ?? served)) return;
   const mismatch = consoleMismatch(settings, self, policy);
   if (mismatch !== undefined) throw mismatch;

@@ -23,9 +23,8 @@ export type AddressContext = Pick<CallContext, 'chain' | 'signer' | 'context'> &
 export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
 
 /**
- * A placeholder name for an unlisted account. To decode the calls of such an account, `decode-transaction.ts`
- * and `signed-calls.ts` temporarily list it as a contract under this name. The functions in this file treat
- * that account as having no name.
+ * A placeholder name that counts as no name. Other files use it to list an account temporarily as a contract,
+ * so that the account's calls can be decoded.
  */
 export const UNLISTED_ACCOUNT = 'an unlisted account';
 
@@ -77,13 +76,12 @@ export const isUnlistedAddress = (address: string, addressContext: AddressContex
 const BURN_ADDRESS = /^0x(0{36}|dead0{16}|(dead){10}|e{40}|f{40})/i;
 
 /**
- * The way in which an address receives funds. Whether the funds would be lost depends on it.
+ * How an address receives funds. This affects whether the funds count as lost.
  *
- * - `coin`: the address receives native coin. Coin that is sent to a token contract does not count as lost,
- *   because the contract wraps or rejects the coin.
- * - `token`: the address receives a token transfer.
- * - `argument`: the address is an argument of a contract call. Here the addresses 0x…01 and 0x…02 do not
- *   count as a loss, because swap routers take them to mean the caller and the router itself.
+ * - `coin`: as native coin. A token contract wraps or rejects coin, so coin that is sent to it is not lost.
+ * - `token`: in a token transfer.
+ * - `argument`: as an argument of a contract call. The addresses 0x…01 and 0x…02 are then no loss. For swap
+ *   routers, they mean "the caller" and "this router".
  */
 type ReceiveMode = 'coin' | 'token' | 'argument';
 

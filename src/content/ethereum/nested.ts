@@ -147,10 +147,10 @@ export class CallDecoder {
     const wrapper = WRAPPERS.get(selectorOf(data));
     if (wrapper === undefined || way === 'init') return undefined;
     const contract = contractAt(context.contracts, chain, to);
-    // The key's own address need not be listed when the key calls a smart account function, such as
-    // `execute`, on it. It is enough that some contract on this chain is listed with `"delegate": true`. The
-    // key's account can get code only through an EIP-7702 delegation, and the key signs delegations only to
-    // such contracts.
+    // `isOwn`: the key calls a smart account function, such as `execute`, on its own address. That address
+    // need not be listed if some contract on this chain is listed with `"delegate": true`. This is safe,
+    // because the account can only run the code of such a contract: the key signs no other EIP-7702
+    // delegations.
     const isOwn = to === signer && account === signer && wrapper.sort === 'account';
     if (contract === undefined)
       return isOwn && context.contracts?.some((each) => each.chain === chain && each.delegate)
@@ -207,10 +207,11 @@ export class CallDecoder {
       ...restFields(rest),
     ]);
     const [first, at] = [this.steps.length + 1, this.fields.length];
-    // Native coin that is attached to the wrapper counts as a separate payment to the wrapper's contract.
-    // That contract keeps the coin, or spends it as its own. There are three exceptions. In a delegatecall,
-    // and in a call from an account to itself, no coin moves. In a `multicall`, the inner calls report the
-    // coin.
+    // Native coin that is attached to the wrapper counts as a separate payment to the wrapper's contract. The
+    // exceptions are:
+    //
+    // - A delegatecall, or a call from an account to itself: no coin moves.
+    // - A `multicall` (`shared`): its inner calls report the coin.
     if (value !== 0n && !isDelegatecall && to !== account && contents.moves[0]!.way !== 'shared') {
       const payment = decodeSingleCall({ to, value, data: new Uint8Array() }, { ...scene, account });
       this.#add(payment, account, nesting, this.#nextCallLabel);

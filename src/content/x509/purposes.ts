@@ -74,9 +74,8 @@ const SUMMARY_WORDS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Returns the part of a summary that lists the purposes. Returns an empty string if all purposes are too
- * ordinary to mention. The TLS purposes always count as ordinary. For a CA certificate, `cRLSign` and `any`
- * do too.
+ * Returns the part of a summary that lists the purposes, or an empty string if all of them are ordinary. The
+ * TLS purposes are ordinary. For a CA certificate, so are `cRLSign` and `any`.
  */
 export function purposesText(purposes: ReadonlySet<string>, ca: boolean): string {
   const ordinaryPurposes = ca ? [...TLS_PURPOSES, ANY_PURPOSE, CRL_PURPOSE] : TLS_PURPOSES;

@@ -32,18 +32,18 @@ const ANSWER_MILLIS = 10_000;
 
 /**
  * Whether at least one sharing of the key is not confirmed yet. That includes the `successors`: unconfirmed
- * sharings that this party helped to create in a resharing, but of which it gets no share.
+ * sharings from a resharing that gives this party no share.
  */
 const lacksConfirmation = ({ sharings, successors }: ListedKey): boolean =>
   successors.length > 0 || sharings.some(({ confirmed }) => !confirmed);
 
 /**
- * Whether the sharing that a peer has sent (the second parameter) removes this party from the key's holders.
- * The sharing must not list this party, and must be newer than every confirmed sharing that is stored here.
+ * Whether a peer's sharing (the second parameter) removes this party from the key's holders. It must not list
+ * this party, and must be newer than every confirmed sharing here.
  *
- * The sharing must also have a `history`, which sharings from version 0.1.0 lack. A confirmation proves only
- * the id of a sharing (`shid`). With a `history`, that id can be recomputed from the other fields, so they
- * are proved too. Without it, the peer could attach false parties or a false epoch to a real confirmation.
+ * It must also have a `history`, which sharings from version 0.1.0 lack. Otherwise the peer could lie about
+ * the parties or the epoch. A confirmation proves only the sharing's id, and only a `history` ties that id to
+ * the other fields.
  */
 const removesThisParty = (
   { sharings }: StoredKey,
@@ -64,8 +64,8 @@ export class Confirmations {
    */
   readonly #openQuestions = new Set<string>();
   /**
-   * For each key id in hex, the peers that have asked this party for a confirmation. Each peer is mapped to
-   * the id of the last confirmed sharing that this party had when the peer asked.
+   * The peers that have asked this party for a confirmation, by key id in hex. The value is the id of this
+   * party's last confirmed sharing at the time of the question.
    */
   readonly #askingPeers = new Map<string, Map<PartyName, string | undefined>>();
   /**
@@ -224,9 +224,8 @@ export class Confirmations {
     const { confirmed, sharing } = inForce(key);
     // `above` is the lowest epoch for which the peer should send a confirmation:
     //
-    // - Normally it is one more than the epoch of the confirmed sharing.
-    // - If another sharing still lacks its confirmation, it is the epoch of the confirmed sharing. The two
-    //   sharings may have the same epoch.
+    // - Normally it is the epoch of the confirmed sharing, plus one.
+    // - If there is also an unconfirmed sharing, do not add one. Both sharings may have the same epoch.
     // - If no sharing is confirmed, it is the lowest epoch that is stored here.
     const above = confirmed
       ? sharing.epoch + (lacksConfirmation(key) ? 0 : 1)

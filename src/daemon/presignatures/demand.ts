@@ -9,15 +9,11 @@ export const MIN_POOL_SIZE = 4;
 
 /**
  * The maximum size of a pool, with oblivious transfer (`ot`) and with Paillier encryption. The limit is lower
- * with Paillier, because each presignature then takes much more work, which is wasted if the presignature is
- * never used.
+ * with Paillier, because an unused presignature then wastes much more work.
  */
 export const MAX_POOL_SIZE = { ot: 128, paillier: 16 } as const;
 
-/**
- * Limits the growth of all pools together. The sum of their sizes may exceed the sum of their minimum sizes
- * by at most this number.
- */
+/** How far all pools together may grow beyond their minimum sizes. */
 export const MAX_EXTRA_PRESIGNATURES = 512;
 
 /**
@@ -26,7 +22,10 @@ export const MAX_EXTRA_PRESIGNATURES = 512;
  */
 const WINDOW_MILLIS = 10_000;
 
-/** A pool is halved whenever demand has stayed at or below half of its size for this long. */
+/**
+ * A pool is halved when it has been too large for this long. It is too large while the signatures of one
+ * window would use at most half of it.
+ */
 export const SHRINK_MILLIS = 60_000;
 
 /**

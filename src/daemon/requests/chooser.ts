@@ -27,8 +27,8 @@ export const ABSENT_MILLIS = 15_000;
 const PROPOSED_MILLIS = 1_000;
 
 /**
- * The penalty that is added to the failure count of a peer whose shares do not match this party's, or whose
- * disk hangs. It makes that peer the last choice.
+ * Added to a peer's failure count to make that peer the last choice. It applies if the peer's shares do not
+ * match this party's, or if its disk hangs.
  */
 const LAST_CHOICE_PENALTY = 1_000_000;
 
@@ -86,9 +86,8 @@ export class Chooser {
   /**
    * Counts a failure for each peer that the error names as a culprit, and returns these peers.
    *
-   * `isOfAttempt` is true if the error comes from a failed attempt. If such an error blames nobody, or only
-   * this party, then any peer may be the cause. In that case, a failure is counted for every peer of the
-   * request, and the returned list is empty.
+   * If an attempt has failed (`isOfAttempt`) and the error blames no other party, any peer may be the cause.
+   * All peers of the request then get a failure, but the returned list is empty.
    */
   blame({ peers }: OwnRequest, { culprits }: MpcError, isOfAttempt: boolean): readonly PartyName[] {
     const named = peers.filter((peer) => culprits.includes(peer));
@@ -123,9 +122,8 @@ export class Chooser {
   }
 
   /**
-   * Replaces a peer that keeps answering that it is busy, if another quorum is available. A peer can stay
-   * busy for a long time, for example if another request has reserved the rest of the peer's daily spending
-   * limit and then hangs.
+   * Replaces a peer that keeps answering that it is busy, if another quorum is available. That can go on for
+   * long: a hanging request may have reserved the rest of the peer's daily spending limit.
    */
   replaceBusyPeer(own: OwnRequest, error: MpcError): void {
     const [peer] = error.culprits;
@@ -146,8 +144,8 @@ export class Chooser {
     for (const peer of own.peers) {
       if (!disks.isStalled(peer) || own.quorumTracker.withheld.has(peer) || own.commitState !== 'uncommitted')
         continue;
-      // If an attempt has stored partial signatures, its signers may already have released them. These
-      // signers could not sign again, so the other quorum must not include any of them.
+      // Leave out the peers of an attempt that has stored partial signatures. They may have released theirs,
+      // and then cannot sign this request again.
       const earlierSigners = own.partialSignature === 'none' ? [] : own.peers;
       if (
         own.quorumTracker.findQuorum(
@@ -234,10 +232,9 @@ export class Chooser {
   }
 
   /**
-   * Handles the case that some parties have approved the request, while other parties still wait for
-   * approvers. Sends the peers an `approvals-wanted` message, which makes their consoles ask the approvers
-   * for the missing approvals. The message is delayed briefly, because the missing answers may already be in
-   * transit.
+   * If some parties have approved while others still wait for approvers, sends the peers an
+   * `approvals-wanted` message. Their consoles then ask for the missing approvals. The message is delayed
+   * briefly, because the missing answers may be in transit.
    */
   #askForApprovals(own: OwnRequest): void {
     const { self, clock, post } = this.#context;
@@ -307,12 +304,12 @@ export class Chooser {
       return false;
     }
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
-    // If no connected quorum is left, a durable request may still have a quorum with disconnected parties.
-    // What happens then depends on why a party was excluded:
+    // If no connected quorum is left, a durable request may fall back on a quorum with disconnected parties.
+    // That depends on why the excluded party (`obstacle`) dropped out:
     //
-    // - The party failed: the request moves to that quorum, and waits for its parties.
-    // - The party refused the request, or let it expire: the request waits only for `ABSENT_MILLIS`, in case
-    //   the disconnected parties are just restarting.
+    // - It failed: the request moves to that quorum, and waits for its parties.
+    // - It refused the request, or let it expire: the request waits only `ABSENT_MILLIS`, in case the
+    //   disconnected parties are just restarting.
     const quorumWithDisconnected = own.isDurable ? quorumTracker.findQuorum(() => true) : undefined;
     const other =
       quorumTracker.findQuorum(isUp) ??

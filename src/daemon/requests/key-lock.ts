@@ -2,18 +2,17 @@
  * A read-write lock for each key. Operations such as signing take the *shared* lock, and can run at the same
  * time. A refresh takes the *exclusive* lock, because it erases data that other operations use.
  *
- * Each holder of a key has its own lock, so a deadlock is possible: a refresh could have alice's lock and
- * wait for bob's, while a signature has bob's lock and waits for alice's. To prevent this, an operation
- * *reserves* the key at all participants before it takes any exclusive lock:
+ * Each holder has its own lock, so a deadlock is possible: a refresh could have alice's lock and wait for
+ * bob's, while a signing operation has bob's lock and waits for alice's. To prevent this, the refresh goes in
+ * three steps:
  *
- * - A party that has reserved the key starts no new operation on it. It still takes part in operations that
- *   other parties have started.
- * - The party tells the initiator when the operations that it has started are finished.
- * - Once all participants have done so, none of them is waiting for another, and the exclusive locks can be
- *   taken.
+ * - It *reserves* the key at all participants. They then start no new operations on the key, but still take
+ *   part in operations that others have started.
+ * - Each participant reports when the operations that it had started are finished.
+ * - When all have reported, the refresh takes the exclusive locks.
  *
- * A peer could block a key for everybody by reserving it and then never finishing. So each peer has a *time
- * budget* for each key, which limits how long the peer's requests together may keep that key reserved.
+ * A peer could block a key by reserving it and never finishing. So each peer has a *time budget* for each
+ * key, which limits the total time of its reservations.
  */
 
 import type { Clock } from '../../core/clock.js';
@@ -31,7 +30,7 @@ export interface KeyReservation {
   readonly since: Date;
 }
 
-/** How much of its time budget on a key a party had used at the time `at`. */
+/** The part of its time budget that a party had used (`millis`) at the time `at`. */
 interface BudgetUsage {
   readonly millis: number;
   readonly at: number;

@@ -88,8 +88,8 @@ export type SessionQueue = RequestQueue<OwnRequest, OperationOutcome>;
  *   them whether the request has already ended.
  * - `proposed`: the wait for the parties of the proposed quorum to approve.
  * - `absent`: the wait for disconnected parties to reconnect.
- * - `approvals`: a short wait for answers of peers that may still be in transit. When it is over, the
- *   consoles are told to ask approvers for the missing approvals.
+ * - `approvals`: a short wait for answers that may be in transit. After it, the consoles ask approvers for
+ *   the missing approvals.
  */
 type RequestTimer = 'expiry' | 'recall' | 'proposed' | 'absent' | 'approvals';
 
@@ -117,9 +117,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
     readonly caller: RequestCaller,
     /** When this daemon opened the request, in milliseconds of the monotonic clock. */
     readonly madeAt: number,
-    /**
-     * A handle that makes the daemon accept the decisions of approvers on this request, until it is disposed.
-     */
+    /** Until this handle is disposed, the daemon accepts the approvers' decisions on this request. */
     private readonly decisions: Disposable,
     readonly self: PartyName,
   ) {
@@ -158,8 +156,11 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * The number of attempts that were interrupted after a partial signature was stored. An attempt is not
-   * counted if the cause was a disconnected, slow or busy party, or if its session also had other requests.
+   * The number of attempts that were interrupted after a partial signature was stored. Two kinds do not
+   * count:
+   *
+   * - Attempts that a disconnected, slow or busy party has interrupted.
+   * - Attempts that shared their session with other requests.
    */
   get breaks(): number {
     return this.#breaks;
@@ -218,12 +219,11 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * The copy of the request that reviews.ts checks again, for example after the key has changed. This is
-   * usually {@link request}.
+   * The copy of the request that reviews.ts compares with the stored key, to detect changes. This is usually
+   * {@link request}.
    *
-   * But the key's holders may have changed, and `request` may already name the new holders. This getter then
-   * returns the copy for the former holders, so that reviews.ts notices the change. That exception does not
-   * apply while there is an interrupted attempt.
+   * If the holders have changed, `request` may already name the new ones, which would hide the change. So
+   * this is then the copy with the former holders, unless there is an interrupted attempt.
    */
   get toReview(): ValidRequest {
     return (this.#cutOff === undefined ? this.quorumTracker.forFormerHolders : undefined) ?? this.request;
@@ -405,9 +405,9 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Ends the request. But if the request expires while it waits for answers to `recall`, it ends only after
-   * that wait. This party may have restarted from an old copy of its state folder, and a holder may know that
-   * the request was signed. The request must then not be reported as expired.
+   * Ends the request. Only an expiry is delayed, until the wait for answers to `recall` is over. This party
+   * may have restarted from an old copy of its state folder, and a holder may know that the request was in
+   * fact signed.
    */
   override end(ending: EndReason): void {
     if (ending.state === 'expired' && this.isRecalling) this.endLater(ending);

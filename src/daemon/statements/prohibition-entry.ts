@@ -3,10 +3,10 @@
  *
  * - A *prohibition* is the suspension of an approver, or an operator's freeze of a key.
  * - Its *subject* is that approver or key.
- * - Its *author* is the party that signed it. Each author gives rising numbers to its prohibitions of a
- *   subject.
+ * - Its *author* is the party that signed it.
+ * - Its *number* is higher than that of the author's previous prohibition of the same subject.
  * - A *lifting* is a signed statement with which the author ends its prohibitions of a subject.
- * - An operator can *overrule* a peer's suspension. The suspension then has no effect at that operator's
+ * - An operator can *overrule* a suspension that a peer has signed. It then has no effect at that operator's
  *   party.
  */
 import { z } from 'zod';
@@ -33,15 +33,14 @@ export const prohibitionEntrySchema = z.strictObject({
   author: z.string(),
   subject: z.string(),
   /**
-   * `number` is the number of the author's latest prohibition. The next field, `lifted`, is the highest
-   * number that has been lifted. All prohibitions with lower numbers are lifted too.
+   * `number` is the number of the author's latest prohibition. All prohibitions up to the number `lifted`
+   * have been lifted.
    */
   number: z.int(),
   lifted: z.int(),
   /**
-   * The latest prohibition with its signature, or `null` if there is none. Version 0.3 stored suspensions
-   * without signatures. For such a suspension by a peer, this field is `null` until the peer sends a signed
-   * one.
+   * The latest prohibition with its signature, or `null` if there is none. Also `null` for a peer's unsigned
+   * suspension from version 0.3, until the peer sends a signed one.
    */
   prohibition: prohibitionSchema.nullable(),
   lifting: partyLiftingSchema.nullable(),
@@ -53,20 +52,19 @@ export const prohibitionEntrySchema = z.strictObject({
   overruled: z.int(),
   isIgnored: z.boolean(),
   /**
-   * Whether this party has issued the prohibition itself, using its current state folder. The party may have
-   * lost an earlier state folder, and peers may still send it the liftings that it signed before that loss.
-   * If this flag is set, such an old lifting does not end the prohibition.
+   * Whether this party has issued the prohibition from its current state folder. If so, a lifting that
+   * arrives from a peer does not end the prohibition. This party may have signed that lifting long ago, with
+   * a state folder that it has since lost.
    */
   isGivenHere: z.boolean(),
   /**
-   * The prohibitions of other authors that this entry's `author` has relayed to this party, and whose
-   * signatures could not be verified. The oldest comes first. They count only because the relaying party
-   * vouches for them.
+   * Unverified prohibitions that `author` has passed on from other parties, oldest first. They count only
+   * because `author` vouches for them.
    */
   relayed: z.array(relayedSchema).default([]),
   /**
-   * Only for a freeze: whether this party has recovered the key from a backup. If so, this party may have
-   * frozen the key before it lost its state folder, and may have no record of that freeze.
+   * Only for a freeze: whether this party has recovered the key from a backup. If so, the record of its own
+   * earlier freeze may have been lost with the old state folder.
    */
   isRecovered: z.boolean().default(false),
   /** Version 0.4 stored this field. It has no effect. */
@@ -115,9 +113,8 @@ export const isProhibitionInForce = (entry: ProhibitionEntry): boolean =>
   isUnlifted(entry) && entry.number !== entry.overruled && !entry.isIgnored;
 
 /**
- * Whether the entry already accounts for the author's prohibition with this number. That is the case if the
- * prohibition is stored, lifted or overruled, or if a later one has replaced it. A copy of that prohibition
- * from a peer can then be ignored.
+ * Whether a peer's copy of the prohibition with this number can be ignored. It can if that prohibition is
+ * already stored, lifted, overruled, or replaced by a later one.
  */
 export const covers = (entry: ProhibitionEntry, number: number): boolean =>
   number <= Math.max(entry.number, entry.lifted, entry.overruled);

@@ -39,8 +39,8 @@ const escapeMisleading = (value: unknown): unknown =>
  * Serialises `value` as JSON for the page. Escapes misleading characters, such as invisible ones, in the
  * fields that `HUMAN_TEXT` names.
  *
- * If `value` has a passkey `challenge`, its texts stay unchanged. The approver is about to sign its `reason`,
- * so that text must not be altered.
+ * A `value` with a passkey `challenge` is left unchanged, because the approver is about to sign its exact
+ * `reason`.
  */
 export function shownJson(value: object): string {
   const json = JSON.stringify(value);

@@ -22,23 +22,24 @@ import { type JsonRpcContext, resultOf } from './ethereum/methods.js';
 import { HttpNode } from './ethereum/node.js';
 
 /**
- * How long a call from the Foundry tools `cast` and `forge` may wait for approval. After this time, the call
- * gets an error that asks for a retry. Both tools then pause for as long as the error specifies, and retry up
- * to eight times.
+ * How long a call from the Foundry tools `cast` and `forge` may wait for approval. The call then gets an
+ * error that asks for a retry after a pause. Both tools retry up to eight times.
  *
- * The error must arrive within 45 seconds. Otherwise Foundry disconnects, and `cast` does not retry after a
- * disconnect.
+ * This must be less than 45 seconds. After that time Foundry disconnects, and `cast` then does not retry.
  */
 export const FOUNDRY_MILLIS = 40_000;
 const MAX_PAUSE_SECONDS = 300;
 
-/** The memory quota for the responses that Ethereum nodes send to forwarded calls. All clients share it. */
+/**
+ * The memory quota for the responses of Ethereum nodes that the daemon passes on to clients. All clients
+ * share it.
+ */
 const NODE_RESPONSE_QUOTA: QuotaLimits = { count: Number.POSITIVE_INFINITY, bytes: 128 * 1024 * 1024 };
 
 export interface EthereumOptions {
   readonly context: ClientsContext;
   readonly nodes: readonly NodeAddress[];
-  /** The maximum number of transactions without a result yet that one client may have for one account. */
+  /** The maximum number of unfinished transactions, per client and account. */
   readonly most: number;
   /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;
@@ -121,9 +122,8 @@ export class EthereumEndpoint {
       (each) => each ?? [],
     );
     socket.setTimeout(timeout);
-    // The callbacks in `whenTold` record that the client has received a result. So they must not run if the
-    // client has disconnected. A busy daemon may not have noticed a disconnect yet. Let the event loop run
-    // first, so that Node.js polls the socket.
+    // The callbacks in `whenTold` record that the client has received a result, so they must not run after a
+    // disconnect. First let the event loop run, so that Node.js can notice a recent disconnect.
     if (whenTold.length > 0) for (const _ of [1, 2]) await setImmediate();
     if (!untilDisconnect.signal.aborted && socket.writable) for (const act of whenTold) act();
     return isBatch && answers.length > 0 ? `[${answers.join(',')}]` : (answers[0] ?? '');

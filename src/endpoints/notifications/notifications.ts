@@ -29,9 +29,8 @@ import { GIVE_UP_MILLIS, NotificationQueue, type QueuedNotification } from './qu
 import type { ChatWebhook } from './receiver.js';
 
 /**
- * The interval between checks of the backups. The backups count as failing, or as working again, only when
- * two consecutive checks agree. In a single check, a busy daemon can wrongly conclude that the disk with the
- * backup folder does not respond.
+ * The interval between checks of the backups. A change between working and failing counts only if two checks
+ * in a row see it. A single check on a busy daemon can wrongly find that the backup disk hangs.
  */
 const CHECK_MILLIS = 2_000;
 /**

@@ -1,14 +1,14 @@
 /**
  * Limits the memory use of `audit verify`, with a quick first pass over the files of all parties. The pass
- * sorts the files by time. It also finds the last file that mentions each "name", so that the verifier can
- * drop its data about a name after that file. A name is one of these:
+ * sorts the files by time. It also finds the last file that mentions each "name". After that file, the
+ * verifier can forget the name. A name is one of these:
  *
  * - a request id
  * - the id of a presignature
- * - the hash by which a file refers to the last record of the preceding file
+ * - the hash that links a file to the previous file
  *
- * To save memory, the table that maps names to files stores only hashed positions and not the names, like a
- * Bloom filter. If two names collide, the verifier just keeps some data for longer than necessary.
+ * To save memory, the table of names (`lastSteps`) works like a Bloom filter, and does not store the names
+ * themselves. If two names collide, the verifier just keeps some data for longer than necessary.
  */
 import { setImmediate } from 'node:timers/promises';
 import { type PartyName, throwIfAborted } from '../../core/errors.js';

@@ -2,8 +2,8 @@
  * Manages this party's durable requests, which survive their callers and restarts of the daemon. They are
  * stored in the journal, the daemon's key-value store on disk. A request is *open* until it has ended.
  *
- * When a request becomes durable, and again when it ends, the journal is written before the audit log. Before
- * code reports either event to a user, it must await `context.synced()`, which resolves when the writes are
+ * Two events are written first to the journal and then to the audit log: a request becomes durable, and it
+ * ends. Do not report such an event to a user until `context.synced()` has resolved. Only then are the writes
  * on disk.
  *
  * This folder stores durable requests and their results, and resumes them after a restart. `store.ts` has the
@@ -76,8 +76,8 @@ export class DurableRequests {
   /** The locks that {@link turnOf} takes, by the hash that identifies the API call. */
   readonly #callLocks = new Map<string, Semaphore>();
   /**
-   * When each request ended, by the monotonic clock. The time is kept only for entries with a `name`, by
-   * which a retried API call can find the request.
+   * When each request ended, by the monotonic clock. Kept only for requests that a retried API call can find
+   * (those with a `name`).
    */
   readonly #endedAt = new WeakMap<CatalogueEntry, number>();
   #resuming: RequestResumer | undefined;
@@ -153,15 +153,14 @@ export class DurableRequests {
   }
 
   /**
-   * Makes an open request durable, and returns true. A key import must not be durable, so it stays unchanged,
-   * but the result is true as well.
+   * Makes an open request durable, and returns true. A key import never becomes durable, but also returns
+   * true.
    *
    * Returns false in two cases. The caller must then wait for the request to end.
    *
    * - The request is already ending.
-   * - The client or operator that owns the request has used up its storage quota. This method then ends the
-   *   request, unless this party has already committed to the operation, for example by sending its partial
-   *   signature.
+   * - The request's owner has used up its storage quota. This method then ends the request, unless this party
+   *   has taken a step that it cannot undo, such as sending its partial signature.
    */
   makeDurable(own: OwnRequest, durableOptions: DurableOptions = {}): boolean {
     const { initiator } = this.#daemon;
@@ -199,8 +198,8 @@ export class DurableRequests {
   }
 
   /**
-   * Returns how many milliseconds ago the request `id` ended. Uses the monotonic clock if `#endedAt` has the
-   * request. Otherwise counts from `at`, the end time that is stored with the result, and ignores a recent
+   * Returns how many milliseconds ago the request `id` ended. Prefers the monotonic clock (`#endedAt`).
+   * Otherwise counts from `at`, the stored end time. It counts only up to `earliest`, which ignores a recent
    * forward jump of the system clock.
    */
   millisSinceEnd(id: string, at: number): number {
@@ -254,9 +253,9 @@ export class DurableRequests {
   }
 
   /**
-   * Takes a lock that makes identical API calls run one after the other. A call takes the lock before it
-   * looks for an existing request with {@link repeated}, and holds it until its own request is open. Two
-   * identical calls therefore cannot both create a request. If `signal` is aborted, rejects with its reason.
+   * Takes a lock that makes identical API calls run one after the other. Otherwise two of them could both
+   * create a request. Take the lock before {@link repeated}, and hold it until the request is open. If
+   * `signal` is aborted, rejects with its reason.
    */
   async turnOf(
     owner: string | undefined,
@@ -408,9 +407,9 @@ export class DurableRequests {
   }
 
   /**
-   * Notifies the listeners of the result, and only then deletes the journal's entry for the open request. If
-   * the daemon crashes in between, that entry still exists at the next start. It shows that the listeners may
-   * have missed the result, so they are notified again.
+   * Notifies the listeners of the result, and only then deletes the journal's entry for the open request.
+   * After a crash in between, the entry is still there, so the listeners are notified again at the next
+   * start.
    */
   #notifyAndClose(open: CatalogueEntry, ended: DurableRequest | undefined): void {
     if (ended !== undefined) for (const listener of this.#listeners) listener(ended);

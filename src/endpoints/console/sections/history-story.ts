@@ -38,8 +38,8 @@ export interface HistoryRow
   /** The type of the message that the title describes. */
   readonly kind: string | undefined;
   /**
-   * True if the page must not convert escapes to letters, because a message itself contains `\u{`. See
-   * `../escapes.ts`.
+   * True if a message literally contains `\u{`. The page must then show escapes as they are, and not turn
+   * them into letters (see `../escapes.ts`).
    */
   readonly isSpelt: boolean;
   readonly people: NonNullable<StoredHistoryEntry['people']>;
@@ -85,8 +85,8 @@ export function keyNameOf(
 }
 
 /**
- * Returns the parts of a request. Each message is one part, except that a message that wraps several contract
- * calls gives one part for each call.
+ * Splits a request into parts: one for each message. A message with several contract calls has one part for
+ * each call.
  */
 export const partsOf = ({ messages = [] }: StoredHistoryEntry): Pick<RecordedMessage, 'kind' | 'facts'>[] =>
   messages.flatMap(
