@@ -32,9 +32,8 @@ const membersOf = memoized(({ groups }: ApprovalPolicy, ...of: string[]) => [
  * Returns the number of different consoles at which a rule needs approvals. The default is two, or
  * `approvals` if that is less.
  *
- * If one console were enough, a single compromised party could trick the approvers. The party could submit a
- * harmful request, and show a harmless one at its console. The approvers' passkeys would then sign the
- * harmful request.
+ * If one console were enough, a single compromised party could trick the approvers. Its console could show a
+ * harmless request, while the approvers' passkeys sign a harmful one.
  */
 export const consolesOf = ({ approvals, consoles }: Pick<Rule, 'approvals' | 'consoles'>): number =>
   consoles ?? Math.min(2, approvals);
@@ -337,7 +336,10 @@ function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): 
   }
 }
 
-/** The operations that can give a key a new name. Only tests of these operations may have `request.name`. */
+/**
+ * The operations that can give a key a new name. A test (sample request) in the policy may have
+ * `request.name` only for these operations.
+ */
 const RENAMING_OPERATIONS = OPERATION_NAMES.filter((name) => OPERATION_ROWS[name].keyName === 'set');
 
 function* testProblems({ people, consoles, tests }: ApprovalPolicy): Generator<ConfigProblem> {
@@ -367,9 +369,9 @@ export function* checksumProblems({ lists, tokens, rules, tests }: ApprovalPolic
     new Set(rules.flatMap((rule) => fields.flatMap((name) => textsOf(rule, name))));
   const [named, namedForAddresses] = [namedBy(LIST_CONDITIONS), namedBy(ADDRESSES)];
   for (const [list, items] of lists) {
-    // A list that rules use, but never in an address field, holds other values, such as user names or JWT
-    // subjects. Such a value can look like a Base58 address by chance. So in that list, check only the items
-    // that are clearly addresses: those that start with `0x` or `bc1`.
+    // If rules use a list only in non-address fields, it holds values such as user names or JWT subjects.
+    // Such a value can look like a Base58 address by chance. So in that list, check only the items that start
+    // with `0x` or `bc1`.
     const holdsOtherValues = named.has(`@${list}`) && !namedForAddresses.has(`@${list}`);
     for (const [index, item] of items.entries())
       if (!(holdsOtherValues && !/^(0x|bc1)/i.test(item)) && hasWrongChecksum(item))

@@ -47,16 +47,16 @@ export const dailySum = (fact: TotalName, description: string) =>
       const { [fact]: sum, counted } = totals();
       if (sum === undefined) yield `the ${fact} is not known`;
       else {
-        // `spent` includes earlier transactions that this request replaces. `counted` is the portion of `sum`
-        // that was already counted for them. Subtract it, so that it does not count twice.
+        // This request may replace earlier transactions, which `spent` already includes. Subtract that
+        // overlap (`counted`), so that it does not count twice.
         const total = sum - counted[fact] + unitsOf(spent(rule.name, fact));
         if (total > unitsOf(limit))
           yield `the ${fact} ${decimal(sum, MAX_DECIMALS)} would make ${decimal(total, MAX_DECIMALS)} in 24 hours, above ${limit}`;
       }
     },
-    // `covers` says whether the rule `wide` allows everything that another rule allows. This is never true if
-    // `wide` has a daily limit. Each rule counts its own spending, so the other rule can still allow requests
-    // after the limit of `wide` is used up.
+    // `covers` says whether one rule allows everything that a second rule allows. `wide` is the first rule's
+    // daily limit. With any such limit the answer is no: the second rule counts its spending separately, and
+    // can still allow requests after that limit is used up.
     covers: (wide) => wide === undefined,
   });
 

@@ -1,7 +1,6 @@
 /**
- * The warnings that a daemon logs when it loads its approval policy. They are about rules that allow less
- * than they did in version 0.3, and about limits that may not be effective. warnings.ts includes them in the
- * full set of warnings.
+ * The warnings that a daemon logs when it loads its approval policy. They point out rules that allow less
+ * than the same rules did in ecdsa-mpc 0.3, and limits that may have no effect.
  */
 import { coinOf, tokenAt } from '../content/ethereum/assets.js';
 import { FACTORY } from '../content/ethereum/deployment.js';
@@ -43,9 +42,9 @@ function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
 }
 
 /**
- * Whether the asset that this contract function moves is known. It is known if the function's entry in the
- * policy's `contracts` names it, or if ecdsa-mpc has built-in support for the function. Also true for a
- * function that only wraps other calls, because such a function needs no asset.
+ * Whether it is known which asset this contract function moves. The asset comes from the function's entry in
+ * the policy's `contracts`, or from built-in support for the function. Also true for a function that only
+ * wraps other calls, and so needs no asset.
  */
 function hasAsset({ name, listed, contract }: ListedContractFunction, context: ApprovalPolicy): boolean {
   const { chain, address } = contract;

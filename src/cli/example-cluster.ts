@@ -1,7 +1,7 @@
 /**
  * The example cluster, with alice, bob, charlie and dave on this machine. The commands `run` and `demo` use
- * it for the demo ceremony, which creates a key, signs with it and discards it. Only these commands create
- * missing certificates through this file, and only for the example cluster.
+ * it for the demo ceremony, which creates a key, signs with it and discards it. This file also creates the
+ * certificates of the example cluster if they are missing.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -48,9 +48,8 @@ const isExampleOfClone = ({ path, parties }: ClusterConfig): boolean =>
  * its certificate, and that error names the missing file.
  */
 export async function certifyExample(cluster: ClusterConfig, signal: AbortSignal): Promise<void> {
-  // Check that all certificates exist, and not only the CA's. A party in another terminal may have written
-  // the CA's certificate, but not yet the others. This party must then wait for the lock, so that it does not
-  // start too early.
+  // Check for all certificates, and not only the CA's. A party in another terminal may be halfway through
+  // writing them. This party must then wait for the lock.
   const files = [cluster.caCertPath, ...cluster.parties.map(({ certPath }) => certPath)];
   if (!isExampleOfClone(cluster) || files.every(exists)) return;
   const certs = [join(ROOT, 'dist', 'cli', 'main.js'), 'certs', '--if-none'];

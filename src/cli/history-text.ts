@@ -1,9 +1,8 @@
 /**
  * Formats finished requests as human-readable lines.
  *
- * This file breaks long lines itself, and begins each continuation with `>`. Otherwise the terminal would
- * break them. A requester or a peer could then pad a text so that its end lands on a new line and looks like
- * real output.
+ * This file wraps long lines itself, and begins each continuation with `>`. If the terminal wrapped them, a
+ * requester or a peer could fake a line of output, by padding a text until its end lands on a new line.
  */
 
 import { countOf } from '../content/message-type.js';
@@ -48,8 +47,8 @@ const pays = (
   payeesOf(facts).some((each) => each.toLowerCase() === payee) || calls.some((call) => pays(call, payee));
 
 /**
- * Formats one message of a request, for the list of requests. An Ethereum transaction may only wrap other
- * contract calls, for example a batch of calls. Then those calls are shown instead of the transaction.
+ * Formats one message of a request, for the list of requests. If an Ethereum transaction just wraps other
+ * contract calls, as a batch does, those calls are shown in its place.
  */
 function messageTexts(message: RecordedMessage, payee: string | undefined): string[] {
   const { calls } = message;

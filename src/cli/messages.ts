@@ -64,9 +64,9 @@ export async function messagesOf(
       );
     } catch (error) {
       const { code } = Object((error as Error).cause) as NodeJS.ErrnoException;
-      // `EFBIG` means that the input is too large. `tooLong` builds an error about the daemon's size limit.
-      // That error would mislead if the file also exceeds `MAX_MESSAGE_BYTES`, the higher limit for signing
-      // without a daemon. So keep the original error for such a file.
+      // `EFBIG` means that the input is too large. `tooLong` reports the daemon's size limit, and suggests
+      // signing without a daemon. That would not help if the file also exceeds `MAX_MESSAGE_BYTES`, so such a
+      // file keeps the original error.
       const fitsWithoutDaemon = (): boolean => isStandardInput(file) || sizeOf(file) <= MAX_MESSAGE_BYTES;
       throw code === 'EFBIG' && maxBytes === remainingBytes && fitsWithoutDaemon() ? tooLong() : error;
     }

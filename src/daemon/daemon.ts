@@ -162,9 +162,8 @@ export class Daemon implements Disposable {
     };
     this.reviews.opened();
     try {
-      // `Object.assign` uses less memory here than `{ ...caller, ends }`. V8 creates a separate hidden class
-      // for each object that is built with a leading spread, so every waiting request would keep its own
-      // class in memory.
+      // Do not write `{ ...caller, ends }`. V8 would create a separate hidden class for each such object, so
+      // every waiting request would need more memory.
       return this.initiator.open(request, Object.assign({}, caller, { ends }));
     } catch (error) {
       this.#ended(request.content, false);
@@ -231,15 +230,15 @@ export class Daemon implements Disposable {
 
   /** Called when a connection to `peer` has been established. */
   linkUp(peer: PartyName): void {
-    // An error here shuts the daemon down. Otherwise the daemon could stay connected to a peer without having
-    // sent it the statements, which include the freezes. That peer might then sign with a frozen key.
+    // An error here shuts the daemon down. Otherwise the peer could stay connected without having received
+    // this party's freezes, and might sign with a frozen key.
     void this.#runOrShutDown(() => {
       const { self, disks, post } = this.#options.context;
       if (disks.isStalled(self)) post(peer, 'disk', { stalled: true });
       this.clocks.report(peer);
-      // Send the statements before `exchange` announces this party's approval policy. The announcement may
-      // lead the peer to apply a policy change that removes an approver. After that, the peer could not
-      // verify a freeze that this approver has issued.
+      // Send the statements before `exchange` announces this party's approval policy. Otherwise the peer
+      // might first apply a policy change that removes an approver, and could then not verify that approver's
+      // freeze.
       this.#options.context.statements.linkUp(peer);
       this.exchange.linkUp(peer);
       this.recovery.linkUp(peer);
@@ -327,9 +326,11 @@ export class Daemon implements Disposable {
   }
 
   #ended(content: OperationRequest, isDone: boolean): void {
-    // A *confirmation* is the proof that all holders have stored their new shares. If this party lacks the
-    // confirmation for the key, ask the peers for it. Do so after an `exclusive` operation, which may have
-    // made new shares. Also do so after a failure, which the missing confirmation may have caused.
+    // A *confirmation* proves that all holders have stored their new shares. If this party lacks it for the
+    // key, ask the peers for it in two cases:
+    //
+    // - After an `exclusive` operation, such as a refresh, which may have made new shares.
+    // - After a failure, because the missing confirmation may be the cause.
     const { exclusive, facts } = operationOf(content.operation);
     if (exclusive || !isDone) this.confirmations.ended(facts(content).key);
     this.#refiller.refillIfDue();
@@ -369,8 +370,8 @@ export class Daemon implements Disposable {
     'terms-held': (from, body) => this.recovery.reportsReceived(from, body),
     remembered: (from, body) => this.recovery.spendTotalsReceived(from, body),
     begin: async (from, body) => {
-      // This party may still be computing its parts of the presignatures that the message names, so wait for
-      // them.
+      // The message names presignatures. This party may still be computing its parts of them, so wait until
+      // it has finished.
       if (!this.#options.context.pool.holds(from, body.presignatures))
         await this.#refiller.waitUntilHeld(from, body.presignatures);
       await this.#takePart(from, body);
@@ -430,9 +431,8 @@ export class Daemon implements Disposable {
   }
 
   /**
-   * Shuts the daemon down if the error comes from a failed `import()`. Modules are also loaded after startup,
-   * because a new key may need decoders for further message types. Node.js never retries a failed import, so
-   * only a restart makes such a module available.
+   * Shuts the daemon down if the error comes from a failed `import()`. That can happen long after startup,
+   * when a new key needs another decoder. Node.js never retries a failed import, so only a restart helps.
    */
   #endIfModuleFailed({ code, message, cause }: MpcError): void {
     if (code === 'BUG' && (isTransient(cause) || /MODULE_NOT_FOUND$/.test(Object(cause).code)))
@@ -444,8 +444,8 @@ export class Daemon implements Disposable {
   }
 
   /**
-   * Runs work that a peer has triggered. Nothing that a peer does makes a handler throw. So an error means a
-   * problem at this party, and shuts the daemon down.
+   * Runs work that a peer has triggered, and shuts the daemon down if it throws. Bad input from a peer never
+   * makes a handler throw, so an error means a problem at this party.
    */
   async #runOrShutDown(act: () => void | Promise<void>): Promise<void> {
     try {

@@ -122,8 +122,8 @@ export function giveApproval(
   { context: { self, policyApprovals, statements }, daemon }: ApprovalCommandParts,
   { id, approval }: CommandParams<'give-approval'>,
 ): CommandResult<'give-approval'> {
-  // Do not look up the request for a rejection. An approver may reject a request that this party has not
-  // decoded yet, or one that this party has already replaced with a request to another quorum.
+  // A rejection skips the lookup, which could throw. An approver may reject a request even if this party has
+  // not decoded it yet, or has replaced it with a request to another quorum.
   const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, self, id);
   const { policy } = policyApprovals.file;
   // The approval of a suspended approver can never count, so it is verified but not stored. The command still

@@ -61,8 +61,8 @@ export async function askDurable<N extends OperationName>(
   await context.synced().catch(rethrowAsUndecided(id));
   if (asking.detach) events.close();
 
-  // In the first call, `timeout` is the time limit of the request. In a repeated call, `timeout` only limits
-  // how long that call waits, and the request continues afterwards.
+  // For a new call, `timeout` is the time limit of the request itself. For a repeated call, it only limits
+  // the wait for the result, and the request continues afterwards.
   const millis = 'id' in found ? asking.timeout : undefined;
   let outcome: Promise<OperationResult<N>> | undefined;
   return {

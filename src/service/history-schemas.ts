@@ -5,8 +5,8 @@ import { entrySchema } from '../storage/history/entry.js';
 import { filterSchema } from '../storage/history/filter.js';
 
 /**
- * The earlier requests that an approver has rejected, and that resemble the described request: they have the
- * same key, and at least one message in common with it.
+ * The rejections by approvers of similar earlier requests. A request is similar if it has the same key, and
+ * at least one of the same messages.
  */
 export const earlierRejections = z.array(earlierRejectionSchema).optional();
 

@@ -7,9 +7,11 @@ import { MpcError } from '../core/errors.js';
 export const oldBatchTitle = (summary: string): string => summary.split('. Keys: ')[0]!;
 
 /**
- * Matches the part of an old refusal that lists each approval rule with its reasons, in the form `RULE:
- * REASONS; …`. It matches only if the list may reveal a rule for other keys. That is so if a reason says that
- * the rule is for another key or another operation, or if the list was truncated.
+ * An old refusal lists each approval rule with its reasons, as `RULE: REASONS; …`. This pattern matches that
+ * list if it may reveal a rule for other keys:
+ *
+ * - A reason says that the rule is for another key or another operation.
+ * - Or the list was truncated.
  */
 const OLD_RULES =
   /(?<=does not take part: |the request any more: )(?!denied by the approval policy: |closest rule ).*?: .*(?:\bthe key (?:\S+ )?is not |\bthe rule is for [a-z]+(?:;|$)|\.\.\.$).*/;

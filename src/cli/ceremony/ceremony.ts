@@ -184,12 +184,11 @@ class Ceremony {
   }
 
   #context(name: string): RunContext {
-    // Drop `settled` events. They report which sharing of the key the parties have agreed to use. In the
-    // ceremony there is no choice: all parties create and refresh the key together, so they hold the same
-    // sharing.
+    // Drop `settled` events, which report the sharing that the parties have agreed to use. In the ceremony
+    // all parties hold the same sharing, so these events say nothing new.
     const emit = (event: PartyEvent): void => {
-      // With `backedUp` set, the output has a line about backups that the refresh has made obsolete. Omit
-      // that line, because the last step of the ceremony creates a new backup anyway.
+      // Clear `backedUp`. Otherwise the output would say that the refresh has made the backup obsolete,
+      // although the ceremony's last step creates a new one.
       if (event.event === 'refreshed') this.input.emit({ ...event, backedUp: undefined });
       else if (event.event !== 'settled') this.input.emit(event);
     };

@@ -32,8 +32,9 @@ interface LoggedMessages {
 }
 
 /**
- * Returns one table key for each message, made of the key id and the message hash. So a rejected message is
- * recognised even if it comes back with another message type or derivation path.
+ * Returns the table's lookup key for each message. It consists only of the signing key's id and the message
+ * hash. So a rejected message is recognised even if it comes back with another message type or derivation
+ * path.
  */
 const tableKeys = ({ key, items = [] }: LoggedMessages): string[] =>
   items.map((item) => `${key} ${item.split(' ')[1]}`);
@@ -72,8 +73,8 @@ export class EarlierRejections {
   }
 
   /**
-   * Returns the latest rejections of any of `messages`, newest first, or undefined if there are none. `id`
-   * identifies the request that contains `messages`. Only rejections of other requests are returned.
+   * Returns the latest rejections of any of `messages`, newest first, or undefined if there are none.
+   * Rejections of the request `id` itself are left out.
    */
   of(id: string, messages: LoggedMessages): EarlierRejection[] | undefined {
     if (this.#keys.size === 0) return undefined;

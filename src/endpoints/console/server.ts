@@ -49,9 +49,8 @@ const MAX_BODY_BYTES = 16 * 1024;
  */
 const MAX_PROPOSAL_BYTES = 1024 * 1024;
 /**
- * The maximum number of unauthenticated connections. A connection counts as authenticated only while the
- * server is handling a call with a valid session on it. At the limit, a new connection closes an older one:
- * see `network/unauthenticated.ts`.
+ * The maximum number of unauthenticated connections. At the limit, a new connection closes an older one. A
+ * connection counts as authenticated only during a call that has a valid session.
  */
 const MAX_UNAUTHENTICATED = 256;
 const UNAUTHENTICATED_MILLIS = 30_000;
@@ -159,7 +158,8 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
     answer(call, followInvitation(service, sessions, await inputIn(call))),
   );
   app.get('/sign-in', (call) => {
-    // If the approval policy gives another origin for this party's console, tell the page in `elsewhere`.
+    // The approval policy may list this party's console at a different origin. The response then has that
+    // origin in `elsewhere`.
     const named = service.context.policyApprovals.file.policy?.consoles.get(service.context.self);
     return answer(call, { signIn: signIn !== undefined, elsewhere: named === origin ? undefined : named });
   });

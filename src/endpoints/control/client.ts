@@ -22,7 +22,7 @@ export interface ControlClientOptions {
   /** Receives the progress events. */
   readonly emit?: EventSink | undefined;
   /**
-   * Aborting this signal closes the connection, which shows the daemon that the client has stopped waiting.
+   * Aborting this signal closes the connection. The daemon then knows that the client has stopped waiting.
    */
   readonly signal?: AbortSignal | undefined;
 }

@@ -58,9 +58,8 @@ export const BEFORE_GATE_RECORD = 'before this party signs its gate record';
 /**
  * Collects the gate records of all participants, and applies the request.
  *
- * The initiator passes its gate last. Until then, it can still honour a rejection or a cancellation of the
- * request, by not signing its gate record. Without that record the set is incomplete, so no party can apply
- * the request.
+ * The initiator passes its gate last, so that a rejection or a cancellation can stop the request until that
+ * moment. No party can apply the request without the initiator's gate record.
  */
 export async function commitByMajority(
   { session, name, gate, majority }: KeyContext & PolicyInputs,

@@ -1,6 +1,6 @@
 /**
- * Fits what a party decoded from the messages of a request into one audit record. The record has two lists,
- * each with one entry for each message:
+ * Fits the decoded data of a request's messages into one audit record. The record has two lists, with one
+ * entry per message:
  *
  * - `facts`: the decoded fields, such as recipient and amount.
  * - `readings`: everything else that approval rules evaluate, such as risk flags and inner calls. An inner
@@ -88,13 +88,12 @@ class ByteBudget {
 type FullAndKeptFacts = readonly [whole: MessageFacts, kept: MessageFacts];
 
 /**
- * Returns as much of the decoded data as fits into a record. `all` has the data for the field `facts`, and
- * `read` has the data for the field `readings`. A value is either recorded in full or omitted. Space is
- * assigned in this order:
+ * Returns as much of the decoded data as fits into a record. `all` becomes the field `facts`, and `read`
+ * becomes the field `readings`. A value is either recorded in full or omitted. Space is assigned in this
+ * order:
  *
  * - risk flags
- * - for Bitcoin transactions (PSBTs): the amounts, and the derivation paths of the keys that receive the
- *   transaction's change
+ * - for Bitcoin transactions (PSBTs): the amounts, and the derivation paths of the change outputs
  * - the decoded fields of the messages
  * - the inner calls of the messages
  * - the rest of `readings`
@@ -170,9 +169,9 @@ function keepFacts(message: MessageFacts, budget: ByteBudget): MessageFacts {
 }
 
 /**
- * Copies as many inner calls into `kept` as fit. Stops at the first call that does not fit completely,
- * because skipping a call would shift the positions of the later ones. Only the last copied call may lack
- * decoded fields. Arguments are left to {@link keepArguments}.
+ * Copies inner calls into `kept` until one does not fit completely. That last call may be copied in part.
+ * Later calls are left out, because a gap would shift their positions. Arguments are left to
+ * {@link keepArguments}.
  */
 function keepCalls(
   { shared, calls }: RecordedDecoding,

@@ -82,9 +82,8 @@ export class HistoryLineBuilder {
   readonly #nameOf: KeyNames;
   readonly #open = new Map<string, EntryDraft>();
   /**
-   * An approver's rejection can arrive after its request has ended. This map says for each ended request
-   * whether such a rejection must produce a new line. The value is false if the request may have been signed,
-   * or if an approver has already rejected it.
+   * For each ended request: whether an approver's rejection that arrives late must produce a new history
+   * line. False if the request may have been signed, or if an approver has already rejected it.
    */
   readonly #mayBeRejected = new RecentMap<boolean>(REMEMBERED / 2);
   /**
@@ -160,9 +159,8 @@ export class HistoryLineBuilder {
   }
 
   /**
-   * Adds two details to the draft of a request that lifts a freeze: the id of the freeze, and the approver
-   * who froze the key. They come from the `unfreeze` record, because the `requested` record identifies the
-   * freeze only by a hash.
+   * Finds the open request that lifts a freeze, and adds the freeze's id and the approver who froze the key.
+   * Only the `unfreeze` record has these details. The `requested` record has just a hash.
    */
   #addLiftedFreeze({ request, person, freeze }: RecordOf<'unfreeze'>): void {
     const draft = request === undefined ? undefined : this.#open.get(request);

@@ -209,8 +209,8 @@ export function parseTransactionParams(
     );
   if (type === 4 && given.authorizationList === undefined)
     throw invalidParams('a transaction of type 4 needs an authorizationList', 'give the list, or use type 2');
-  // Each entry is an EIP-7702 delegation. Chain id 0 means "valid on all chains", and passes this check. Such
-  // a delegation is examined later, when the transaction is decoded for approval.
+  // Each entry is an EIP-7702 delegation. Chain id 0 means "valid on all chains". It passes here, and is
+  // examined later, when the transaction is decoded for approval.
   for (const { chainId } of given.authorizationList ?? [])
     checkChain('a delegation', chainId || undefined, chain);
   return { from, order: { ...given, type, accessList: given.accessList ?? (type === 1 ? [] : undefined) } };
