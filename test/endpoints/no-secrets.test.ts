@@ -67,7 +67,7 @@ function* pathsToSecrets(files: readonly string[]): Generator<string> {
     // Allowed exceptions: the webhook endpoint needs a client's secret to sign posts, and the notification
     // endpoint needs its secret URL.
     if (path.endsWith(': Webhook.secret')) continue;
-    if (/: Receiver\.url$|notifications\/receiver\.ts: Secret$/.test(path)) continue;
+    if (/: ChatWebhook\.url$|notifications\/receiver\.ts: Secret$/.test(path)) continue;
     // Allowed exception: a private key to import arrives through the control socket.
     if (/(operationOf\(\)|\.caller)\.privateKey$/.test(path)) continue;
     if (path.endsWith('.readOwn') && checker.typeToString(type) === HARMLESS) continue;
