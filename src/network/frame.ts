@@ -1,11 +1,12 @@
 /**
  * The frames, which are the units of data that two parties send each other over a TLS connection:
  *
- *     length (4 bytes, of what follows) ‖ kind (1 byte) ‖ body
+ *     length (4 bytes, of what follows) ‖ kind (1 byte) ‖ sequence number (6 bytes) ‖ body
  *
- * Sequence numbers have 6 bytes. All integers are big-endian. The decoder checks the kind and the length
- * together before it waits for the body. A peer therefore cannot make it buffer more than the maximum size
- * for that kind of frame.
+ * Only some kinds have a sequence number or a body (see `LAYOUTS`). All integers are big-endian.
+ *
+ * The decoder checks the kind and the length before it waits for the body. So a peer cannot make it buffer
+ * more than the maximum size for that kind of frame.
  */
 import { invariant } from '../core/errors.js';
 import { MAX_FRAME_BYTES, MAX_HELLO_BYTES, MAX_MESSAGE_BYTES } from './limits.js';

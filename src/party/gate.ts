@@ -19,8 +19,8 @@ export interface SigningDetails {
   readonly receivers: readonly PartyName[];
   readonly digests: readonly Uint8Array[];
   /**
-   * The ids of the presignatures. Each is the id (`sid`) of the session that created the presignature.
-   * Schnorr signatures have no presignatures, so for them these are the ids of their nonces.
+   * For each presignature, the id (`sid`) of the session that created it. Schnorr signatures have no
+   * presignatures, and list the ids of their nonces here.
    */
   readonly presignatures: readonly Uint8Array[];
 }

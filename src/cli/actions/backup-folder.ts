@@ -35,11 +35,11 @@ import { isFolder, readBackup } from './backup-files.js';
 const MAX_FILES = 100_000;
 
 /**
- * The maximum number of backups to use for one key. The newest ones are chosen. Backups of the sharing that
- * the manifest names do not count towards this limit.
+ * For each key, at most this many backups are used besides those of the manifest's sharing. The newest are
+ * chosen.
  *
- * Up to 200 refreshes in a row may fail, and each can leave a newer backup. With a lower limit, those backups
- * could push out the backup of the current share.
+ * The limit must exceed `MAX_INTERRUPTED_REFRESHES` (200). Each interrupted refresh can leave a newer backup,
+ * and those backups must not push out the backup of the current share.
  */
 const MAX_EXTRA_BACKUPS = 256;
 
@@ -91,19 +91,19 @@ export interface BackupFolder {
   /** Files that may be needed for a recovery, but cannot be used. */
   readonly damaged: readonly FileProblem[];
   /**
-   * Files that are not needed, but are reported because the user may not expect them:
+   * Files that are not used, but are reported because the user may not expect them:
    *
-   * - damaged backups that are superseded
-   * - manifests that are not authoritative
-   * - manifests of keys that the party no longer holds
+   * - unusable files whose name shows another party, or an epoch before that of the confirmed manifest
+   * - manifests that other files contradict, unless they are in `damaged`
+   * - the authoritative manifests of keys that the party no longer holds
    * - one file of each other party that has files in the folder
    */
   readonly skipped: readonly FileProblem[];
   /** The other parties that have backups here. */
   readonly others: readonly PartyName[];
   /**
-   * The number of files that were ignored: superseded backups, backups of other parties, and files that are
-   * not backups.
+   * The number of files that are not used, such as superseded backups, manifests that are not authoritative,
+   * files of other parties and unrelated files.
    */
   readonly ignored: number;
 }
@@ -212,9 +212,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     for (const manifest of all) {
       const { file, sharing } = manifest;
       const hasBackup = allBackups.get(keyId)?.some(({ backup }) => isSameSharing(backup.subject, sharing));
-      // If the backup for the authoritative manifest is missing, list the manifest in `damaged`. If no
-      // manifest is authoritative, do so for every manifest, because any of them may name the current
-      // sharing. No backup is expected if a resharing has removed the party (`hasLeft`).
+      // The authoritative manifest needs its backup. If no manifest is authoritative, each one does, because
+      // any of them may be current. No backup is needed if a resharing has removed the party (`hasLeft`).
       if (!hasLeft(manifest) && !hasBackup && (authoritative ?? manifest) === manifest)
         damaged.push({ file, keyId, reason: `its backup of epoch ${sharing.epoch} is missing or damaged` });
       else if (
@@ -261,9 +260,8 @@ export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefi
 }
 
 /**
- * A sort key that puts the sharings of version 0.1.0 last. Only they have no `history`, the record of how a
- * sharing was created. They are older than any sharing that has a `history`. They are also easier to forge,
- * because their id (`shid`) cannot be verified.
+ * A sort key that puts backups from version 0.1.0 last. Only their sharings have no `history`. These sharings
+ * are the oldest, and are easier to forge because their id (`shid`) cannot be verified.
  */
 const hasHistory = ({ backup }: BackupFile): number => Number(backup.subject.history !== undefined);
 

@@ -42,8 +42,8 @@ export const safeInnerCall = (call: EthereumCall, operation: bigint, safe: strin
 const HEAD = 1 + 20 + 32 + 32;
 
 /**
- * Splits the argument of `multiSend` into the calls that `account` makes. Stops one call after the limit
- * {@link MAX_CALLS}, so that `nested.ts` can see the excess and reject the message.
+ * Splits the argument of `multiSend` into the calls that `account` makes. Returns at most
+ * {@link MAX_CALLS} + 1 calls. One call too many is enough for `nested.ts` to reject the message.
  */
 export function multiSendCalls(
   packed: Uint8Array,

@@ -110,12 +110,10 @@ export function isShortest(content: Uint8Array): boolean {
 /**
  * Returns the names of the bits that are set in a BIT STRING.
  *
- * DER forbids trailing zero bits, but some CAs write them. They are accepted in two cases (`isWhole`):
+ * DER requires the last bit of the string to be 1. Some CAs end it with zeros, so that is accepted too
+ * (`isWhole`) if the string has 8, 9 or 16 bits. Nine is the number of flags in the extension "key usage".
  *
- * - The string fills whole bytes.
- * - The string has nine bits, one for each flag of the extension "key usage".
- *
- * The padding bits after the end of the string must be zero, because some verifiers read them too.
+ * The unused bits of the last byte must be zero, because some verifiers read them as flags.
  */
 export function flagsIn(der: Uint8Array, names: readonly string[], what: string): readonly string[] {
   const [unused, ...bytes] = elementOf(der, what, TAGS.bits).content;

@@ -2,7 +2,7 @@
  * A read-write lock for each key. Operations such as signing take the *shared* lock, and can run at the same
  * time. A refresh takes the *exclusive* lock, because it erases data that other operations use.
  *
- * Each holder has its own lock, so a deadlock is possible: a refresh could have alice's lock and wait for
+ * Each party has its own lock, so a deadlock is possible: a refresh could have alice's lock and wait for
  * bob's, while a signing operation has bob's lock and waits for alice's. To prevent this, the refresh goes in
  * three steps:
  *

@@ -50,8 +50,8 @@ export interface ReviewableRequest {
   readonly redecode: (request: ValidRequest) => void;
   readonly reopen: () => void;
   /**
-   * Ends the request as done, because its change has already taken effect at this party. Either a peer has
-   * relayed the change, or it was applied before a restart.
+   * Ends the request as done. Used for a policy change or an `unfreeze` that is already in effect at this
+   * party, for example because a peer has relayed the result.
    */
   readonly finish: () => void;
   readonly refuse: (decision: Decision) => void;
@@ -106,8 +106,8 @@ export class Reviews implements Disposable {
   }
 
   /**
-   * Queues all affected requests for review, and reviews the first slice immediately. During a pause between
-   * two slices, it only queues them. Otherwise a flood of changes would remove all pauses.
+   * Queues the affected requests for review. Starts at once, unless the review is in a pause between two
+   * slices. Pauses are not cut short, because a flood of changes would then keep the daemon busy.
    */
   reviewAll(isAffected: (request: ReceivedRequest) => boolean = () => true): void {
     for (const role of this.#roles)
@@ -164,9 +164,8 @@ export class Reviews implements Disposable {
       facts: { key },
     } = request;
     if (this.#decoding.has(id)) return;
-    // The key's holders have changed, but another request, such as the resharing, still has the key reserved.
-    // Postpone the review, because a new holder refuses requests until it has finished its part of the
-    // resharing.
+    // The key has new holders, but is still reserved, so the resharing may not be over. Review later: a new
+    // holder refuses requests until it has finished the resharing.
     if (hasOtherHolders(context, request) && locks.takenBy(key, id)) return this.keyChanged(key!);
     const { policy } = policyApprovals.file;
     if (

@@ -75,14 +75,13 @@ export const schnorr: SignatureScheme = {
 };
 
 /**
- * Returns the sharings that this party offers to sign with, newest first. The signing session then uses the
- * newest sharing that all signers offer.
+ * Returns the sharings that this party offers to sign with, newest first. The signing session uses the newest
+ * sharing that all signers offer.
  *
- * Normally the signers first agree on one sharing in an extra session, which can also complete an interrupted
- * refresh (docs/security/protocol.md §9, Settling).
- *
- * That session is skipped if other operations may be using the key (`shared`). A refresh must not be
- * completed then, because that would erase secrets that those operations may need.
+ * - In a daemon, other operations may normally use the key too (`shared`). All usable sharings are offered.
+ * - Otherwise the signers first agree on one sharing in an extra session (docs/security/protocol.md §9,
+ *   Settling). That session can complete an interrupted refresh, which erases the old secrets. So it must not
+ *   run while other operations may need those secrets.
  */
 async function sharingsOffered(context: KeyContext, asked: SigningParameters): Promise<readonly Sharing[]> {
   const { keys, shared } = context;

@@ -43,7 +43,8 @@ export { type Client, clientsSchema, PERMISSIONS, type Permission, SSH_AGENT } f
 export const secretText = ({ secret }: Client): string => Buffer.from(secret).toString('base64url');
 
 /**
- * The default message types of a client that is granted no keys. They equal the default types of a new key.
+ * The default message types of a client that is granted no keys. Such a client creates its own keys, so it
+ * gets the default types of a new key.
  */
 const DEFAULT_KINDS = ['bytes'] as const;
 
@@ -109,8 +110,12 @@ export class Clients implements Disposable {
   }
 
   /**
-   * Adds a client. Throws `USAGE` if the name is taken, a key is not stored at this party, the webhook is
-   * invalid, or the limit on clients or keys would be exceeded.
+   * Adds a client. Throws `USAGE` if:
+   *
+   * - the name is taken, or the webhook is invalid,
+   * - the client is granted no keys and may not create any,
+   * - a granted key is not stored at this party, or
+   * - the limit on clients or keys would be exceeded.
    */
   add({ name, keys, kinds, may, path, webhook, webhookCa }: z.output<typeof newClient>): Client {
     if (this.has(name))

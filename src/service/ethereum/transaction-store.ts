@@ -25,7 +25,7 @@ import type { JournalTable } from '../../storage/journal/journal.js';
 const headSchema = z.strictObject({
   /** The access key id of the client that submitted the transaction. */
   owner: z.string(),
-  /** A hash of the JSON-RPC call. An identical call finds this transaction by it. */
+  /** A hash of the client's JSON-RPC call. Used to find this transaction if the client repeats the call. */
   name: z.string(),
   chain: z.int(),
   /** The account: its address in lower case, its key id, and its derivation path. */
@@ -128,9 +128,7 @@ export const storedSchema = z.strictObject({
   signed: z.string().optional(),
 });
 
-/**
- * The in-memory state of one transaction that a client has submitted. Only `head` is stored in the journal.
- */
+/** The in-memory state of a submitted transaction. Only `id` and `head` survive a restart. */
 export class TrackedTransaction {
   /** The lower nonce that this transaction has to wait for, and the request that holds that nonce, if any. */
   behind: SentTransaction['behind'];
@@ -299,9 +297,9 @@ export class TransactionStore {
   /**
    * Updates a transaction in the journal and in memory.
    *
-   * If the arguments supply the whole entry (`isComplete`), the old entry is not read, because a read can
-   * fail. After such a failure, the id of a new signing request would not be stored. That request would stay
-   * open without a transaction.
+   * Reads the old entry only if the arguments do not replace all of it (`isComplete`). A read can fail, and
+   * the update would then be lost. If the update holds the id of a new signing request, no transaction would
+   * refer to that request.
    */
   change(
     tracked: TrackedTransaction,
@@ -336,9 +334,9 @@ export class TransactionStore {
     if (state === tracked.head.state && Object.keys(fields).length === 0) return;
     const { request } = tracked;
     const head = { ...tracked.head, ...fields, state };
-    // The node refused this transaction, but it has been mined after all. The client has seen only the
-    // refusal, and may pay again. So clear `told` and `ended`: the next call for the same payment then gets
-    // the hash. This is not needed if the client has already retried, because the retry reports the payment.
+    // The node refused this transaction, but the payment was mined after all. The client has seen only the
+    // refusal, and may pay again. Clear `told` and `ended`, so that its next call for this payment gets the
+    // hash. Skip this if the client has already retried: the retry reports the payment.
     if (
       tracked.head.state === 'refused' &&
       !paidBy(tracked.head) &&
@@ -427,8 +425,8 @@ export class TransactionStore {
   }
 
   /**
-   * Keeps the transaction in memory until its entry in the journal has expired. Checks that every
-   * `KEPT_MILLIS`.
+   * Indexes the transaction by request id. If its journal entry can expire, checks the entry every
+   * `KEPT_MILLIS`, and removes the transaction from memory once the entry is gone.
    */
   #track(tracked: TrackedTransaction): void {
     this.#byRequest.set(tracked.request, tracked);
@@ -483,8 +481,9 @@ export const mayPay = (tracked: TrackedTransaction): boolean =>
   isOpen(tracked) || tracked.head.offered === true || tracked.head.spedUp === true;
 
 /**
- * Returns the hash of the mined transaction that made this payment: either the transaction itself, or the
- * same payment with different fees. Returns undefined if neither is mined.
+ * Returns the hash under which this payment is in a block, even if it has `reverted` there. That is the
+ * transaction's own hash, or the hash of the same payment with different fees. Returns undefined if neither
+ * is in a block.
  */
 export const paidBy = ({ state, hash, spedUp, replacedBy }: TransactionHead): string | undefined =>
   state === 'mined' || state === 'reverted' ? hash : spedUp ? replacedBy : undefined;

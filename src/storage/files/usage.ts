@@ -1,4 +1,7 @@
-/** Measures the usage of disks, files and file descriptors. Values that cannot be measured are omitted. */
+/**
+ * Measures the usage of disks, files and file descriptors. A file whose size cannot be read counts as 0
+ * bytes. Other values that cannot be measured are omitted.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';

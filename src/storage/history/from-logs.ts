@@ -34,7 +34,7 @@ interface LogFile {
   readonly first: AuditRecord;
 }
 
-/** Whether a record of a given file comes after the mark. */
+/** Whether a record comes after the mark. Each log file gets its own such test (see `filesAfter`). */
 type IsNew = (record: Pick<AuditRecord, 'n' | 'time'>) => boolean;
 
 const FIRST_RECORD_BYTES = 1024;

@@ -1,7 +1,7 @@
 /**
- * Converts the records of an audit log into lines of the history, which has one line for each ended request.
- * Accepts the records of all versions. A request is "open" from its first record until the record that ends
- * it.
+ * Converts the records of an audit log, of any version, into lines of the history. A request is "open" from
+ * its first record until it ends, and then gets a line. It gets a further line if it ends again, such as
+ * after a retry. The later line replaces the earlier one.
  */
 
 import { unpackCalls } from '../audit/facts.js';
@@ -82,8 +82,8 @@ export class HistoryLineBuilder {
   readonly #nameOf: KeyNames;
   readonly #open = new Map<string, EntryDraft>();
   /**
-   * For each ended request: whether an approver's rejection that arrives late must produce a new history
-   * line. False if the request may have been signed, or if an approver has already rejected it.
+   * For each ended request: whether a late rejection by an approver gets a new history line. False if the
+   * request ended as `done` or `undecided`, or if an approver has already rejected it.
    */
   readonly #mayBeRejected = new RecentMap<boolean>(REMEMBERED / 2);
   /**
@@ -97,7 +97,7 @@ export class HistoryLineBuilder {
    * sometimes lack the key's name.
    */
   readonly #newKeys = new RecentMap<string | undefined>(REMEMBERED_WHOLE);
-  /** Whether the daemon was set to record decoded fields at the current position in the log. */
+  /** Whether `audit.facts` was on at this point in the log. That setting logs the fields of messages. */
   #recordsFacts = false;
 
   constructor(nameOf: KeyNames = () => undefined) {
