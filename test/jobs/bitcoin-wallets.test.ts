@@ -111,7 +111,7 @@ function pays(title: string, walletRequest: object, expected: Expected, listed?:
 }
 
 const plain = { amount: TWO_COINS, isHighRisk: false };
-const riskFlags = { amount: TWO_COINS, isHighRisk: true };
+const highRisk = { amount: TWO_COINS, isHighRisk: true };
 const account = own.derive("m/84'/1'/0'");
 
 const bdk = (form: string, options: object = {}) => ({
@@ -132,10 +132,10 @@ pays(
   bdk(`wpkh([${fingerprintOf(own)}/84h/1h/0h]${extended(account)}/N/*)`, { xpubs: true }),
   { ...plain, root: account },
 );
-pays('BDK: P2PKH', bdk(`pkh(${keyIn(own)})`), riskFlags);
-pays('BDK: data', bdk(wpkh, { data: 'Invoice 17' }), riskFlags);
-pays('BDK: sortedmulti', bdk(`wsh(sortedmulti(${three}))`, { xpubs: true }), riskFlags);
-pays('BDK: multi in P2SH', bdk(`sh(wsh(multi(${three})))`), riskFlags);
+pays('BDK: P2PKH', bdk(`pkh(${keyIn(own)})`), highRisk);
+pays('BDK: data', bdk(wpkh, { data: 'Invoice 17' }), highRisk);
+pays('BDK: sortedmulti', bdk(`wsh(sortedmulti(${three}))`, { xpubs: true }), highRisk);
+pays('BDK: multi in P2SH', bdk(`sh(wsh(multi(${three})))`), highRisk);
 
 pays('BDK: Taproot', bdk(`tr(${keyIn(own)})`, { xpubs: true }), plain);
 pays('BDK: Taproot, two inputs with only witnessUtxo', bdk(`tr(${keyIn(own)})`, { short: true }), plain);
@@ -145,7 +145,7 @@ pays(
   bdk(`tr([${fingerprintOf(own)}/84h/1h/0h]${extended(account)}/N/*)`),
   { ...plain, root: account },
 );
-pays('BDK: Taproot, and data', bdk(`tr(${keyIn(own)})`, { data: 'Invoice 17' }), riskFlags);
+pays('BDK: Taproot, and data', bdk(`tr(${keyIn(own)})`, { data: 'Invoice 17' }), highRisk);
 
 test('BDK: Taproot with a script is refused', { skip }, async () => {
   const walletRequest = bdk(`tr(${keyIn(own)},pk(${keyIn(ann)}))`);
@@ -173,23 +173,26 @@ pays('Electrum: P2WPKH, with extended keys', electrum([extended(own, 'vpub')], {
 pays('Electrum: P2WPKH in P2SH', electrum([extended(own, 'upub')]), plain);
 pays('Electrum: a sub-account', electrum([extended(own.derive('m/700'), 'vpub')]), plain);
 pays('Electrum: an imported account', electrum([extended(account, 'vpub')]), { ...plain, root: account });
-pays('Electrum: P2PKH, and data', electrum([extended(own)], { data: 'Invoice 17' }), riskFlags);
+pays('Electrum: P2PKH, and data', electrum([extended(own)], { data: 'Invoice 17' }), highRisk);
 for (const [version, form] of [
   ['Vpub', 'wsh(KEYS)'],
   ['Upub', 'sh(wsh(KEYS))'],
 ] as const) {
   const keys = [ben, own, ann].map((root) => extended(root, version));
   const listed = form.replace('KEYS', `sortedmulti(2,${keys.map((key) => `${key}/**`)})`);
-  pays(`Electrum: multisig of ${version}`, electrum(keys, { xpubs: true }), riskFlags, listed);
+  pays(`Electrum: multisig of ${version}`, electrum(keys, { xpubs: true }), highRisk, listed);
 }
 
 const sparrow = JSON.parse(readFileSync(join(REPOSITORY, 'test/fixtures/sparrow-psbts.json'), 'utf8')) as {
-  readonly payments: readonly (Written & Expected & { readonly title: string })[];
+  readonly payments: readonly (Written &
+    Omit<Expected, 'isHighRisk'> & { readonly title: string; readonly isGrave: boolean })[];
 };
 for (const payment of sparrow.payments)
   test(`Sparrow: ${payment.title}`, { skip }, async () => {
     // Finalise with @scure/btc-signer, because Sparrow is not available in the tests.
-    const draft = transactionOf(Buffer.from(await signed(payment, payment), 'base64'));
+    const draft = transactionOf(
+      Buffer.from(await signed(payment, { ...payment, isHighRisk: payment.isGrave }), 'base64'),
+    );
     draft.finalize();
     await assertValid(toHex(draft.extract()), payment.previous);
   });

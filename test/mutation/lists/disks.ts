@@ -3,6 +3,18 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'a daemon goes on although a new peer connection has not got its statements',
+    file: 'daemon/daemon',
+    edits: [
+      [
+        'void this.#runOrShutDown(() => { const { self, disks',
+        'void ((act) => { try { act(); } catch {} })(() => { const { self, disks',
+      ],
+    ],
+    test: 'daemon/disk-faults',
+    named: 'cannot read the statements that a new peer connection needs',
+  },
+  {
     name: 'zero bytes before the last write are truncated',
     file: 'storage/audit/log',
     edits: [['return hashes.includes(before)', 'return true']],
