@@ -8,7 +8,7 @@ import { connect, type Socket } from 'node:net';
 import { lacks } from '../input/content.js';
 
 /**
- * `.ci/run` installs these two libraries under /opt, because Debian 12 has a p11-kit that is too old, and has
+ * `.ci/install` puts these two libraries under /opt, because Debian 12 has a p11-kit that is too old, and has
  * the provider only in its backports.
  */
 export const MODULE = process.env.P11_KIT_CLIENT ?? '/opt/p11-kit/lib/pkcs11/p11-kit-client.so';
