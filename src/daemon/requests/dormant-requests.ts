@@ -89,9 +89,9 @@ export class DormantRequests implements Disposable {
   #mayBeUnneeded({ request }: UnfinishedRequest, state: 'done' | 'undecided'): boolean {
     const { operation, quorum, receiver } = request;
     if (!isOperation(operation) || operationOf(operation).choice === undefined) return false;
+    // `receiver` is set if the request lets any quorum sign. `quorum` is then only a proposal.
     return quorum === undefined
       ? state === 'done'
-      // `receiver` is set if the request lets any quorum sign. `quorum` is then only a proposal.
       : receiver !== undefined || !quorum.includes(this.#context.self);
   }
 }
