@@ -12,7 +12,7 @@ const of =
   });
 const [proposal, suspension] = [of('proposals'), of('suspending')];
 
-const WHO = 'only a signed-in approver';
+const WHO = 'only a signed-in, unsuspended approver';
 const FRESH = 'a suspension needs a fresh signature';
 
 export const mutants: readonly Mutant[] = [
