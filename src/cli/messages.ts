@@ -3,9 +3,8 @@
 import { fstatSync } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
 import { MpcError } from '../core/errors.js';
-import { TOO_LARGE_HINT } from '../core/large-files.js';
+import { TOO_LARGE_HINT, tooLargeForDaemon } from '../core/large-files.js';
 import { savedHex } from '../core/saved-text.js';
-import { tooLong } from '../daemon/requests/request-errors.js';
 import { sizeOf } from '../storage/files/blocks.js';
 import { fileError, MAX_MESSAGE_BYTES, readMessage } from '../storage/files/files.js';
 
@@ -64,11 +63,13 @@ export async function messagesOf(
       );
     } catch (error) {
       const { code } = Object((error as Error).cause) as NodeJS.ErrnoException;
-      // `EFBIG` means that the input is too large. `tooLong` reports the daemon's size limit, and suggests
-      // signing without a daemon. That would not help if the file also exceeds `MAX_MESSAGE_BYTES`, so such a
-      // file keeps the original error.
+      // `EFBIG` means that the input is too large. `tooLargeForDaemon` suggests signing without a daemon.
+      // That would not help if the file also exceeds `MAX_MESSAGE_BYTES`, so such a file keeps the original
+      // error.
       const fitsWithoutDaemon = (): boolean => isStandardInput(file) || sizeOf(file) <= MAX_MESSAGE_BYTES;
-      throw code === 'EFBIG' && maxBytes === remainingBytes && fitsWithoutDaemon() ? tooLong() : error;
+      throw code === 'EFBIG' && maxBytes === remainingBytes && fitsWithoutDaemon()
+        ? tooLargeForDaemon()
+        : error;
     }
     remainingBytes -= messages.at(-1)!.length;
   }

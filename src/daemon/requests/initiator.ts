@@ -25,6 +25,7 @@ import type { PasskeyApproval } from '../../approvals/assertion.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
+import { tooLargeForDaemon } from '../../core/large-files.js';
 import { legible } from '../../core/untrusted.js';
 import type { ResourceUsage } from '../../core/usage.js';
 import type { PartyEvent } from '../../party/events.js';
@@ -56,14 +57,7 @@ import { CutOffAttempts } from './cut-off-attempts.js';
 import { callAtTime, expiryOf, tooLateTo } from './open-request.js';
 import { type InitiatorContext, OwnRequest, type RequestCaller, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
-import {
-  afterStorageFailure,
-  cancelled,
-  expired,
-  failureRecord,
-  tooLong,
-  unfinished,
-} from './request-errors.js';
+import { afterStorageFailure, cancelled, expired, failureRecord, unfinished } from './request-errors.js';
 import { effectRecord, recordFacts, recordRequested } from './request-records.js';
 import type { ReviewableRequest } from './reviews.js';
 import { Scheduler, type SchedulerListeners } from './scheduler.js';
@@ -148,7 +142,7 @@ export class Initiator {
     if (this.#stopping) throw this.#stopping;
     const { self, audit, policyApprovals } = this.#context;
     const asked = describeRequest(self, content);
-    if (asked.bytes > MAX_REQUEST_BYTES) throw tooLong();
+    if (asked.bytes > MAX_REQUEST_BYTES) throw tooLargeForDaemon();
     const party = audit.unfinished().has(asked.id) ? { ...this.#context, isOpen: true } : this.#context;
 
     const request = await validateRequest(party, asked, policyApprovals.decides(content.operation));

@@ -4,7 +4,6 @@
  */
 
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { legible } from '../../core/untrusted.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { MAX_REASON } from '../control-messages.js';
@@ -63,11 +62,6 @@ export const afterStorageFailure = (cause: unknown, id: string | undefined): unk
         cause,
       })
     : cause;
-
-export const tooLong = (): MpcError =>
-  new MpcError('USAGE', 'a daemon signs messages of at most 1 MiB, since every approver gets all of them', {
-    hint: `${TOO_LARGE_HINT}; or stop the daemons and run \`sign\` at all parties of the quorum: that signs longer messages`,
-  });
 
 /**
  * Returns the hint for the case that a restarted `initiator` knows less about its own request than `peer`
