@@ -9,6 +9,7 @@
  */
 import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS } from './conditions.js';
+import { hasLimit } from './limits.js';
 import { PartTally, type PartTotals, partsOf, type RequestPart, totalsOf } from './parts.js';
 import type { Rule } from './policy.js';
 import { type ConditionFailure, contentRefusals, isEmpty } from './refusals.js';
@@ -35,10 +36,8 @@ export function conditionContextOf(rule: Rule, setting: EvaluationContext): Cond
   return { ...setting, rule, parts, totals: () => (totals ??= totalsOf(parts, rule, setting)) };
 }
 
-export const hasDailyLimit = ({ perDay, feesPerDay }: Rule): boolean => (perDay ?? feesPerDay) !== undefined;
-
-const hasLimit = (rule: Rule): boolean =>
-  hasDailyLimit(rule) || (rule.amount ?? rule.fee ?? rule.value) !== undefined;
+const hasAnyMaximum = (rule: Rule): boolean =>
+  hasLimit(rule) || (rule.amount ?? rule.fee ?? rule.value) !== undefined;
 
 /**
  * Assigns the parts of one request to rules. The constructor finds the matching rules of each part.
@@ -63,9 +62,9 @@ export class CallAssigner {
     rules: readonly Rule[],
     private readonly setting: EvaluationContext,
   ) {
-    // Prefer rules without limits, so that the limits of other rules are not used up. Rules with a daily
-    // limit come last. Ties are broken by name, because the order of rules in the file must not matter.
-    const rank = (rule: Rule): number => Number(hasLimit(rule)) + Number(hasDailyLimit(rule));
+    // Prefer rules without limits, so that the limits of other rules are not used up. Rules with spend
+    // totals come last. Ties are broken by name, because the order of rules in the file must not matter.
+    const rank = (rule: Rule): number => Number(hasAnyMaximum(rule)) + Number(hasLimit(rule));
     const sorted = rules.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
     this.#parts = partsOf(setting.request.messages, { allow: [] });
     for (const rule of rules) {

@@ -221,6 +221,8 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
     yield { what: `${field}.key names a key, and ${operation} has none`, hint: 'remove the field' };
   if (rule.wildcards !== undefined && rule.names === undefined)
     yield { what: `${field}.wildcards requires names`, hint: 'add the names, such as "*.example.com"' };
+  if (rule.monthZone !== undefined && rule.perMonth === undefined)
+    yield { what: `${field}.monthZone requires perMonth`, hint: 'add the limit, or remove the field' };
   const called =
     rule.allow === undefined ? rule.function?.find((name) => !BASIC_FUNCTIONS.includes(name)) : undefined;
   if (called !== undefined)
@@ -280,6 +282,7 @@ function* assetProblems(rule: Rule, field: string, policy: ApprovalPolicy): Gene
     const sums = [
       'amount',
       'perDay',
+      'perMonth',
       ...(chain === undefined ? (['fee', 'feesPerDay'] as const) : []),
     ] as const;
     const sum = sums.find((name) => rule[name] !== undefined);

@@ -17,6 +17,7 @@ import {
   type ValueComparison,
 } from './comparisons.js';
 import { oneOf, text } from './fields.js';
+import type { Period } from './limits.js';
 import type {
   PartTotals,
   ReplacedTotals,
@@ -47,6 +48,7 @@ export interface RelatedRuleFields extends RuleViewFields {
   readonly approvals?: number;
   readonly kind?: readonly string[] | undefined;
   readonly type?: readonly string[] | undefined;
+  readonly monthZone?: string | undefined;
   readonly days?: number | undefined;
   readonly minutes?: number | undefined;
   readonly names?: readonly string[] | undefined;
@@ -78,9 +80,10 @@ export interface ConditionContext {
   /** The current time. If it is undefined, rules with `hours` do not match. */
   readonly now: Date | undefined;
   /**
-   * Returns the total amount or fee that was signed under a rule in the last 24 hours, as a decimal number.
+   * Returns the total amount or fee that was signed under a rule, as a decimal number. The period is the
+   * last 24 hours, or the current calendar month in the rule's `monthZone`.
    */
-  readonly spent: (rule: string, sum: TotalName) => string;
+  readonly spent: (rule: string, sum: TotalName, period: Period) => string;
   /**
    * For each message of the request, the amounts of the earlier transactions that it replaces. (A transaction
    * replaces those with the same nonce or Bitcoin input.) These amounts already count towards the daily

@@ -43,7 +43,7 @@ import { approverName, hoursSchema, keyName, oneOf, partyName, purpose, text } f
 import { claimedHost, host } from './host-conditions.js';
 import { messageKind } from './kind-condition.js';
 import { days, minutes } from './lifetimes.js';
-import { attachedCoin, dailySum, limitedSum } from './limit-conditions.js';
+import { attachedCoin, limitedSum, monthZone, periodSum } from './limit-conditions.js';
 import { isWildcard } from './name-patterns.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
 import { statuses } from './revocation-conditions.js';
@@ -98,7 +98,7 @@ export type ContentConditions = {
     readonly example: z.ZodType<DecodedFields[K]>;
   };
 } & Record<
-  'kind' | 'path' | 'allow' | 'perDay' | 'feesPerDay' | 'wildcards' | 'minutes',
+  'kind' | 'path' | 'allow' | 'perDay' | 'perMonth' | 'monthZone' | 'feesPerDay' | 'wildcards' | 'minutes',
   RuleCondition<unknown>
 >;
 
@@ -181,9 +181,11 @@ export const CONTENT_CONDITIONS = {
       ),
   },
   amount: limitedSum('amount', 'maximum amount per request, across all its messages'),
-  perDay: dailySum('amount', 'maximum amount under this rule in any 24 hours'),
+  perDay: periodSum('amount', 'day', 'maximum amount under this rule in any 24 hours'),
+  perMonth: periodSum('amount', 'month', 'maximum amount under this rule in each calendar month'),
+  monthZone,
   fee: limitedSum('fee', "maximum fee per request, in the chain's native coin"),
-  feesPerDay: dailySum('fee', 'maximum total fees under this rule in any 24 hours'),
+  feesPerDay: periodSum('fee', 'day', 'maximum total fees under this rule in any 24 hours'),
   value: attachedCoin,
   contract: oneText(
     'contract',

@@ -73,6 +73,8 @@ export const text = z.string().min(1).max(1000);
 export const oneOf = <T extends z.ZodType<string>>(item: T) =>
   z.preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(item).min(1).max(1000));
 
+export const timeZone = textField(isZone, 'is not a time zone', 'write for example "Europe/Zurich" or "UTC"');
+
 export const hoursSchema = z.strictObject({
   days: z
     .array(z.enum(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']))
@@ -81,9 +83,7 @@ export const hoursSchema = z.strictObject({
     .describe('days of the week'),
   from: time.describe('start time (inclusive)'),
   to: time.describe('end time (exclusive), up to `24:00`'),
-  zone: textField(isZone, 'is not a time zone', 'write for example "Europe/Zurich" or "UTC"').describe(
-    'time zone, such as `Europe/Zurich`',
-  ),
+  zone: timeZone.describe('time zone, such as `Europe/Zurich`'),
 });
 
 export type Hours = Readonly<z.output<typeof hoursSchema>>;

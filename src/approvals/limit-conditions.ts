@@ -1,10 +1,11 @@
 /**
- * The conditions of an approval rule that set limits per request or per day. They limit amounts, fees and the
- * *attached coin*, which is the native coin (such as ETH) that is sent along with a contract call.
+ * The conditions of an approval rule that set limits per request, day or month. They limit amounts, fees and
+ * the *attached coin*, which is the native coin (such as ETH) that is sent along with a contract call.
  */
 import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
-import { amount } from './fields.js';
+import { amount, timeZone } from './fields.js';
+import type { Period } from './limits.js';
 import { hasCoin, isForCoin, type SummedField } from './parts.js';
 
 const TITLES: Readonly<Record<SummedField, string>> = {
@@ -38,8 +39,8 @@ export const limitedSum = <K extends TotalName>(fact: K, description: string) =>
   }),
 });
 
-/** Defines a condition that limits the total amount or fee over 24 hours. */
-export const dailySum = (fact: TotalName, description: string) =>
+/** Defines a condition that limits the total amount or fee over a period. */
+export const periodSum = (fact: TotalName, period: Period, description: string) =>
   condition({
     schema: amount.optional().describe(description),
     *refusals(limit, { rule, totals, spent }) {
@@ -49,16 +50,26 @@ export const dailySum = (fact: TotalName, description: string) =>
       else {
         // This request may replace earlier transactions, which `spent` already includes. Subtract that
         // overlap (`counted`), so that it does not count twice.
-        const total = sum - counted[fact] + unitsOf(spent(rule.name, fact));
+        const total = sum - counted[fact] + unitsOf(spent(rule.name, fact, period));
+        const when = period === 'day' ? 'in 24 hours' : `in this month (${rule.monthZone ?? 'UTC'})`;
         if (total > unitsOf(limit))
-          yield `the ${fact} ${decimal(sum, MAX_DECIMALS)} would make ${decimal(total, MAX_DECIMALS)} in 24 hours, above ${limit}`;
+          yield `the ${fact} ${decimal(sum, MAX_DECIMALS)} would make ${decimal(total, MAX_DECIMALS)} ${when}, above ${limit}`;
       }
     },
     // `covers` says whether one rule allows everything that a second rule allows. `wide` is the first rule's
-    // daily limit. With any such limit the answer is no: the second rule counts its spending separately, and
+    // limit. With any such limit the answer is no: the second rule counts its spending separately, and
     // can still allow requests after that limit is used up.
     covers: (wide) => wide === undefined,
   });
+
+/** `monthZone` refuses nothing by itself. It says when the months of `perMonth` begin. */
+export const monthZone = condition({
+  schema: timeZone
+    .optional()
+    .describe('time zone of the months of `perMonth`, such as `Europe/Zurich`. Default: UTC'),
+  refusals: () => [],
+  covers: () => true,
+});
 
 /**
  * The `value` condition, which limits the attached coin. In a rule for a token, `amount` and `perDay` count

@@ -79,6 +79,7 @@ const SUBJECT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
 const LIMIT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
   'amount',
   'perDay',
+  'perMonth',
   'fee',
   'feesPerDay',
   'value',

@@ -4,23 +4,19 @@
  * as soon as enough approvers have approved it.
  *
  * Rules evaluate the *parts* of a request. A part is a message, or one contract call inside a message (an
- * *inner call*). A rule with a daily limit has *spend totals*: the amounts and fees that were signed under it
- * in the last 24 hours.
+ * *inner call*). A rule with a limit per day or month has *spend totals*: the amounts and fees that were signed
+ * under it in that period.
  */
 
 import { decimal, MAX_DECIMALS } from '../content/amount.js';
 import { riskFlagsOf } from '../content/risk-flags.js';
 import type { PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
-import {
-  CallAssigner,
-  conditionContextOf,
-  type EvaluationContext,
-  hasDailyLimit,
-} from './call-assignment.js';
+import { CallAssigner, conditionContextOf, type EvaluationContext } from './call-assignment.js';
 import { approversOf, consolesOf } from './checks.js';
 import type { ConditionContext, ConditionRequest, TotalName } from './condition.js';
 import { guardedNames } from './key-names.js';
+import { hasLimit, limitsOf, type Period } from './limits.js';
 import { PartTally, partsOf, type RequestPart } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import {
@@ -73,8 +69,6 @@ export interface SpendCount {
   /** The total to which the amount is added. The default is `amount`. */
   readonly sum?: TotalName | undefined;
   readonly amount: string;
-  /** The rule's limit for this total in 24 hours. */
-  readonly perDay: string;
   /**
    * `message` and `consumes` are set for a transaction that can be replaced. `message` is the transaction's
    * index in the request. `consumes` is its nonce or its Bitcoin inputs, which a replacement would reuse.
@@ -89,7 +83,7 @@ export interface PolicyEvaluation {
   readonly rule?: string | undefined;
   /** The rule that allows the request. There are several if different rules allow different inner calls. */
   readonly rules: readonly string[];
-  /** The amounts to add to the spend totals. Only rules with a daily limit have any. */
+  /** The amounts to add to the spend totals. Only rules with a limit per day or month have any. */
   readonly counts: readonly SpendCount[];
   readonly verdicts: readonly RuleVerdict[];
   /**
@@ -131,7 +125,9 @@ export function evaluatePolicy(
   { now, spent, suspended, replaced }: EvaluationInputs,
 ): PolicyEvaluation {
   // Cache the spend totals, because each rule looks them up once for every call in the request.
-  const cachedSpent = memoized((_: RuleRequest, rule: string, sum: TotalName) => spent(rule, sum));
+  const cachedSpent = memoized((_: RuleRequest, rule: string, sum: TotalName, period: Period) =>
+    spent(rule, sum, period),
+  );
   const asked: EvaluationCase = {
     policy,
     request,
@@ -151,8 +147,8 @@ export function evaluatePolicy(
       (rule) => met.find((each) => each.rule === rule) ?? { rule, ...evaluateRule(rule, asked) },
     );
   const allowing = met.filter(({ state }) => state === 'allows').map(({ rule }) => rule);
-  // Prefer a rule without a daily limit, so that the limits of other rules are not used up.
-  const chosen = allowing.find((rule) => !hasDailyLimit(rule)) ?? allowing[0];
+  // Prefer a rule without spend totals, so that the limits of other rules are not used up.
+  const chosen = allowing.find((rule) => !hasLimit(rule)) ?? allowing[0];
   if (chosen !== undefined)
     return approvedBy([[chosen, partsOf(request.messages, chosen)]], met, asked, explained);
   const judged = explained();
@@ -199,25 +195,22 @@ function countsOf(
   parts: readonly RequestPart[],
   { request, policy }: EvaluationCase,
 ): SpendCount[] {
-  if (!hasDailyLimit(rule)) return [];
+  const sums = [...new Set(limitsOf(rule).map(({ sum }) => sum))];
+  if (sums.length === 0) return [];
   const tallies = new Map<number | undefined, PartTally>();
   for (const part of parts) {
     const message = request.messages[part.message]!.consumes && part.message;
     if (!tallies.has(message)) tallies.set(message, new PartTally(rule, policy));
     tallies.get(message)!.add(part);
   }
-  return [...tallies].flatMap(([message, { totals }]) => {
-    const count = (sum: TotalName, perDay: string | undefined): SpendCount[] => {
-      if (perDay === undefined) return [];
-      const own = { rule: rule.name, sum, amount: decimal(totals[sum]!, MAX_DECIMALS), perDay };
-      return [
-        message === undefined
-          ? own
-          : Object.assign(own, { message, consumes: request.messages[message]!.consumes }),
-      ];
-    };
-    return [...count('amount', rule.perDay), ...count('fee', rule.feesPerDay)];
-  });
+  return [...tallies].flatMap(([message, { totals }]) =>
+    sums.map((sum): SpendCount => {
+      const own = { rule: rule.name, sum, amount: decimal(totals[sum]!, MAX_DECIMALS) };
+      return message === undefined
+        ? own
+        : Object.assign(own, { message, consumes: request.messages[message]!.consumes });
+    }),
+  );
 }
 
 function approvedBy(

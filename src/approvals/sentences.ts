@@ -136,6 +136,8 @@ const LEADING = {
   to: (texts, context) => `to ${listed(texts, context, 'an address', payerOf(context))}`,
   amount: (limit, context) => `up to ${money(limit, context, 'amount')} at a time`,
   perDay: (limit, context) => `up to ${money(limit, context, 'amount')} in 24 hours`,
+  perMonth: (limit, context) =>
+    `up to ${money(limit, context, 'amount')} in a calendar month (${word(context.rule.monthZone ?? 'UTC')})`,
 } satisfies { readonly [K in ConditionName]?: ConditionWording<K> };
 
 /**
@@ -204,7 +206,11 @@ const CLAUSES = {
   audience: is('each audience of the JWT'),
   hours: ({ days, from, to, zone }) => `the time is ${from} to ${to} (${word(zone)}) on ${daysOf(days)}`,
 } satisfies {
-  readonly [K in Exclude<ConditionName, keyof typeof LEADING | keyof typeof WIDENING>]: ConditionWording<K>;
+  // The wording of `perMonth` includes `monthZone`.
+  readonly [K in Exclude<
+    ConditionName,
+    keyof typeof LEADING | keyof typeof WIDENING | 'monthZone'
+  >]: ConditionWording<K>;
 };
 
 /** Returns the wording of each condition in `table` that the rule has. */
@@ -246,15 +252,15 @@ export interface RuleDescription {
 
 export function wordsOfRule(rule: Rule, policy: ApprovalPolicy): RuleDescription {
   const context = { rule, policy };
-  const { operation, asset, key, to, amount, perDay } = rule;
+  const { operation, asset, key, to, amount, perDay, perMonth } = rule;
   const [onlyIf, also] = [wordsIn(CLAUSES, context), wordsIn(WIDENING, context)];
-  const { amount: atATime, perDay: aDay, ...object } = LEADING;
-  const limits = joined(wordsIn({ amount: atATime, perDay: aDay }, context));
+  const { amount: atATime, perDay: aDay, perMonth: aMonth, ...object } = LEADING;
+  const limits = joined(wordsIn({ amount: atATime, perDay: aDay, perMonth: aMonth }, context));
   // Also state what the rule leaves unrestricted, because that matters as much as its conditions.
   const open = [
     operation === 'sign' && key === undefined && 'with any key',
     asset !== undefined && to === undefined && 'to anybody',
-    asset !== undefined && (amount ?? perDay) === undefined && 'without a limit',
+    asset !== undefined && (amount ?? perDay ?? perMonth) === undefined && 'without a limit',
   ].filter((words) => words !== false);
   const isAnything = operation === 'sign' && onlyIf.length === 0 && (asset ?? to) === undefined;
   const subject = [

@@ -19,6 +19,7 @@ import { checkedJson } from '../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../storage/files/files.js';
 import type { SecretFolder } from '../storage/files/folder.js';
 import type { TotalName } from './condition.js';
+import { limitsOf } from './limits.js';
 import type { ReplacedTotals } from './parts.js';
 import type { ApprovalPolicy } from './policy.js';
 import {
@@ -265,11 +266,12 @@ export class Spending {
    */
   allows(policy: ApprovalPolicy, counts: readonly RequestSpendCount[], now: Date): boolean {
     const excess = this.#excessOf(policy, counts, now);
-    return counts.every(({ rule, sum = 'amount', perDay }) => {
+    return counts.every(({ rule, sum = 'amount' }) => {
       const total =
         unitsOf(this.spentOrReserved(policy, rule, now, sum)) +
         unitsFor(excess, accountOf(policy, rule, sum));
-      return total <= unitsOf(perDay);
+      const limits = limitsOf(policy.rules.find(({ name }) => name === rule) ?? {});
+      return limits.every((each) => each.sum !== sum || total <= unitsOf(each.limit));
     });
   }
 

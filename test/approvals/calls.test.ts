@@ -146,9 +146,9 @@ test('the calls in a message may match different rules, and each call must match
   const { decision, rules, counts } = judgeBy(policy, [batch(...calls)]);
   assert.deepEqual([decision, rules], ['approved', ['rule 0', 'rule 1']]);
   assert.deepEqual(counts, [
-    { rule: 'rule 0', sum: 'amount', amount: '100', perDay: '100' },
-    { rule: 'rule 1', sum: 'amount', amount: '1.5', perDay: '2' },
-    { rule: 'rule 1', sum: 'fee', amount: '0.01', perDay: '1' },
+    { rule: 'rule 0', sum: 'amount', amount: '100' },
+    { rule: 'rule 1', sum: 'amount', amount: '1.5' },
+    { rule: 'rule 1', sum: 'fee', amount: '0.01' },
   ]);
   const stray = judgeBy(policy, [batch(...calls, payment('0', { to: [STRANGER] }))]);
   assert.equal(stray.decision, 'rejected');
@@ -221,7 +221,7 @@ test('counts the fee of a message once, however many calls it has', () => {
 test('a daily fee limit includes the fees that were signed earlier', () => {
   const policy = policyOf([{ ...CALLS, chain: 1, feesPerDay: '0.1' }]);
   const after = (fee: string) => judgeBy(policy, [call()], [], { amount: '99', fee });
-  assert.deepEqual(after('0.09').counts, [{ rule: 'rule 0', sum: 'fee', amount: '0.01', perDay: '0.1' }]);
+  assert.deepEqual(after('0.09').counts, [{ rule: 'rule 0', sum: 'fee', amount: '0.01' }]);
   assert.deepEqual(after('0.091').verdicts[0]!.reasons, [
     'the fee 0.01 would make 0.101 in 24 hours, above 0.1',
   ]);

@@ -145,7 +145,12 @@ const SECTIONS = {
   ),
   wallets: several(withAny({ descriptor: one('wsh(a)', 'wsh(b)') }, { name: title })),
   rules: several(
-    withAny({ name: title }, ruleFields).map((rule) => ({ operation: 'sign', approvals: 3, ...rule })),
+    withAny({ name: title }, ruleFields).map((rule) => ({
+      operation: 'sign',
+      approvals: 3,
+      perMonth: '7',
+      ...rule,
+    })),
   ),
   tests: several(
     withAny(
@@ -198,13 +203,16 @@ const leavesOf = (value: unknown, path: string[] = []): string[][] =>
 
 /**
  * Whether a policy fits the schema. In addition, a rule that needs no approvals must not name approvers or
- * consoles.
+ * consoles, and `monthZone` requires `perMonth`.
  */
 const isFit = (sections: object): boolean =>
   approvalPolicySchema
     .safeParse({ version: 1, previous: null, ...sections })
-    .data?.rules.every(({ approvals, of, consoles }) => approvals > 0 || (of ?? consoles) === undefined) ??
-  false;
+    .data?.rules.every(
+      ({ approvals, of, consoles, perMonth, monthZone }) =>
+        (approvals > 0 || (of ?? consoles) === undefined) &&
+        (perMonth !== undefined || monthZone === undefined),
+    ) ?? false;
 
 const files = fc.record(SECTIONS).filter(isFit);
 

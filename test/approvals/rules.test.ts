@@ -228,7 +228,7 @@ test('a daily limit includes the amounts that were signed earlier', () => {
     'the amount 100 would make 1000.01 in 24 hours, above 1000',
   ]);
   assert.deepEqual(evaluatePolicy(policy, request(), [], circumstances()).counts, [
-    { rule: 'rule 0', sum: 'amount', amount: '100', perDay: '1000' },
+    { rule: 'rule 0', sum: 'amount', amount: '100' },
   ]);
   // If a rule without a daily limit also allows the request, nothing is counted.
   const free = rules(limited, { asset: 'USDC', chain: 1, amount: '100', approvals: 0 });

@@ -51,7 +51,10 @@ test('describes what a rule allows and what it leaves unrestricted', () => {
 
 test('each value of each rule field gives a different description', () => {
   for (const [field, values] of Object.entries(RULE_VALUES)) {
-    const rules = [{}, ...values.map((value) => ({ [field]: value }))].map(ruleOf);
+    const needed = field === 'monthZone' ? { perMonth: '1' } : {};
+    const rules = [{}, ...values.map((value) => ({ [field]: value }))].map((own) =>
+      ruleOf({ ...needed, ...own }),
+    );
     const texts = rules.map((rule) => textOfRule(rule, POLICY));
     assert.equal(new Set(texts).size, rules.length, texts.join('\n'));
     assert.equal(new Set(rules.map((rule) => phrasesOfRule(rule, POLICY).join())).size, rules.length, field);

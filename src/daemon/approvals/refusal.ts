@@ -37,6 +37,7 @@ const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
     'perDay',
     'feesPerDay',
   ),
+  ...sameRemedyFor('ask for less, or wait for the next month', 'perMonth', 'monthZone'),
   ...sameRemedyFor('ask for a shorter lifetime', 'days', 'minutes'),
   ...sameRemedyFor('create a stronger key, such as P-256 or RSA with 3072 bits', 'weakKey'),
   ...sameRemedyFor('see who can approve: ecdsa-mpc approvals show', 'approvals'),

@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'fees are not counted',
     file: 'approvals/rules',
-    edits: [["...count('fee', rule.feesPerDay)", '']],
+    edits: [['sums.map((sum)', "sums.filter((sum) => sum !== 'fee').map((sum)"]],
     test: 'approvals/calls',
     named: 'a daily fee limit includes the fees that were signed earlier',
   },

@@ -131,7 +131,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'earlier spending is not added',
     file: 'approvals/limit-conditions',
-    edits: [['+ unitsOf(spent(rule.name, fact))', '']],
+    edits: [['+ unitsOf(spent(rule.name, fact, period))', '']],
     test: 'approvals/rules',
     named: 'a daily limit includes the amounts that were signed earlier',
   },

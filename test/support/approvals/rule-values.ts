@@ -35,6 +35,8 @@ export const RULE_VALUES = {
   to: ADDRESSES,
   amount: AMOUNTS,
   perDay: AMOUNTS,
+  perMonth: AMOUNTS,
+  monthZone: ['Europe/Zurich', 'Asia/Tokyo'],
   fee: AMOUNTS,
   feesPerDay: AMOUNTS,
   value: AMOUNTS,
