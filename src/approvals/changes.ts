@@ -17,6 +17,7 @@ import {
   setDifferences,
 } from './differences.js';
 import { enrolmentId } from './enrolments.js';
+import { lostSeatWarnings } from './including-warnings.js';
 import type { ListItem } from './lists.js';
 import type { ApprovalPolicy, approvalPolicySchema, Rule } from './policy.js';
 import { phrasesOfRule, textOfRule } from './sentences.js';
@@ -131,7 +132,7 @@ const SECTIONS = {
       'group',
       before.groups,
       after.groups,
-      usedBy(after.rules, ({ of = [] }) => of),
+      usedBy(after.rules, ({ of = [], including = [] }) => [...of, ...including]),
     ),
   lists: (before, after) =>
     setDifferences(
@@ -178,7 +179,7 @@ const SECTIONS = {
   ),
   tests: ofItems('tests', ({ tests }) =>
     tests.map((test) => {
-      const { name, request, approvals, at, spent, feesSpent, expect } = test;
+      const { name, request, approvals, at, spent, spentInMonth, feesSpent, expect } = test;
       return {
         key: name,
         title: `the test ${titled(name)}`,
@@ -189,6 +190,7 @@ const SECTIONS = {
           ...Object.entries(approvals).map(([person, at]) => `${person} has approved at ${joined(at)}`),
           ...(at === undefined ? [] : [`the time is ${at}`]),
           ...(spent === '0' ? [] : [`${spent} is spent already`]),
+          ...(spentInMonth === undefined ? [] : [`${spentInMonth} is spent in the month already`]),
           ...(feesSpent === '0' ? [] : [`fees of ${feesSpent} are spent already`]),
         ],
       };
@@ -259,6 +261,7 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
     const old = olds.find((each) => fewerIn(rule, each) !== undefined);
     if (old !== undefined)
       yield `${titled(rule.name)} needs fewer ${fewerIn(rule, old)} than ${same ? 'before' : `${titled(old.name)}, which is removed`}`;
+    yield* new Set(olds.flatMap((each) => [...lostSeatWarnings(each, before, rule, after)]));
   }
   const tokens = new Map(before.tokens.map((token) => [`${token.chain} ${token.symbol}`, token]));
   for (const token of after.tokens) {

@@ -16,9 +16,19 @@ import { expand, itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, type ConditionName } from './conditions.js';
 import type { ApprovalPolicy, Passkey, PasskeySite, Rule } from './policy.js';
 
-/** Returns the approvers whose approvals count for a rule, without duplicates. */
-export const approversOf = ({ of }: Pick<Rule, 'of'>, policy: ApprovalPolicy): readonly string[] =>
-  of === undefined ? [...policy.people.keys()] : membersOf(policy, ...of);
+/**
+ * Returns the approvers whose approvals count for a rule, without duplicates. If `including` reserves all of
+ * the rule's approvals, nobody else counts.
+ */
+export function approversOf(
+  { of, including, approvals }: Pick<Rule, 'of'> & Partial<Pick<Rule, 'including' | 'approvals'>>,
+  policy: ApprovalPolicy,
+): readonly string[] {
+  const all = of === undefined ? [...policy.people.keys()] : membersOf(policy, ...of);
+  if (including === undefined || including.length !== approvals) return all;
+  const included = new Set(membersOf(policy, ...including));
+  return all.filter((person) => included.has(person));
+}
 
 /**
  * Replaces each group (`@name`) with its members. The result is cached, because a policy can contain many
@@ -76,7 +86,8 @@ function* sizeProblems({ rules, lists, groups }: ApprovalPolicy): Generator<Conf
     texts.reduce((sum, text) => sum + expand(text, named).length, 0);
   let all = 0;
   for (const rule of rules) {
-    all += count(rule.of, groups);
+    // A member of `including` costs more, because the warnings compare it with the entries of other rules.
+    all += count(rule.of, groups) + 10 * count(rule.including, groups);
     for (const [, texts] of listedOf(rule)) all += count(texts);
   }
   if (all > MAX_EXPANDED_VALUES)
@@ -200,7 +211,7 @@ function* nameProblems({ people, groups, lists }: ApprovalPolicy): Generator<Con
  * Finds fields that make no sense in combination with the rest of the rule, such as `client` without `from`.
  */
 function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigProblem> {
-  const { operation, client, from, approvals, of, consoles, hours } = rule;
+  const { operation, client, from, approvals, of, including = [], consoles, hours } = rule;
   if (hours !== undefined && hours.to <= hours.from)
     yield {
       what: `${field}.hours.to is not after from`,
@@ -241,6 +252,11 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
     yield {
       what: `${field} names ${of === undefined ? 'consoles' : 'approvers'}, and approvals is 0`,
       hint: 'say how many must approve, or remove what nobody needs',
+    };
+  if (including.length > approvals)
+    yield {
+      what: `${field}.including has more entries than approvals, which is ${approvals}`,
+      hint: 'raise approvals, or name a group if one of several approvers is enough',
     };
 }
 
@@ -311,12 +327,21 @@ function* assetProblems(rule: Rule, field: string, policy: ApprovalPolicy): Gene
 
 function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): Generator<ConfigProblem> {
   const { people, groups, lists } = policy;
-  for (const [index, name] of (rule.of ?? []).entries())
-    if (!(name.startsWith('@') ? groups.has(name.slice(1)) : people.has(name)))
+  for (const part of ['of', 'including'] as const)
+    for (const [index, name] of (rule[part] ?? []).entries())
+      if (!(name.startsWith('@') ? groups.has(name.slice(1)) : people.has(name)))
+        yield {
+          what: `${field}.${part}[${index}] ${show(name)} is neither an approver nor a group`,
+          hint: 'correct the name',
+        };
+  for (const [index, name] of (rule.including ?? []).entries())
+    if (people.has(name) && !approversOf(rule, policy).includes(name))
       yield {
-        what: `${field}.of[${index}] ${show(name)} is neither an approver nor a group`,
-        hint: 'correct the name',
+        what: `${field}.including[${index}] ${show(name)} is not among the approvers in of`,
+        hint: `add ${name} to of`,
       };
+    else if (people.has(name) && rule.including?.indexOf(name) !== index)
+      yield { what: `${field}.including names ${name} twice`, hint: 'name each approver once' };
   for (const [name, texts] of listedOf(rule))
     for (const text of texts)
       if (

@@ -17,6 +17,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { approversOf, consolesOf, listedOf } from './checks.js';
 import { itemsOf } from './comparisons.js';
 import { readApprovalPolicy } from './flaws.js';
+import { seatsAmong, seatsOf, unfillableText } from './including.js';
 import { appendAt, type JsonEditPath, removeAt, setAt } from './json-edits.js';
 import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
@@ -61,11 +62,20 @@ const NEXT = 'the next approval policy';
  */
 export function unsatisfiableReason(rule: Rule, policy: ApprovalPolicy): string | undefined {
   const approvers = approversOf(rule, policy);
-  const forParty = (party: PartyName): number =>
-    approvers.filter((name) => !policy.people.get(name)?.asks.includes(party)).length;
-  const eligibleCount = Math.max(0, ...(rule.from ?? [...policy.consoles.keys()]).map(forParty));
+  const parties = rule.from ?? [...policy.consoles.keys()];
+  const isEligibleFor =
+    (party: PartyName) =>
+    (name: string): boolean =>
+      !policy.people.get(name)?.asks.includes(party);
+  const countFor = (party: PartyName): number => approvers.filter(isEligibleFor(party)).length;
+  const eligibleCount = Math.max(0, ...parties.map(countFor));
   if (rule.approvals > eligibleCount)
     return `needs ${rule.approvals} approvers, but only ${eligibleCount} could approve`;
+  const [unfillable, ...others] = parties
+    .filter((party) => countFor(party) >= rule.approvals)
+    .map((party) => unfillableText(seatsAmong(seatsOf(rule, policy), isEligibleFor(party))));
+  if (unfillable !== undefined && !others.includes(undefined))
+    return `needs the approval of ${unfillable}, which could not be given`;
   const [needed, { size }] = [consolesOf(rule), policy.consoles];
   return needed > size ? `needs ${needed} consoles, and there would be ${size}` : undefined;
 }
@@ -150,15 +160,25 @@ export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((p
   const shouldRemove = (each: string): boolean => each === name;
   for (const [group, members] of policy.groups)
     text = without(text, ['groups', group], members, shouldRemove);
-  for (const [index, { name: title, of = [] }] of policy.rules.entries()) {
+  for (const [index, { name: title, of = [], including }] of policy.rules.entries()) {
+    // Dropping the name from `including` would weaken the rule without anybody having asked for that.
+    if (including?.includes(name))
+      throw refusal(
+        `a rule could never be met: "${title}" needs the approval of ${name}`,
+        'change the rule first',
+      );
     // Removing the last name from `of` is an error. The field cannot simply be dropped, because a rule
     // without `of` accepts every approver.
     if (of.length > 0 && of.every(shouldRemove))
       throw refusal(`a rule could never be met: "${title}" names only ${name}`, 'change the rule first');
     text = without(text, ['rules', index, 'of'], of, shouldRemove);
   }
+  const approverSets = policy.rules.flatMap((rule) => [
+    approversOf(rule, policy),
+    ...seatsOf(rule, policy).map(({ people }) => people),
+  ]);
   const permissionsOf = (person: string): string =>
-    `${policy.rules.map((rule) => approversOf(rule, policy).includes(person))} ${policy.people.get(person)?.asks}`;
+    `${approverSets.map((people) => people.includes(person))} ${policy.people.get(person)?.asks}`;
   const equivalentApprovers = [...policy.people.keys()].filter(
     (person) => permissionsOf(person) === permissionsOf(name),
   );

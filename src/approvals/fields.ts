@@ -70,8 +70,8 @@ export const count = (least: number) =>
 export const text = z.string().min(1).max(1000);
 
 /** Returns the schema of a list of alternatives. A single string is accepted as a list with one item. */
-export const oneOf = <T extends z.ZodType<string>>(item: T) =>
-  z.preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(item).min(1).max(1000));
+export const oneOf = <T extends z.ZodType<string>>(item: T, maxItems = 1000) =>
+  z.preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(item).min(1).max(maxItems));
 
 export const timeZone = textField(isZone, 'is not a time zone', 'write for example "Europe/Zurich" or "UTC"');
 

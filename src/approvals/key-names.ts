@@ -6,7 +6,7 @@
  */
 
 import { OPERATION_ROWS, type OperationName } from '../config/operations.js';
-import type { KeyAttributes } from '../storage/keystore/attributes.js';
+import { isKeyName, type KeyAttributes } from '../storage/keystore/attributes.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
 type StoredKeyName = KeyAttributes['name'];
@@ -63,4 +63,15 @@ export function guardedNames(
 ): readonly string[] {
   if (freesOwnNames(rule)) return [];
   return names.filter((name) => rules.some(({ key }) => key?.includes(name)));
+}
+
+/**
+ * Whether the `key` fields of two rules may refer to the same key. A rule can identify a key by its name or
+ * by its id. The policy does not say which name belongs to which id. So a name in one rule may mean the same
+ * key as an id in the other rule.
+ */
+export function mayShareKey(some: ReadonlySet<string>, others: readonly string[]): boolean {
+  const forms = (keys: Iterable<string>): ReadonlySet<boolean> => new Set(Array.from(keys, isKeyName));
+  const [own, other] = [forms(some), forms(others)];
+  return others.some((key) => some.has(key)) || [...own].some((isName) => other.has(!isName));
 }

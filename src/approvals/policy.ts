@@ -8,7 +8,7 @@
  *
  * - Parsing and validation: parse.ts, checks.ts, flaws.ts and warnings.ts.
  * - Evaluation of a request: rules.ts, with the table of conditions in conditions.ts. parts.ts and
- *   call-assignment.ts handle contract calls inside a message.
+ *   call-assignment.ts handle contract calls inside a message. including.ts handles required approvers.
  * - Daily limits: spending.ts, spend-entries.ts and replacements.ts.
  * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and enrolments.ts tracks new
  *   passkeys.
@@ -57,6 +57,8 @@ export const MAX_POLICY_BYTES = 128 * 1024;
  * policy.
  */
 export const MAX_RULES = 100;
+/** The maximum number of entries in a rule's `including`. */
+const MAX_INCLUDED = 10;
 
 // The schemas. Their descriptions appear in docs/approvals/approvers.md and docs/approvals/rules.md.
 
@@ -83,7 +85,7 @@ const { hours, ...requesterShape } = ruleShapeOf(REQUEST_CONDITIONS);
  * The fields of a rule that are not conditions. Do not add a new condition here: it needs a row in
  * conditions.ts, or it would never be evaluated.
  */
-type NonConditionField = 'name' | 'operation' | 'approvals' | 'of' | 'consoles';
+type NonConditionField = 'name' | 'operation' | 'approvals' | 'of' | 'including' | 'consoles';
 
 export const ruleSchema = z.strictObject({
   name: title.describe('rule name, shown to approvers and in logs'),
@@ -93,6 +95,11 @@ export const ruleSchema = z.strictObject({
   hours,
   approvals: count(0).describe('number of different approvers required; 0 approves automatically'),
   of: oneOf(text).optional().describe('approvers and `@groups` who can approve. Default: all approvers'),
+  including: oneOf(text, MAX_INCLUDED)
+    .optional()
+    .describe(
+      'approvers and `@groups` who [must be among the approvals](#required-approvers): a different approver for each entry',
+    ),
   consoles: count(1)
     .optional()
     .describe(
@@ -142,8 +149,13 @@ export const testSchema = z.strictObject({
   at: z.iso
     .datetime({ offset: true })
     .optional()
-    .describe('time of the request, such as `2026-03-02T09:30:00+01:00`; required for rules with `hours`'),
+    .describe(
+      'time of the request, such as `2026-03-02T09:30:00+01:00`; required for rules with `hours`, and for payees with `notBefore`',
+    ),
   spent: amount.default('0').describe('amount signed in the previous 24 hours, for rules with `perDay`'),
+  spentInMonth: amount
+    .optional()
+    .describe('amount signed in the calendar month, for rules with `perMonth`. Default: `spent`'),
   feesSpent: amount.default('0').describe('fees of the previous 24 hours, for rules with `feesPerDay`'),
   expect: z
     .enum(['approved', 'waiting', 'rejected'])

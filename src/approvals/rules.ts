@@ -15,8 +15,18 @@ import { memoized } from '../core/memoized.js';
 import { CallAssigner, conditionContextOf, type EvaluationContext } from './call-assignment.js';
 import { approversOf, consolesOf } from './checks.js';
 import type { ConditionContext, ConditionRequest, TotalName } from './condition.js';
+import {
+  areSeatsIndependent,
+  awaitedSeats,
+  consolesOfSeats,
+  entriesText,
+  seatsAmong,
+  seatsOf,
+  unfillableText,
+} from './including.js';
 import { guardedNames } from './key-names.js';
 import { hasLimit, limitsOf, type Period } from './limits.js';
+import { matchingSize } from './matching.js';
 import { PartTally, partsOf, type RequestPart } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import {
@@ -424,9 +434,11 @@ export function evaluateApprovals(
   const counted = given.filter(({ person }) => able.includes(person));
   const people = new Set(counted.map(({ person }) => person));
   const places = new Set(counted.map((each) => each.console));
-  const moreApprovers = approvals - people.size;
+  const seats = seatsAmong(seatsOf(rule, policy), isAble);
+  const awaited = awaitedSeats(seats, people);
+  const moreApprovers = Math.max(approvals - people.size, awaited?.count ?? 0);
   const missingConsoles = consoles - places.size;
-  const isIndependent = countIndependentApprovals(counted) >= Math.min(approvals, consoles);
+  const isIndependent = areIndependent(rule, policy, counted);
   if (moreApprovers <= 0 && missingConsoles <= 0 && isIndependent)
     return { state: 'allows', reasons: [], people: [], approvers: approvals === 0 ? [] : [...people] };
 
@@ -440,6 +452,8 @@ export function evaluateApprovals(
         : `${person} does not count: this approver operates ${request.from}`,
     );
   const refuse = (why: string) => ({ state: 'refuses', reasons: [why, ...excluded], people: [] }) as const;
+  const unfillable = unfillableText(seats);
+  if (unfillable !== undefined) return refuse(`the rule needs the approval of ${unfillable}`);
   if (others.length < moreApprovers)
     return refuse(`the rule needs ${approvals} approvals${who}, and only ${able.length} can be given`);
   if (policy.consoles.size < consoles)
@@ -449,18 +463,37 @@ export function evaluateApprovals(
     return refuse(`the rule needs ${consoles} consoles, and the request is shown at only ${showing.length}`);
 
   const reasons: string[] = [];
-  if (moreApprovers > 0) reasons.push(`waits for ${moreApprovers} more${who}: ${others.join(', ')}`);
+  const isOnlySeats = awaited?.count === moreApprovers;
+  const wanted = isOnlySeats ? [...awaited.people] : others;
+  if (isOnlySeats) reasons.push(`waits for ${awaited.text}`);
+  else if (moreApprovers > 0)
+    reasons.push(
+      `waits for ${moreApprovers} more${who}${awaited ? `, including ${awaited.text}` : ''}: ${others.join(', ')}`,
+    );
   if (missingConsoles > 0 && places.size > 0)
     reasons.push(`waits for an approval at a console other than that of ${[...places].join(', ')}`);
   if (reasons.length === 0)
-    reasons.push(`waits until ${consoles} approvers have approved at ${consoles} different consoles`);
+    reasons.push(
+      areSeatsIndependent(rule, policy, counted)
+        ? `waits until ${consoles} approvers have approved at ${consoles} different consoles`
+        : `waits until ${entriesText(rule.including!)} have approved at ${consolesOfSeats(rule)} different consoles`,
+    );
   return {
     state: 'waits',
     reasons: [...reasons, ...excluded],
-    ...(moreApprovers > 0 && { missing: { approvals: moreApprovers, people: others, reason: reasons[0]! } }),
-    people: moreApprovers > 0 ? others : able,
+    ...(moreApprovers > 0 && { missing: { approvals: moreApprovers, people: wanted, reason: reasons[0]! } }),
+    people: moreApprovers > 0 ? wanted : able,
   };
 }
+
+/** Whether the approvals that count for a rule come from enough different approvers and consoles. */
+export const areIndependent = (
+  rule: Rule,
+  policy: ApprovalPolicy,
+  given: readonly VerifiedApproval[],
+): boolean =>
+  countIndependentApprovals(given) >= Math.min(rule.approvals, consolesOf(rule)) &&
+  areSeatsIndependent(rule, policy, given);
 
 /**
  * Returns the size of the largest set of approvals in which no approver and no console occurs twice. This is
@@ -471,17 +504,7 @@ export function evaluateApprovals(
  * total to fake all approvals in `given` (Konig's theorem).
  */
 export function countIndependentApprovals(given: readonly VerifiedApproval[]): number {
-  /** The approver to whom each console is currently matched. */
-  const owners = new Map<PartyName, string>();
-  const find = (person: string, tried: Set<PartyName>): boolean =>
-    given.some((each) => {
-      if (each.person !== person || tried.has(each.console)) return false;
-      tried.add(each.console);
-      const owner = owners.get(each.console);
-      if (owner !== undefined && !find(owner, tried)) return false;
-      owners.set(each.console, person);
-      return true;
-    });
-  for (const person of new Set(given.map((each) => each.person))) find(person, new Set());
-  return owners.size;
+  const byPerson = new Map<string, PartyName[]>();
+  for (const { person, console } of given) byPerson.set(person, [...(byPerson.get(person) ?? []), console]);
+  return matchingSize([...byPerson.values()]);
 }

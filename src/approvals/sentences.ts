@@ -14,6 +14,7 @@ import { approversOf, consolesOf } from './checks.js';
 import { itemsOf, meansOwn } from './comparisons.js';
 import type { ConditionName } from './conditions.js';
 import type { Hours } from './fields.js';
+import { entriesText, seatsOf } from './including.js';
 import { isPattern } from './name-patterns.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { capital, counted, joined, joinedAbridged, withThousandsSeparators, word } from './wording.js';
@@ -225,16 +226,22 @@ const wordsIn = (
 
 /** Describes who must approve. If `hasMembers` is true, the members of groups are listed too. */
 function peopleOf({ rule, policy }: RuleInPolicy, hasMembers: boolean): string {
-  const { approvals, of } = rule;
+  const { approvals, of, including } = rule;
   if (approvals === 0) return 'no human approval';
   const who = of?.map((name) => (name.startsWith('@') ? `the group ${word(name.slice(1))}` : word(name)));
   const isNamed = of !== undefined && !of.some((name) => name.startsWith('@'));
-  const members = hasMembers && !isNamed ? ` (${joinedAbridged(approversOf(rule, policy)) || 'nobody'})` : '';
+  const members =
+    hasMembers && !isNamed ? ` (${joinedAbridged(approversOf({ of }, policy)) || 'nobody'})` : '';
   const consoles = consolesOf(rule);
   const consolesText = consoles === 1 ? 'at any console' : `at ${consoles} different consoles`;
   const many =
     who === undefined ? `any ${counted(approvals, 'person', 'people')}` : `${approvals} of ${joined(who)}`;
-  return `the approval of ${many}${members}, ${consolesText}`;
+  const groupText = (entry: string): string => {
+    const people = joinedAbridged(seatsOf(rule, policy).find((seat) => seat.entry === entry)!.people);
+    return `the group ${word(entry.slice(1))}${hasMembers ? ` (${people || 'nobody'})` : ''}`;
+  };
+  const required = including === undefined ? '' : `, including ${entriesText(including, groupText)}`;
+  return `the approval of ${many}${members}${required}, ${consolesText}`;
 }
 
 const actionOf = ({ operation, asset }: Rule): string =>

@@ -1,13 +1,13 @@
 /** Warns about parts of an approval policy that its authors probably did not intend. */
 
 import { OPERATION_ROWS } from '../config/operations.js';
-import { isKeyName } from '../storage/keystore/attributes.js';
 import { warningsOfAuthority } from './authority-warnings.js';
 import { warningsOfCalls } from './call-warnings.js';
 import { approversOf, consolesOf, isForBitcoin, listedOf } from './checks.js';
 import { itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
-import { freesOwnNames } from './key-names.js';
+import { coversSeats, warningsOfIncluding } from './including-warnings.js';
+import { freesOwnNames, mayShareKey } from './key-names.js';
 import { hasLiteralAsterisk } from './name-patterns.js';
 import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
@@ -36,6 +36,7 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
       ...warningsOfSsh(rule),
       ...warningsOfPatterns(rule, policy),
       ...warningsOfAuthority(rule),
+      ...warningsOfIncluding(rule, policy),
       ...warningsOfAttestations(rule, policy),
       ...warningsWithoutApprovers(rule),
       ...(hasApprovers ? [...warningsOfBypass(rule, policy), ...warningsOfOneConsole(rule)] : []),
@@ -43,7 +44,10 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
     for (const warning of warnings) yield `${titled(rule.name)} ${warning}`;
     const wider = policy.rules.find(
       (other) =>
-        other !== rule && (hasApprovers || other.approvals === 0) && isCoveredBy(rule, other, people),
+        other !== rule &&
+        (hasApprovers || other.approvals === 0) &&
+        isCoveredBy(rule, other, people) &&
+        coversSeats(other, rule, policy),
     );
     if (wider !== undefined)
       yield `${titled(rule.name)} is redundant: ${titled(wider.name)} allows the same requests with no more approvals`;
@@ -214,17 +218,6 @@ function* warningsOfOneConsole(rule: Rule): Generator<string> {
 }
 
 /**
- * Whether the `key` fields of two rules may refer to the same key. A rule can identify a key by its name or
- * by its id. The policy does not say which name belongs to which id. So a name in one rule may mean the same
- * key as an id in the other rule.
- */
-function mayShareKey(some: ReadonlySet<string>, others: readonly string[]): boolean {
-  const forms = (keys: Iterable<string>): ReadonlySet<boolean> => new Set(Array.from(keys, isKeyName));
-  const [own, other] = [forms(some), forms(others)];
-  return others.some((key) => some.has(key)) || [...own].some((isName) => other.has(!isName));
-}
-
-/**
  * Whether a rule restricts what may be signed. Restricting only the recipients (`to`) or the payer
  * (`account`) is not enough, because any asset and amount could still be sent.
  */
@@ -261,6 +254,8 @@ function isCoveredBy(narrow: Rule, wide: Rule, people: ReadonlyMap<Rule, Readonl
     !(freesOwnNames(narrow) && !freesOwnNames(wide)) &&
     wide.approvals <= narrow.approvals &&
     consolesOf(wide) <= consolesOf(narrow) &&
-    (wide.approvals === 0 || [...people.get(narrow)!].every((person) => people.get(wide)!.has(person)))
+    // If `including` reserves all approvals of `wide`, `coversSeats` compares the approvers.
+    (wide.approvals === (wide.including?.length ?? 0) ||
+      [...people.get(narrow)!].every((person) => people.get(wide)!.has(person)))
   );
 }

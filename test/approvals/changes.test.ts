@@ -166,6 +166,7 @@ const SECTIONS = {
         approvals: named(one('alice', 'bob')),
         at: one('2026-03-02T09:30:00Z'),
         spent: one('1'),
+        spentInMonth: one('1', '2'),
         feesSpent: one('1'),
       },
     ),
@@ -209,8 +210,8 @@ const isFit = (sections: object): boolean =>
   approvalPolicySchema
     .safeParse({ version: 1, previous: null, ...sections })
     .data?.rules.every(
-      ({ approvals, of, consoles, perMonth, monthZone }) =>
-        (approvals > 0 || (of ?? consoles) === undefined) &&
+      ({ approvals, of, including, consoles, perMonth, monthZone }) =>
+        (approvals > 0 || (of ?? including ?? consoles) === undefined) &&
         (perMonth !== undefined || monthZone === undefined),
     ) ?? false;
 

@@ -21,8 +21,9 @@ test('every condition refuses a request in which its decoded field is unknown', 
   };
   assert.equal(decisionBy({}), 'approved');
   for (const { field, schema } of [...REQUEST_ROWS, ...CONTENT_ROWS]) {
-    // Skip boolean fields and `allow`. They widen a rule, and have their own tests.
-    if (schema.safeParse(true).success || field === 'allow') continue;
+    // Skip boolean fields and `allow`. They widen a rule, and have their own tests. `monthZone` is no
+    // condition by itself.
+    if (schema.safeParse(true).success || field === 'allow' || field === 'monthZone') continue;
     const values = [
       'wanted',
       '1',

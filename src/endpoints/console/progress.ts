@@ -5,7 +5,7 @@
  */
 import { approversOf, consolesOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { countIndependentApprovals, type RuleRequest } from '../../approvals/rules.js';
+import { areIndependent, type RuleRequest } from '../../approvals/rules.js';
 import type { PartyName } from '../../core/errors.js';
 import type { CommandResult } from '../../service/schemas.js';
 
@@ -15,6 +15,8 @@ export interface RuleProgress {
   readonly needed: number;
   /** The approvers who can give the missing approvals. */
   readonly people: readonly string[];
+  /** Says in words who is missing. It is set for a rule with `including`, where not any of `people` will do. */
+  readonly reason?: string | undefined;
   /**
    * The other consoles at which an approval would help. Empty unless an approval must come from another
    * console. The origins come from the approval policy in force.
@@ -50,14 +52,15 @@ export function progressOf(
     const isWanted = (party: PartyName): boolean =>
       used.size < consoles
         ? used.has(self) && !used.has(party)
-        : missing === undefined && countIndependentApprovals(counted) < Math.min(needed, consoles);
+        : missing === undefined && !areIndependent(rule, policy, counted);
     const elsewhere = Array.from(policy.consoles, ([party, origin]) => ({ party, origin })).filter(
       ({ party }) => party !== self && (parties?.includes(party) ?? true) && isWanted(party),
     );
     // Omit a rule that has all its approvals and only waits for another rule.
     if (missing === undefined && used.size >= consoles && elsewhere.length === 0) return [];
     const { approvals = 0, people = [] } = missing ?? {};
-    return [{ rule: name, given: needed - approvals, needed, people, elsewhere }];
+    const progress = { rule: name, given: needed - approvals, needed, people, elsewhere };
+    return [rule.including === undefined ? progress : { ...progress, reason: missing?.reason }];
   });
   return all.sort((a, b) => a.needed - a.given - (b.needed - b.given));
 }

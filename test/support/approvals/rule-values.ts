@@ -14,6 +14,7 @@ export const RULE_VALUES = {
   operation: ['keygen', 'import', 'refresh', 'reshare', 'terms', 'delete', 'approvals'],
   approvals: [0, 1, 2],
   of: ['ann', '@treasury', ['ann', 'bea', 'cleo']],
+  including: ['ann', '@treasury', ['ann', 'bea'], ['@treasury', '@treasury']],
   consoles: [1, 3],
   from: ['alice', ['alice', 'bob']],
   client: ['shop', 'payroll'],

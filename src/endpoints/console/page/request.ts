@@ -149,7 +149,8 @@ export function approvalStatus(request: ConsoleRequest): DomContent {
  * Describes the approvals that a rule still needs, and who can give them. For a large team, only the first
  * few approvers are named.
  */
-function missingText({ given, needed, people }: RuleProgress): string {
+function missingText({ given, needed, people, reason }: RuleProgress): string {
+  if (reason !== undefined) return reason;
   if (given === needed) return 'needs an approval on one more console';
   const few = people.length > 8 ? [...people.slice(0, 6), `${people.length - 6} others`] : people;
   return `needs ${needed - given} more from ${needed - given < people.length ? 'any of ' : ''}${list(few)}`;
