@@ -8,7 +8,6 @@ import { approversOf, consolesOf } from './checks.js';
 import { expand } from './comparisons.js';
 import { matchingSize } from './matching.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
-import type { VerifiedApproval } from './rules.js';
 import { joined, joinedAbridged } from './wording.js';
 
 export interface Seat {
@@ -115,7 +114,7 @@ export const consolesOfSeats = (rule: Rule): number =>
 export function areSeatsIndependent(
   rule: Rule,
   policy: ApprovalPolicy,
-  given: readonly VerifiedApproval[],
+  given: readonly { readonly person: string; readonly console: string }[],
 ): boolean {
   const needed = consolesOfSeats(rule);
   if (needed <= 0) return true;

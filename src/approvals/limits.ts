@@ -1,6 +1,5 @@
 /** The limits that a rule sets on its spend totals, and the calendar months of `perMonth`. */
 import type { TotalName } from './parts.js';
-import type { Rule } from './policy.js';
 
 /** A `day` is any 24 hours. A `month` is a calendar month in the rule's `monthZone`. */
 export type Period = 'day' | 'month';
@@ -11,7 +10,7 @@ export interface Limit {
   readonly limit: string;
 }
 
-type LimitFields = Pick<Rule, 'perDay' | 'feesPerDay' | 'perMonth'>;
+type LimitFields = { readonly [K in 'perDay' | 'feesPerDay' | 'perMonth']?: string | undefined };
 
 export function limitsOf({ perDay, feesPerDay, perMonth }: LimitFields): readonly Limit[] {
   const limits: Limit[] = [];

@@ -4,8 +4,8 @@
  * as soon as enough approvers have approved it.
  *
  * Rules evaluate the *parts* of a request. A part is a message, or one contract call inside a message (an
- * *inner call*). A rule with a limit per day or month has *spend totals*: the amounts and fees that were signed
- * under it in that period.
+ * *inner call*). A rule with a limit per day or month has *spend totals*: the amounts and fees that were
+ * signed under it in that period.
  */
 
 import { decimal, MAX_DECIMALS } from '../content/amount.js';

@@ -15,7 +15,7 @@ export interface RuleProgress {
   readonly needed: number;
   /** The approvers who can give the missing approvals. */
   readonly people: readonly string[];
-  /** Says in words who is missing. It is set for a rule with `including`, where not any of `people` will do. */
+  /** Who is missing, in words. It is set for a rule with `including`, where not all of `people` will do. */
   readonly reason?: string | undefined;
   /**
    * The other consoles at which an approval would help. Empty unless an approval must come from another
