@@ -52,7 +52,11 @@ export const ANY = '*';
  * smart account pays for such a message, not the key. So if such a message names no account, the payer counts
  * as unknown.
  */
-const FOR_SMART_ACCOUNTS: ReadonlySet<unknown> = new Set(['SafeTx', 'SafeMessage', 'PackedUserOperation']);
+export const FOR_SMART_ACCOUNTS: ReadonlySet<unknown> = new Set([
+  'SafeTx',
+  'SafeMessage',
+  'PackedUserOperation',
+]);
 
 /**
  * The condition on the paying account. A rule without this field allows payments only from the key's own

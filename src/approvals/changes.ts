@@ -22,6 +22,7 @@ import type { ListItem } from './lists.js';
 import type { ApprovalPolicy, approvalPolicySchema, Rule } from './policy.js';
 import { phrasesOfRule, textOfRule } from './sentences.js';
 import { rulesOf } from './summary.js';
+import { type Surroundings, untriedConsoleWarnings } from './surroundings.js';
 import { warningsOf } from './warnings.js';
 import { capital, counted, inQuotes, joined, joinedAbridged, titled, word } from './wording.js';
 
@@ -230,12 +231,14 @@ export function newWarnings(
   before: ApprovalPolicy,
   after: ApprovalPolicy,
   suspended: readonly string[] = [],
+  surroundings: Surroundings = {},
 ): readonly string[] {
-  const known = new Set(warningsOf(before));
+  const known = new Set(warningsOf(before, surroundings));
   return [
     ...dangersOf(before, after),
+    ...untriedConsoleWarnings(before, after, surroundings),
     ...suspended.filter((name) => after.people.has(name) && !before.people.has(name)).map(stillSuspended),
-    ...[...warningsOf(after)].filter((each) => !known.has(each)),
+    ...[...warningsOf(after, surroundings)].filter((each) => !known.has(each)),
   ];
 }
 

@@ -371,6 +371,12 @@ function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): 
 const RENAMING_OPERATIONS = OPERATION_NAMES.filter((name) => OPERATION_ROWS[name].keyName === 'set');
 
 function* testProblems({ people, consoles, tests }: ApprovalPolicy): Generator<ConfigProblem> {
+  for (const [index, { request, at }] of tests.entries())
+    if (typeof request.minutes === 'number' && at === undefined)
+      yield {
+        what: `tests[${index}].request.minutes requires at`,
+        hint: 'add the time of the request to the test',
+      };
   for (const [index, { request }] of tests.entries())
     if (request.name !== undefined && !RENAMING_OPERATIONS.includes(request.operation))
       yield {

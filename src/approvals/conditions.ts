@@ -325,10 +325,19 @@ export const ruleShapeOf = <T extends ConditionTable>(table: T) =>
     [K in keyof T]: T[K]['schema'];
   };
 
-/** The schemas of the decoded fields, as they are written in the sample requests (`tests`) of a policy. */
+/**
+ * The schemas of the decoded fields, as they are written in the sample requests (`tests`) of a policy. `null`
+ * says that the message has no such field.
+ */
 export const EXAMPLE_FACTS = Object.fromEntries(
-  Object.values(CONTENT_CONDITIONS).flatMap((row) => ('fact' in row ? [[row.fact, row.example]] : [])),
-) as { [K in keyof ContentConditionTable & keyof DecodedFields]: ContentConditionTable[K]['example'] };
+  Object.values(CONTENT_CONDITIONS).flatMap((row) =>
+    'fact' in row ? [[row.fact, row.example.nullable()]] : [],
+  ),
+) as {
+  [K in keyof ContentConditionTable & keyof DecodedFields]: z.ZodNullable<
+    ContentConditionTable[K]['example']
+  >;
+};
 
 export const REQUEST_ROWS = rowsOf(REQUEST_CONDITIONS);
 export const CONTENT_ROWS = rowsOf(CONTENT_CONDITIONS);

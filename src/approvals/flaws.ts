@@ -4,15 +4,11 @@
  * but a policy that is already in force may keep its flaws.
  */
 import { type ConfigProblem, invalidFileError } from '../config/json-file.js';
-import { OPERATION_ROWS } from '../config/operations.js';
-import { isKeyName } from '../storage/keystore/attributes.js';
 import { checksumProblems } from './checks.js';
-import { OWN } from './comparisons.js';
-import { namesOf } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
-import { pathOf } from './paths.js';
-import type { ApprovalPolicy, PolicyTest } from './policy.js';
-import { evaluatePolicy, type PolicyEvaluation, type RuleVerdict } from './rules.js';
+import type { ApprovalPolicy } from './policy.js';
+import type { RuleVerdict } from './rules.js';
+import { evaluateTest } from './samples.js';
 
 /**
  * Parses a new approval policy, and checks that it has no flaws. `shown` is the name of the file in error
@@ -52,39 +48,3 @@ const explained = ({ rules }: ApprovalPolicy, verdicts: readonly RuleVerdict[], 
     .filter((_, index) => rules[index]!.operation === operation)
     .map(({ rule, reasons }) => `"${rule}": ${reasons.join(', ')}`)
     .join('; ') || `there is no rule for ${operation}`;
-
-function evaluateTest(
-  policy: ApprovalPolicy,
-  { request, approvals, at, spent, feesSpent }: PolicyTest,
-): PolicyEvaluation {
-  const {
-    operation,
-    from,
-    client,
-    key,
-    name,
-    kind,
-    path,
-    grave: riskFlags,
-    signer = OWN,
-    ...facts
-  } = request;
-  const digests = path?.map((each) => ({ path: pathOf(each) }));
-  // The `key` of a test is either a key name or a key id. A key that is given by its id has no name.
-  const stored = key === undefined ? undefined : { name: isKeyName(key) ? key : null };
-  const asked = {
-    operation,
-    from,
-    client,
-    key,
-    ...namesOf(stored, operation, OPERATION_ROWS[operation].keyName === 'freed' ? null : name),
-    messages: kind === undefined ? [] : [{ kind, facts, riskFlags, signer, digests }],
-  };
-  const given = Object.entries(approvals).flatMap(([person, places]) =>
-    [...new Set(places)].map((place) => ({ person, console: place })),
-  );
-  return evaluatePolicy(policy, asked, given, {
-    now: at === undefined ? undefined : new Date(at),
-    spent: (_rule, sum) => (sum === 'fee' ? feesSpent : spent),
-  });
-}

@@ -134,6 +134,8 @@ export const testRequestSchema = z.strictObject({
   grave: riskFlagList.optional(),
   /** The address of the key. */
   signer: text.optional(),
+  /** How many minutes after the time of the test (`at`) the message expires. */
+  minutes: z.int().min(0).nullish(),
   ...EXAMPLE_FACTS,
 });
 

@@ -11,8 +11,8 @@ import type { RequestPart } from './parts.js';
 
 interface ChainFields {
   readonly kind?: string | readonly string[] | undefined;
-  readonly chain?: ChainId | undefined;
-  readonly asset?: string | undefined;
+  readonly chain?: ChainId | null | undefined;
+  readonly asset?: string | null | undefined;
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
  * The warnings that a daemon logs when it loads its approval policy. They point out rules that allow less
- * than the same rules did in ecdsa-mpc 0.3, and limits that may have no effect.
+ * than the same rules did in ecdsa-mpc 0.3, limits that may have no effect, and tests that prove nothing.
  */
 import { coinOf, tokenAt } from '../content/ethereum/assets.js';
 import { FACTORY } from '../content/ethereum/deployment.js';
@@ -11,12 +11,15 @@ import { entriesOf, type ListedContractFunction, unrestrictedAddressWarnings } f
 import { itemsOf } from './comparisons.js';
 import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
+import { sampleWarningsOf } from './samples.js';
 import { joinedAbridged, titled } from './wording.js';
 
-export const startWarningsOf = (policy: ApprovalPolicy): string[] =>
-  policy.rules.flatMap((rule) =>
+export const startWarningsOf = (policy: ApprovalPolicy): string[] => [
+  ...policy.rules.flatMap((rule) =>
     Array.from(ofRule(rule, policy), (warning) => `${titled(rule.name)} ${warning}`),
-  );
+  ),
+  ...sampleWarningsOf(policy),
+];
 
 function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const { asset, contract, kind, statuses } = rule;

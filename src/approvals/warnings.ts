@@ -12,6 +12,7 @@ import { hasLiteralAsterisk } from './name-patterns.js';
 import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { startWarningsOf } from './start-warnings.js';
+import { clusterWarningsOf, type Surroundings, whyNeverMet } from './surroundings.js';
 import { titled, word } from './wording.js';
 
 export const NO_APPROVERS = 'people is empty: nobody can approve anything';
@@ -20,9 +21,10 @@ export const NO_APPROVERS = 'people is empty: nobody can approve anything';
  * Yields the warnings for a policy, as sentences without full stops. This function is fast even for a very
  * large policy, so it is safe to run on any policy that a peer proposes.
  */
-export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
+export function* warningsOf(policy: ApprovalPolicy, known: Surroundings = {}): Generator<string> {
   const hasApprovers = policy.people.size > 0;
   if (!hasApprovers) yield NO_APPROVERS;
+  yield* clusterWarningsOf(policy, known);
   yield* startWarningsOf(policy);
   yield* lookAlikeNameWarnings([...policy.people.keys()]);
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
@@ -30,7 +32,7 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
     const warnings = [
       // Skip the "can never be met" and "allows nothing" warnings for a first draft, which has no approvers
       // yet. But always check a rule that needs no approvals.
-      ...(hasApprovers || rule.approvals === 0 ? warningsOfUnmet(rule, policy) : []),
+      ...(hasApprovers || rule.approvals === 0 ? warningsOfUnmet(rule, policy, known) : []),
       ...warningsOfPayments(rule, policy),
       ...warningsOfCalls(rule, policy),
       ...warningsOfSsh(rule),
@@ -66,7 +68,7 @@ function* lookAlikeNameWarnings(names: readonly string[]): Generator<string> {
   }
 }
 
-function* warningsOfUnmet(rule: Rule, policy: ApprovalPolicy): Generator<string> {
+function* warningsOfUnmet(rule: Rule, policy: ApprovalPolicy, { parties }: Surroundings): Generator<string> {
   const { approvals } = rule;
   const people = approversOf(rule, policy).length;
   const consoles = consolesOf(rule);
@@ -74,6 +76,11 @@ function* warningsOfUnmet(rule: Rule, policy: ApprovalPolicy): Generator<string>
     yield `can never be met: it needs ${approvals} approvers, but only ${people} can approve`;
   else if (consoles > policy.consoles.size)
     yield `can never be met: it needs ${consoles} consoles, and there are ${policy.consoles.size}`;
+  else {
+    // A suspension is not the rule's fault, and usually ends soon.
+    const why = whyNeverMet(rule, policy, { parties });
+    if (why !== undefined) yield `can never be met: ${why}`;
+  }
 
   for (const [, texts] of listedOf(rule))
     if (
@@ -103,10 +110,11 @@ function hasFees(
 }
 
 function* warningsOfPayments(rule: Rule, policy: ApprovalPolicy): Generator<string> {
-  const { approvals, amount, perDay, value, fee, feesPerDay } = rule;
-  if ((amount ?? perDay ?? value) !== undefined && feesPerDay === undefined && hasFees(rule, policy)) {
+  const { approvals, amount, value, fee, feesPerDay } = rule;
+  const total = rule.perDay ?? rule.perMonth;
+  if ((amount ?? total ?? value) !== undefined && feesPerDay === undefined && hasFees(rule, policy)) {
     if (fee === undefined) yield 'limits the amount and not the fee, which can cost as much: add fee';
-    else if (approvals === 0 && perDay !== undefined && /[1-9]/.test(fee))
+    else if (approvals === 0 && total !== undefined && /[1-9]/.test(fee))
       yield 'pays fees without human approval or a daily limit: add feesPerDay';
   }
   if (
@@ -176,11 +184,11 @@ function* warningsOfPatterns(rule: Rule, { lists }: ApprovalPolicy): Generator<s
 }
 
 function* warningsWithoutApprovers(rule: Rule): Generator<string> {
-  const { operation, approvals, asset, perDay } = rule;
+  const { operation, approvals, asset, perDay, perMonth } = rule;
   if (approvals > 0) return;
   const { unseen } = OPERATION_ROWS[operation];
   if (unseen !== null) yield `${unseen} without human approval`;
-  if (operation !== 'sign' || perDay !== undefined) return;
+  if (operation !== 'sign' || (perDay ?? perMonth) !== undefined) return;
   if (asset !== undefined) yield 'pays without human approval or a daily limit: add perDay';
   else if (!hasContent(rule)) yield 'lets everything be signed without human approval';
   else if (!CONTENT_ROWS.some(({ field, narrowsUse }) => narrowsUse && rule[field] !== undefined))
@@ -226,13 +234,11 @@ const hasContent = (rule: Rule): boolean =>
   listedOf(rule).some(([field]) => field !== 'to' && field !== 'account');
 
 /**
- * Warns about missing or weak rules for policy changes. These rules matter most, because approvers who can
+ * Warns about weak rules for policy changes. These rules matter most, because approvers who can
  * change the policy can give themselves any other permission.
  */
 function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {
   const changes = rules.filter(({ operation }) => operation === 'approvals');
-  if (changes.length === 0)
-    yield 'no rule allows changes of this file: they need the operators of all parties';
   for (const change of changes) {
     const { name, approvals } = change;
     if (approvals === 1) yield `"${name}" lets one approver change this file, and so everything`;

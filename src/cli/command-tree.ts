@@ -55,7 +55,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   approvals: [...OF_DAEMON, ...TIMES],
   'approvals setup': [...OF_DAEMON, '--timeout'],
   'approvals init': OF_DAEMON,
-  'approvals check': OF_CLUSTER,
+  'approvals check': OF_KEYS,
   'approvals show': OF_DAEMON,
   'approvals explain': OF_DAEMON,
   'approvals install': OF_DAEMON,

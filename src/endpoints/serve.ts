@@ -195,6 +195,7 @@ class DaemonServer implements ServiceControl {
     this.#party.prepareSetups(1);
     becomeService(this);
     for (const reason of settings.warnings ?? []) logger.warn({ reason }, 'settings');
+    context.policyApprovals.warnings.log();
     const mismatch = settings.console && consoleMismatch(settings, self, context.policyApprovals.file.policy);
     if (mismatch) logger.warn({ reason: mismatch.message, detail: mismatch.hint }, 'console');
     const { control, monitor, api } = settings;

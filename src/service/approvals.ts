@@ -54,7 +54,7 @@ export function describeApprovalPolicy({
     })),
     unnamedSuspended: unlessEmpty(statements.prohibitions.unnamed),
     unreached: unlessEmpty(statements.reports.unreached),
-    warnings: [...file.warnings],
+    warnings: policyApprovals.warnings.all,
     rules: policy?.rules.map(({ name }) => name) ?? [],
     peers: partiesOf(cluster)
       .filter((name) => name !== self)

@@ -21,6 +21,7 @@ import { sign } from '../party/operations/sign.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { Sharing } from '../protocol/key-share.js';
 import { askDurable, wantsDurableRequest } from './ask-durable.js';
+import { SSH_AGENT } from './clients/clients.js';
 import { runCommand } from './commands.js';
 import { noDurableRequestError, rethrowAsUndecided } from './durable.js';
 import type { DetachedResponse } from './durable-schemas.js';
@@ -55,6 +56,10 @@ export class Service implements PublicParts {
     this.status = parts.status;
     this.consoleLink = parts.consoleLink;
     this.reload = parts.reload;
+    parts.context.policyApprovals.warnings.clients = () => [
+      SSH_AGENT,
+      ...parts.clients.all.map(({ name }) => name),
+    ];
   }
 
   /**

@@ -4,9 +4,11 @@
  */
 
 import { firstApprovers } from '../../approvals/adoption.js';
-import { stillSuspended } from '../../approvals/changes.js';
+import { newWarnings, stillSuspended } from '../../approvals/changes.js';
 import { withPasskeys } from '../../approvals/draft.js';
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
+import { terminalSafe } from '../../core/untrusted.js';
 import { exists, PUBLIC, writeNewFile } from '../../storage/files/files.js';
 import { askDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
@@ -16,6 +18,7 @@ import { asParty, requireSelf } from '../party-command.js';
 import { printJson, printLine, printResult } from '../ui.js';
 import { noteStrayWhiteSpace, readPolicyFile } from './approvals-check.js';
 import { fetchPolicyReport, inStateFolder, newDraft } from './approvals-drafts.js';
+import { surroundingsOf } from './approvals-surroundings.js';
 
 export async function write(file: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const report = await fetchPolicyReport(options, context);
@@ -56,9 +59,9 @@ export async function installFile(
   const policy = readPolicyFile(file);
   const installed = await askDaemon('install-approvals', { text: policy.text }, options, context);
   noteStrayWhiteSpace(file, policy);
-  if (options.json) return printJson(installed);
-  for (const person of installed.suspended ?? [])
-    process.stderr.write(`warning: ${stillSuspended(person)}\n`);
+  const { warnings = [] } = await askDaemon('approval-policy', {}, options, context);
+  if (options.json) return printJson({ ...installed, warnings });
+  warnOf([...warnings, ...(installed.suspended ?? []).map(stillSuspended)]);
   printLine(`installed at ${installed.party}; compare the hash with the other parties:`);
   printLine(installed.hash);
 }
@@ -69,7 +72,17 @@ export async function proposeFile(
   context: CommandContext,
 ): Promise<void> {
   requireSelf(options);
-  await propose(readPolicyFile(file).text, options, context);
+  const policy = readPolicyFile(file);
+  const report = options.json ? undefined : await fetchPolicyReport(options, context);
+  if (report?.text !== undefined) {
+    const inForce = parseAcceptedPolicy(report.text, APPROVALS_FILE);
+    warnOf(newWarnings(inForce, policy, report.unnamedSuspended, await surroundingsOf(options, context)));
+  }
+  await propose(policy.text, options, context);
+}
+
+function warnOf(warnings: readonly string[]): void {
+  for (const warning of warnings) process.stderr.write(`warning: ${terminalSafe(warning)}\n`);
 }
 
 /**

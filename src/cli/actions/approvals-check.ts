@@ -9,17 +9,23 @@ import { summaryOf } from '../../approvals/summary.js';
 import { NO_APPROVERS, warningsOf } from '../../approvals/warnings.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { readText } from '../../storage/files/files.js';
-import type { SharedOptions } from '../options.js';
+import type { CommandContext, SharedOptions } from '../options.js';
 import { printFolded, printJson, printLine } from '../ui.js';
+import { surroundingsOf } from './approvals-surroundings.js';
 
-export async function checkFile(file: string, options: SharedOptions): Promise<void> {
+export async function checkFile(
+  file: string,
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<void> {
   const policy = readPolicyFile(file);
   noteStrayWhiteSpace(file, policy);
   const { hash, previous, tests } = policy;
   // Do not warn that the first policy has no approvers. Approvers can enrol (create their passkeys) only
   // after a policy is installed.
   const isFirst = previous === null && policy.people.size === 0;
-  const warnings = [...warningsOf(policy)].filter((each) => !(isFirst && each === NO_APPROVERS));
+  const known = await surroundingsOf(options, context);
+  const warnings = [...warningsOf(policy, known)].filter((each) => !(isFirst && each === NO_APPROVERS));
   if (options.json)
     return printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
   printLine(`hash ${hash}, ${tests.length === 1 ? '1 test passes' : `${tests.length} tests pass`}`);

@@ -31,6 +31,7 @@ import {
   newDraft,
 } from './approvals-drafts.js';
 import { reportedConsoles } from './approvals-settings.js';
+import { surroundingsOf } from './approvals-surroundings.js';
 
 export interface EditOptions extends SharedOptions {
   /** A draft file to edit instead of the active approval policy. */
@@ -62,7 +63,12 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
   );
   const after = parseAcceptedPolicy(await apply(before.text, report), APPROVALS_FILE);
   const changes = changesOf(before, after);
-  const warnings = newWarnings(before, after, report?.unnamedSuspended);
+  const warnings = newWarnings(
+    before,
+    after,
+    report?.unnamedSuspended,
+    await surroundingsOf(options, context),
+  );
   // With --json or --detach, standard output is reserved for machine-readable output.
   const output = options.json || options.detach ? process.stderr : process.stdout;
   for (const line of describe(describeChange(changes, warnings))) output.write(`${terminalSafe(line)}\n`);

@@ -44,6 +44,7 @@ import { printJson } from '../ui.js';
 import { readPolicyFile } from './approvals-check.js';
 import { type ApprovalPolicyReport, defaultDraftPath, newDraft } from './approvals-drafts.js';
 import { letPolicyDecide, reportedConsoles, requireConsole } from './approvals-settings.js';
+import { surroundingsOf } from './approvals-surroundings.js';
 
 export interface ApprovalsSetupOptions extends SharedOptions {
   readonly file?: string;
@@ -349,7 +350,8 @@ class ApprovalsSetup {
     // Prefix each rule with "rule: ". A rule's title may come from a peer. Without the prefix, a title could
     // imitate any other line of the output.
     for (const line of [...summaryOf(policy, 'rule: '), ...listsOf(policy)]) this.#printFolded(line);
-    for (const warning of warningsOf(policy)) this.#printFolded(`warning: ${warning}`);
+    for (const warning of warningsOf(policy, await surroundingsOf(options, this.context)))
+      this.#printFolded(`warning: ${warning}`);
     this.#print('Ask each approver whether the console has shown this fingerprint:');
     for (const [fingerprint, person] of fingerprintsIn(policy)) this.#print(`  ${fingerprint} ${person}`);
     this.#print('Ask each other operator whether the command shows this hash:');

@@ -41,7 +41,7 @@ export function approvalsCommand(context: CommandContext): Command {
     )
     .argument('<file>', 'the approval policy')
     .action(async (file: string, _options, self: Command) =>
-      (await import('../actions/approvals-check.js')).checkFile(file, self.optsWithGlobals()),
+      (await import('../actions/approvals-check.js')).checkFile(file, self.optsWithGlobals(), context),
     );
 
   const show = new Command('show')

@@ -26,6 +26,7 @@ import { refused } from '../../party/request-fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { BusyError } from '../busy-error.js';
 import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
+import { ClusterWarnings } from './cluster-warnings.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { PolicyChanges } from './policy-changes.js';
 import { INSTALL_HINT, PolicyFile } from './policy-file.js';
@@ -50,6 +51,7 @@ export class PolicyApprovals {
   isInForce = false;
   readonly file: PolicyFile;
   readonly people: Enrolments;
+  readonly warnings: ClusterWarnings;
   /** Called when a different policy comes into force, so that the peers can be notified. */
   changed: () => void = () => {};
   /** Callbacks that are called synchronously when a different policy comes into force. */
@@ -67,6 +69,7 @@ export class PolicyApprovals {
   constructor(context: PolicyContext, folder: StateFolder, waiting: ManualApprovals) {
     this.#context = context;
     this.file = new PolicyFile(context, folder);
+    this.warnings = new ClusterWarnings(context, this.file);
     this.people = new Enrolments(context, folder);
     // The policy file may have been changed while the daemon was not running.
     if (this.file.policy !== undefined) this.people.applyPolicy(this.file.policy);
@@ -211,7 +214,8 @@ export class PolicyApprovals {
   describeChange(text: string): ReturnType<typeof describeChange> {
     const [before, after] = [this.#policy(), this.file.next(text)];
     const { unnamed } = this.#context.statements().prohibitions;
-    return describeChange(changesOf(before, after), newWarnings(before, after, unnamed));
+    const warnings = newWarnings(before, after, unnamed, this.warnings.surroundingsOf(after));
+    return describeChange(changesOf(before, after), warnings);
   }
 
   /**
@@ -356,6 +360,7 @@ export class PolicyApprovals {
     this.people.applyPolicy(this.#policy());
     this.#changes.forget();
     this.#context.statements().policyChanged();
+    this.warnings.log();
     for (const watcher of this.watchers) watcher();
     this.changed();
   }

@@ -36,7 +36,7 @@ import {
 
 /** The maximum number of flaws that are reported for one policy, and the maximum length of one warning. */
 const MAX_WARNINGS = 10;
-const MAX_WARNING = 500;
+export const MAX_WARNING = 500;
 
 const NEW_POLICY_LABEL = 'the new approval policy';
 

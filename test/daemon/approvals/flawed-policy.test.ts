@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { toHex } from '#src/core/bytes.js';
 import { decodeAs } from '#src/core/codec.js';
 import { encodeRequest } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/validate-request.js';
@@ -123,4 +124,25 @@ test('warns at startup about each rule that does not match a call with attached 
     warnings(await daemons.start('bob')).map((warning) => warning.split(',')[0]),
     rules.map(({ name }) => `"${name}" does not allow stake`),
   );
+});
+
+test('unknown names and a lock-out are reported in a proposal, in the log and for the policy in force', async () => {
+  const { daemons } = await shared.make();
+  const alice = await daemons.start('alice', { policy: textOf({ rules: [policyFile().rules[1]] }) });
+  const { policyApprovals, store } = alice.context;
+  policyApprovals.warnings.clients = () => ['shop'];
+  const id = toHex(store.list()[0]!.keyId);
+  const rules = [
+    { name: 'pay', operation: 'refresh', key: [id, id.replace(/./g, '0')], approvals: 0 },
+    { name: 'shop', operation: 'keygen', from: 'alice', client: 'shpo', approvals: 0 },
+    { name: 'change', operation: 'approvals', from: 'charlie', approvals: 2 },
+  ];
+  const text = textOf({ rules }, policyApprovals.file.policy!.hash);
+  const expected =
+    /^nobody can change this file again.*\n"pay" names the key 0{32},.*\n.*did you mean shop\?\n.*party charlie, which is not/;
+  const { fields } = policyApprovals.describeChange(text);
+  assert.match(fields.map(({ value }) => value).join('\n'), expected);
+  policyApprovals.install(text);
+  assert.match(warnings(alice).join('\n'), expected);
+  assert.match(describeApprovalPolicy(alice).warnings!.join('\n'), expected);
 });

@@ -6,8 +6,10 @@ import { enrolmentId } from '../../../approvals/enrolments.js';
 import type { ApprovalPolicy, Rule } from '../../../approvals/policy.js';
 import { type RuleDescription, unitOf, wordsOfRule } from '../../../approvals/sentences.js';
 import { rulesOf } from '../../../approvals/summary.js';
+import { clusterWarningsOf } from '../../../approvals/surroundings.js';
 import { warningsOf } from '../../../approvals/warnings.js';
 import { withThousandsSeparators } from '../../../approvals/wording.js';
+import { partiesOf } from '../../../config/cluster.js';
 import { normalizedAddress } from '../../../content/addresses.js';
 import { decimal, MAX_DECIMALS, unitsOf } from '../../../content/amount.js';
 import { chainText } from '../../../content/ethereum/assets.js';
@@ -69,11 +71,20 @@ export interface PolicyView extends ReturnType<typeof partsOf> {
   readonly warnings: readonly string[];
 }
 
-const warningsIn = memoized((policy: ApprovalPolicy) => [...warningsOf(policy)]);
+/** Only the parties are given, so that the result can be cached. The daemon adds what else it knows. */
+const warningsIn = memoized((policy: ApprovalPolicy, ...parties: string[]) => {
+  const fromDaemon = new Set(clusterWarningsOf(policy, { parties }));
+  return [...warningsOf(policy, { parties })].filter((warning) => !fromDaemon.has(warning));
+});
 
 export const viewOf = (policy: ApprovalPolicy, context: PublicContext): PolicyView => ({
   ...partsOf(policy),
-  warnings: [...new Set([...context.policyApprovals.file.warnings, ...warningsIn(policy)])],
+  warnings: [
+    ...new Set([
+      ...context.policyApprovals.warnings.all,
+      ...warningsIn(policy, ...partiesOf(context.cluster)),
+    ]),
+  ],
   rules: policy.rules.map((rule) => ({
     name: rule.name,
     approvals: rule.approvals,

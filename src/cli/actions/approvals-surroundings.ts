@@ -1,0 +1,46 @@
+/** Finds out what this machine knows about the parties, keys and clients that an approval policy names. */
+import type { OwnNames, Surroundings } from '../../approvals/surroundings.js';
+import { loadCluster, partiesOf } from '../../config/cluster.js';
+import { MpcError } from '../../core/errors.js';
+import { SSH_AGENT } from '../../service/clients/clients-file.js';
+import type { KeyDescription } from '../../service/schemas.js';
+import { askDaemon } from '../daemon.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { fetchPolicyReport } from './approvals-drafts.js';
+
+/** The result serves only for warnings, so a missing cluster file or daemon is no error. */
+export async function surroundingsOf(options: SharedOptions, context: CommandContext): Promise<Surroundings> {
+  const parties = await ifAvailable(async () => partiesOf(loadCluster(options.config)));
+  const report = await ifAvailable(() => fetchPolicyReport(options, context));
+  if (report === undefined) return { parties };
+  const suspended = report.people.flatMap(({ name, suspended }) => (suspended ? name : []));
+  return {
+    parties: [report.party, ...report.peers.map(({ peer }) => peer)],
+    suspended: new Set([...suspended, ...(report.unnamedSuspended ?? [])]),
+    own: await ifAvailable(() => ownNames(options, context)),
+  };
+}
+
+async function ownNames(options: SharedOptions, context: CommandContext): Promise<OwnNames> {
+  const keys: KeyDescription[] = [];
+  for (let hasMore = true; hasMore; ) {
+    const page = await askDaemon('keys', { after: keys.at(-1)?.keyId }, options, context);
+    keys.push(...page.keys);
+    hasMore = Boolean(page.moreKeys);
+  }
+  const names = keys.flatMap(({ name }) => name ?? []);
+  const known = new Set([...names, ...keys.map(({ keyId }) => keyId)]);
+  const { party, clients } = await askDaemon('clients', {}, options, context);
+  return {
+    party,
+    hasKey: (key) => known.has(key),
+    keyNames: () => names,
+    clients: [SSH_AGENT, ...clients.map(({ name }) => name)],
+  };
+}
+
+const ifAvailable = <T>(get: () => Promise<T>): Promise<T | undefined> =>
+  get().catch((error: unknown) => {
+    if (error instanceof MpcError && error.code !== 'INTERRUPTED') return undefined;
+    throw error;
+  });
