@@ -191,7 +191,7 @@ const tooMany = (): MpcError =>
 const badRequest = (what: string): MpcError =>
   new MpcError('USAGE', `the request ${what}`, { hint: 'send one object of JSON in one line' });
 
-/** A client's parsed request line, and the length of that line. */
+/** A client's parsed request line, and the size of that line. */
 interface RequestLine {
   readonly value: unknown;
   readonly bytes: number;
@@ -292,7 +292,7 @@ class ControlConnectionHandler {
       const received = (chunk: Buffer) => {
         try {
           const [line] = lines.push(chunk);
-          if (line !== undefined) resolve({ value: parse(line), bytes: line.length });
+          if (line !== undefined) resolve({ value: parse(line), bytes: Buffer.byteLength(line) });
         } catch (error) {
           reject(error instanceof RangeError ? badRequest(error.message) : error);
         }

@@ -309,7 +309,8 @@ test('the daemon stops even if a request never finishes', async () => {
 test('limits the total size of waiting requests, without blocking other requests', async () => {
   const barrier = new Barrier();
   await using open = await listening(barrier.handle, { waitingBytes: 100 }, Array.isArray);
-  const large = `["${'a'.repeat(60)}"]\n`;
+  // The limit counts bytes, and each of these characters has three.
+  const large = `["${'€'.repeat(20)}"]\n`;
   using first = await RawClient.sending(open.path, large);
   await barrier.arrivals(1);
   using second = await RawClient.sending(open.path, large);
