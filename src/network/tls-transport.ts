@@ -225,14 +225,15 @@ export class TlsTransport implements Network {
 
   /**
    * Resolves when all `peers` are connected. Rejects with the signal's reason if `signal` is aborted. Rejects
-   * with `DISAGREEMENT` if a peer runs an incompatible version.
+   * with `DISAGREEMENT` if one of `peers` runs an incompatible version.
    */
   async ready(signal: AbortSignal, peers = this.parties): Promise<void> {
     invariant(this.#started, 'subscribe before waiting for the peers');
     while (this.missing.some((peer) => peers.includes(peer))) {
       throwIfAborted(signal);
       if (this.#closing !== undefined) throw closedError();
-      for (const { disagreement } of this.#links.values()) if (disagreement !== undefined) throw disagreement;
+      for (const [peer, { disagreement }] of this.#links)
+        if (disagreement !== undefined && peers.includes(peer)) throw disagreement;
       // An abort also ends this wait. Its reason is thrown at the top of the loop.
       await once(this.#events, 'change', { signal }).catch(() => {});
     }

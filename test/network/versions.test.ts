@@ -71,3 +71,13 @@ test('reports the version mismatch when charlie dials bob of version 0.1.0', TIM
   await closeAll(node);
   server.close();
 });
+
+test('the version of a peer that is not awaited does not end the wait', TIMEOUT, async () => {
+  const cluster = await TestCluster.create(['alice', 'bob', 'charlie']);
+  const alice = await TestNode.start(cluster, 'alice');
+  await dialRaw(cluster, 'charlie', 'alice', helloOf('charlie'));
+  await assert.rejects(alice.ready(), disagreementWith('charlie'));
+  const ready = alice.transport.ready(new AbortController().signal, ['bob']);
+  const starting = TestNode.start(cluster, 'bob');
+  await ready.finally(async () => closeAll(alice, await starting));
+});
