@@ -139,17 +139,16 @@ export class Host implements Disposable {
 
   /**
    * Applies a new cluster file and new settings, and reloads the certificate and the approval policy. Throws
-   * `CONFIG`, `FILE` or `CERTIFICATE` if one of them cannot be used. The current settings then stay in force.
-   *
-   * A failed reload can be partial: if the approval policy is unusable, the new cluster file and certificate
-   * are already in use.
+   * `CONFIG`, `FILE` or `CERTIFICATE` if one of them cannot be used. Nothing has changed then.
    */
   async reload(cluster: ClusterConfig, settings: Settings): Promise<void> {
     const { self, party } = this.#options;
     checkChange(party.cluster, cluster, self);
     const backups = new Backups(settings.backup, cluster, self, this.context);
+    const usePolicy = this.context.policyApprovals.reread();
+    // This is the last step that can refuse a file, and the first that changes something.
     if (await party.renew(cluster)) this.#reportRenewal();
-    this.context.policyApprovals.read();
+    usePolicy();
     const recorded = recordedSettings(settings);
     if (!isDeepStrictEqual(recorded, recordedSettings(this.#settings)))
       this.context.record({ event: 'settings', ...recorded });

@@ -289,10 +289,7 @@ class DaemonServer implements ServiceControl {
     };
   }
 
-  /**
-   * Reloads the files. If one is unusable, the current settings stay in force. But if the approval policy is
-   * the unusable file, the new cluster file and certificate are already in use.
-   */
+  /** Reloads the files. If one is unusable, nothing changes. */
   async #reload(): Promise<void> {
     const { cluster, settings } = this.#options.read();
     checkClusterUnalterable(cluster, this.#options.self);

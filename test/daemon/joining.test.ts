@@ -1,7 +1,7 @@
 // A fourth party joins three running daemon processes over TLS, while a client signs continuously.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { PartyName } from '#src/core/errors.js';
@@ -94,6 +94,17 @@ test('a fourth party is added one machine at a time, without interrupting signat
     const key = (await daemons.status(self)).keys.find(({ name }) => name === 'new');
     assert.deepEqual(key?.parties, ALL);
   }
+});
+
+test('a reload with an invalid approval policy does not apply the cluster file', async () => {
+  const policy = join(daemons.cwd, 'state', 'alice', 'approvals.json');
+  writeFileSync(policy, '{}', { mode: 0o600 });
+  write({ parties: file.parties.map((party) => (party.name === 'dave' ? pinnedWrongly(party) : party)) });
+  const reason = await reload('alice');
+  rmSync(policy);
+  write({});
+  assert.match(reason ?? '', /approvals\.json/);
+  assert.equal((await linkOf('alice', 'dave'))?.up, true);
 });
 
 test('refuses the whole reload if a change in the cluster file needs a restart', async () => {

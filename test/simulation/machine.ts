@@ -432,7 +432,7 @@ export class Machine {
       cluster = next;
       listener.bundle = bundle;
       wires.reconsider(self);
-      context.policyApprovals.read();
+      context.policyApprovals.reread()();
       configure(context.policyApprovals);
       context.settings = settings;
       context.backups = backups;

@@ -132,12 +132,10 @@ export class PolicyApprovals {
     return this.isInForce ? this.file.policy?.names : undefined;
   }
 
-  /**
-   * Reloads the policy file. Throws `CONFIG` or `FILE` if the file cannot be used, in which case the current
-   * policy stays in force.
-   */
-  read(): void {
-    if (this.file.read()) this.#policyChanged();
+  /** See {@link PolicyFile.reread}. */
+  reread(): () => void {
+    const apply = this.file.reread();
+    return () => (apply() ? this.#policyChanged() : this.warnings.log());
   }
 
   /** Installs a policy that this party's operator has chosen. Throws `CONFIG` if the policy is invalid. */

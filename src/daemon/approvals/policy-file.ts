@@ -96,21 +96,26 @@ export class PolicyFile {
   }
 
   /**
-   * Reloads the policy file, which the operator may have edited. Returns whether the policy has changed.
-   * Throws `CONFIG` or `FILE` if the file cannot be used, in which case the current policy stays in force.
+   * Reads the policy file again, which the operator may have edited. Throws `CONFIG` or `FILE` if the file
+   * cannot be used. Nothing changes until the returned function is called, which puts the file in force and
+   * returns whether the policy has changed.
    */
-  read(): boolean {
-    const text = this.#readText();
+  reread(): () => boolean {
+    const [before, text] = [this.#policy, this.#readText()];
     // If the file was deleted, the current policy stays in force until the daemon stops.
-    if (text === undefined) return false;
-    if (text !== this.#policy?.text) {
-      const policy = readApprovalPolicy(text, APPROVALS_FILE);
+    const policy =
+      text === undefined || text === before?.text ? undefined : readApprovalPolicy(text, APPROVALS_FILE);
+    return () => {
+      // A policy that has come into force meanwhile has overwritten the file that was read.
+      if (this.#policy !== before) return false;
+      if (policy === undefined) {
+        if (before !== undefined) this.#warn(before);
+        return false;
+      }
       this.#record(policy);
       this.#use(policy);
       return true;
-    }
-    this.#warn(this.#policy);
-    return false;
+    };
   }
 
   /** Installs a policy that this party's operator has chosen. Throws `CONFIG` if the policy is invalid. */

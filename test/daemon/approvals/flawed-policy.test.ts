@@ -66,8 +66,8 @@ test('a flawed policy in force only causes warnings, can be replaced, and leaves
     const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
     const { policyApprovals } = alice.context;
     assert.match(warnings(alice).join(), flaw);
-    policyApprovals.read();
-    assert.equal(warnings(alice).length, 2);
+    policyApprovals.reread()();
+    assert.equal(warnings(alice).filter((warning) => flaw.test(warning)).length, 2);
     assert.match(String(describeApprovalPolicy(alice).warnings), flaw);
 
     const text = textOf({}, policyApprovals.file.policy!.hash);
@@ -91,7 +91,7 @@ test('refuses a flawed policy as a new policy, but accepts it as a missed change
     assert.throws(() => policyApprovals.install(text), refusal);
     for (const _again of [1, 2]) assert.throws(() => policyApprovals.checkNext(text), refusal);
     put(daemons, 'bob', text);
-    assert.throws(() => policyApprovals.read(), refusal);
+    assert.throws(() => policyApprovals.reread()(), refusal);
     assert.equal(policyApprovals.file.policy?.text, textOf({}));
 
     const take = (next: string): void => {
@@ -145,4 +145,15 @@ test('unknown names and a lock-out are reported in a proposal, in the log and fo
   policyApprovals.install(text);
   assert.match(warnings(alice).join('\n'), expected);
   assert.match(describeApprovalPolicy(alice).warnings!.join('\n'), expected);
+});
+
+test('a reload does not undo a policy that came into force after the file was read', async () => {
+  const { daemons } = await shared.make();
+  const { policyApprovals } = (await daemons.start('bob', { policy: textOf({}) })).context;
+  put(daemons, 'bob', textOf({ lists: { payees: [] } }));
+  const apply = policyApprovals.reread();
+  assert.equal(policyApprovals.file.policy?.text, textOf({}));
+  const { hash } = policyApprovals.install(textOf({ groups: { treasury: ['ann', 'bea'] } }));
+  apply();
+  assert.equal(policyApprovals.file.policy?.hash, hash);
 });

@@ -184,7 +184,7 @@ test('gate records take precedence over a rejection', async () => {
 test('records a policy that was edited on disk in the audit log when it comes into force', async () => {
   const { daemons, bob, text } = await missed();
   writeFileSync(join(daemons.homes.folderOf('bob'), 'approvals.json'), text);
-  bob.context.policyApprovals.read();
+  bob.context.policyApprovals.reread()();
   const texts = recordsOf(daemons, 'bob', 'approval-policy').map((line) => JSON.parse(line).text);
   assert.deepEqual(texts, [FIRST, text]);
 });
