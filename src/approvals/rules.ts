@@ -322,7 +322,7 @@ function positionsText(parts: readonly RequestPart[], asked: EvaluationCase): st
   return `${places.join(', ')}${parts.length > places.length ? ` and ${parts.length - places.length} more` : ''}`;
 }
 
-const evaluationContextOf = ({
+export const evaluationContextOf = ({
   policy: { lists, chains },
   request,
   now,

@@ -13,14 +13,16 @@ import { isKeyName } from '../storage/keystore/attributes.js';
 import { conditionContextOf } from './call-assignment.js';
 import { BASIC_FUNCTIONS, FOR_SMART_ACCOUNTS } from './call-conditions.js';
 import { OWN } from './comparisons.js';
+import { CONTENT_ROWS } from './conditions.js';
 import { namesOf } from './key-names.js';
 import { pathOf } from './paths.js';
 import type { ApprovalPolicy, PolicyTest, Rule } from './policy.js';
-import { type ConditionFailure, contentRefusals, requestRefusals } from './refusals.js';
+import { type ConditionFailure, contentRefusals, isEmpty, requestRefusals } from './refusals.js';
 import {
   type EvaluationInputs,
   evaluateApprovals,
   evaluatePolicy,
+  evaluationContextOf,
   type PolicyEvaluation,
   type RuleRequest,
   type VerifiedApproval,
@@ -37,7 +39,7 @@ interface TestCase extends EvaluationInputs {
   readonly given: readonly VerifiedApproval[];
 }
 
-function caseOf({ request, approvals, at, spent, feesSpent }: PolicyTest): TestCase {
+function caseOf({ request, approvals, at, spent, spentInMonth = spent, feesSpent }: PolicyTest): TestCase {
   const { operation, from, client, key, name, kind, path, grave, signer = OWN, minutes, ...stated } = request;
   const now = at === undefined ? undefined : new Date(at);
   const facts: DecodedFields = {
@@ -60,7 +62,7 @@ function caseOf({ request, approvals, at, spent, feesSpent }: PolicyTest): TestC
       [...new Set(places)].map((place) => ({ person, console: place })),
     ),
     now,
-    spent: (_rule, sum) => (sum === 'fee' ? feesSpent : spent),
+    spent: (_rule, sum, period) => (sum === 'fee' ? feesSpent : period === 'month' ? spentInMonth : spent),
   };
 }
 
@@ -201,13 +203,15 @@ function omittedIn({ request, at }: PolicyTest): ReadonlySet<SampleField> {
   return fields;
 }
 
-/** The fields of a test that a condition needs, unless it needs only the field of its own name. */
-const NEEDED_FIELDS: { readonly [K in ConditionFailure['field']]?: readonly SampleField[] } = {
-  hours: ['at'],
-  perDay: ['amount'],
-  perMonth: ['amount'],
-  feesPerDay: ['fee'],
+/** The field of a test that a condition needs, unless that field has the name of the condition. */
+const NEEDED_FIELD: { readonly [K in ConditionFailure['field']]?: SampleField } = {
+  hours: 'at',
+  perDay: 'amount',
+  perMonth: 'amount',
+  feesPerDay: 'fee',
 };
+
+const FAR_FUTURE = new Date('9999-12-31T23:59:59Z');
 
 /**
  * Returns the omitted fields because of which the rule refuses the request. Returns none if the rule also has
@@ -215,18 +219,23 @@ const NEEDED_FIELDS: { readonly [K in ConditionFailure['field']]?: readonly Samp
  */
 function fieldsWantedBy(
   rule: Rule,
-  { lists, chains }: ApprovalPolicy,
+  policy: ApprovalPolicy,
   asked: TestCase,
   omitted: ReadonlySet<SampleField>,
 ): readonly SampleField[] {
-  const judged = conditionContextOf(rule, { ...asked, lists, chains });
+  const judged = conditionContextOf(rule, evaluationContextOf({ ...asked, policy }));
+  // A condition that holds at a late enough time, such as one on a payee who is on hold, lacks only the time.
+  const holdsLater = ({ field }: ConditionFailure): boolean => {
+    const rows = CONTENT_ROWS.filter((row) => row.field === field);
+    return rows.length > 0 && isEmpty(contentRefusals(rule, { ...judged, now: FAR_FUTURE }, rows));
+  };
   const wanted = new Set<SampleField>();
   for (const failures of [requestRefusals(rule, judged), contentRefusals(rule, judged)])
     for (const failure of failures) {
-      const needed = NEEDED_FIELDS[failure.field] ?? [failure.field as SampleField];
-      const lacking = needed.filter((field) => omitted.has(field));
-      if (lacking.length === 0 || !isAboutOmission(failure)) return [];
-      for (const field of lacking) wanted.add(field);
+      const needed = NEEDED_FIELD[failure.field] ?? (failure.field as SampleField);
+      if (omitted.has(needed) && isAboutOmission(failure)) wanted.add(needed);
+      else if (omitted.has('at') && holdsLater(failure)) wanted.add('at');
+      else return [];
     }
   return [...wanted];
 }

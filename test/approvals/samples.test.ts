@@ -96,6 +96,12 @@ test('warns about a missing time, expiry, argument or key, also in other operati
   assert.throws(() => policyOf(jwt, jwt), /minutes requires at/);
 });
 
+test('a test can say what is spent in the month', () => {
+  const rule = { ...ETHER, perDay: '2', perMonth: '5' };
+  policyOf(rule, ETHER, { spent: '1', expect: 'approved' });
+  assert.equal(lackOf(rule, ETHER, { spent: '1', spentInMonth: '4.5' }), undefined);
+});
+
 test('warns only if the approvals would lead to another decision', () => {
   const [rule, request] = [
     { ...ETHER, approvals: 2 },

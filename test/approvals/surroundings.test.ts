@@ -101,6 +101,8 @@ test('warns if nobody can change the policy again', () => {
     [{}, [changes({ from: 'alice', client: 'shop' })], /no client can propose a change/],
     [{}, [changes({ approvals: 3 }), operators], /too few if alice, bob or charlie asks/],
     [{ parties }, [changes({ of: ['ann', 'bea'], from: 'bob' }), operators], /too few if bob asks/],
+    [{ parties }, [changes({ including: 'ann', from: 'alice' }), operators], /too few if alice asks/],
+    [{ suspended: new Set(['ann']) }, [changes({ including: 'ann' })], /needs the approval of ann/],
     [{ suspended: new Set(['ann', 'bea']) }, [changes({})], /ann is suspended; bea is suspended/],
   ] satisfies [Surroundings, Change[], RegExp][]) {
     assert.match(warned(known, ...each), LOCKED);

@@ -160,6 +160,22 @@ test('goes from the first policy file to a change that approvers approve, and su
   assert.equal(JSON.parse(text).previous, first);
   assert.deepEqual(await says('bob', 'show'), [text, `\nhash ${second}\nalice: the same\n`]);
 
+  await daemons.call('alice', 'add-client', { name: 'shop', keys: [], may: ['keygen'] });
+  const mistyped = JSON.parse(text);
+  mistyped.rules.push({
+    name: 'r',
+    operation: 'refresh',
+    from: 'alice',
+    client: 'shpo',
+    key: 'k1',
+    approvals: 0,
+  });
+  writeFileSync(join(folder, 'mistyped.json'), JSON.stringify(mistyped));
+  const unknown = /names the key k1, which alice does not have.*client shpo, .*did you mean shop\?/s;
+  assert.match((await says('alice', 'check', 'mistyped.json', '--json'))[0]!, unknown);
+  assert.match((await says('alice', 'install', 'mistyped.json'))[1]!, unknown);
+  assert.deepEqual((await says('alice', 'install', 'second.json'))[1], '');
+
   await says('alice', 'init', 'third.json');
   const proposed = daemons.command('alice', 'approvals', 'propose', 'third.json', '--json');
   await proposed.prints(/"event":"request"/);
