@@ -45,7 +45,7 @@ export function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<
   if (takeover !== undefined)
     yield `allows ${takeover} without human approval, which can transfer control of an account`;
   if (asset !== undefined && !isForCoin(rule, policy) && hasCoin({ value }))
-    yield `attaches coin without human approval or a daily limit: perDay counts ${asset} only`;
+    yield `attaches coin without human approval or a daily limit: ${rule.perDay === undefined && rule.perMonth !== undefined ? 'perMonth' : 'perDay'} counts ${asset} only`;
 }
 
 /**

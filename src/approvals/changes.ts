@@ -17,6 +17,7 @@ import {
   setDifferences,
 } from './differences.js';
 import { enrolmentId } from './enrolments.js';
+import { holdDifferences, lateHoldWarnings, shortenedHoldWarnings } from './holds.js';
 import { lostSeatWarnings } from './including-warnings.js';
 import type { ListItem } from './lists.js';
 import type { ApprovalPolicy, approvalPolicySchema, Rule } from './policy.js';
@@ -135,13 +136,15 @@ const SECTIONS = {
       after.groups,
       usedBy(after.rules, ({ of = [], including = [] }) => [...of, ...including]),
     ),
-  lists: (before, after) =>
-    setDifferences(
+  lists: (before, after) => [
+    ...setDifferences(
       'list',
       listsIn(before),
       listsIn(after),
       usedBy(after.rules, (rule) => listedOf(rule).flatMap(([, texts]) => texts)),
     ),
+    ...holdDifferences(before, after),
+  ],
   tokens: ofItems('tokens', (policy) =>
     policy.tokens.map((token) => ({
       key: `${token.chain} ${token.symbol}`,
@@ -266,6 +269,9 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
       yield `${titled(rule.name)} needs fewer ${fewerIn(rule, old)} than ${same ? 'before' : `${titled(old.name)}, which is removed`}`;
     yield* new Set(olds.flatMap((each) => [...lostSeatWarnings(each, before, rule, after)]));
   }
+  const now = new Date();
+  yield* shortenedHoldWarnings(before, after, now);
+  yield* lateHoldWarnings(before, after, now);
   const tokens = new Map(before.tokens.map((token) => [`${token.chain} ${token.symbol}`, token]));
   for (const token of after.tokens) {
     const { address, decimals } = tokens.get(`${token.chain} ${token.symbol}`) ?? token;

@@ -325,6 +325,14 @@ function* assetProblems(rule: Rule, field: string, policy: ApprovalPolicy): Gene
     };
 }
 
+/** Returns the references (`@name`) to the lists that have an entry with a hold. */
+export const heldListsOf = memoized(
+  ({ lists }: ApprovalPolicy): ReadonlySet<string> =>
+    new Set(
+      [...(lists.holds?.values() ?? [])].flatMap((ends) => Array.from(ends.keys(), (list) => `@${list}`)),
+    ),
+);
+
 function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): Generator<ConfigProblem> {
   const { people, groups, lists } = policy;
   for (const part of ['of', 'including'] as const)
@@ -353,6 +361,15 @@ function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): 
           what: `${field}.${name} names ${show(text)}, which is not in lists`,
           hint: 'correct the name',
         };
+  // Other conditions compare names and patterns, under which an address could match in another spelling.
+  for (const [name, texts] of listedOf(rule)) {
+    const held = WITH_OWN.includes(name) ? undefined : texts.find((text) => heldListsOf(policy).has(text));
+    if (held !== undefined)
+      yield {
+        what: `${field}.${name} names ${show(held)}, which has an entry with notBefore`,
+        hint: `use such a list only in ${WITH_OWN.join(', ')}`,
+      };
+  }
   for (const name of ADDRESSES) {
     const texts = textsOf(rule, name).filter((text) => name !== 'account' || text !== ANY);
     const other = itemsOf(texts, lists).find((text) => normalizedAddress(text) === undefined);

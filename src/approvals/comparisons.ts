@@ -4,7 +4,7 @@
  */
 import { normalizedAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
-import type { DecodedFields } from '../content/message-type.js';
+import { type DecodedFields, timeText } from '../content/message-type.js';
 import { ANY_PURPOSE, purposeName, TLS_PURPOSES } from '../content/x509/purposes.js';
 import { memoized } from '../core/memoized.js';
 import { quoted } from '../core/untrusted.js';
@@ -12,7 +12,23 @@ import type { Hours } from './fields.js';
 import { NamePatterns } from './name-patterns.js';
 
 /** The named lists of an approval policy, or its named groups of approvers. */
-export type NamedLists = ReadonlyMap<string, readonly string[]>;
+export interface NamedLists extends ReadonlyMap<string, readonly string[]> {
+  /** The `notBefore` of list entries, in milliseconds since 1970, by normalised address and then by list. */
+  readonly holds?: ReadonlyMap<string, ReadonlyMap<string, number>>;
+  /** The time that {@link listsAt} has set. Without it, no hold has ended. */
+  readonly now?: Date | undefined;
+}
+
+/** Returns the lists for evaluating a request at the time `now`. */
+export const listsAt = (lists: NamedLists, now: Date | undefined): NamedLists =>
+  lists.holds === undefined || now === undefined ? lists : copiesAt(now)(lists);
+
+/** The copy is cached, because each rule asks for it. */
+const copiesAt = memoized((now: Date) =>
+  memoized((lists: NamedLists): NamedLists => Object.assign(new Map(lists), { holds: lists.holds!, now })),
+);
+
+export const holdEndText = (until: number): string => timeText(Math.ceil(until / 1000));
 
 /** Returns the items of the list if `text` has the form `@name`, and otherwise `text` itself. */
 export const expand = (text: string, named: NamedLists): readonly string[] =>
@@ -197,8 +213,36 @@ export function* mustBeOne(
 ): Generator<string> {
   if (allowed === undefined) return;
   if (value === undefined) yield `the ${title} is not known`;
-  else if (!isOwn(value, own, allowed, lists) && !allows(allowed, value, lists, comparison))
-    yield `the ${title} ${shown(value)} is not ${allowedText(allowed, lists)}`;
+  else if (!isOwn(value, own, allowed, lists)) {
+    const why = allows(allowed, value, lists, comparison)
+      ? holdOn(value, allowed, lists, comparison)
+      : `is not ${allowedText(allowed, lists)}`;
+    if (why !== undefined) yield `the ${title} ${shown(value)} ${why}`;
+  }
+}
+
+/** The result is cached, so that {@link allowedBy} can cache its values. */
+const withoutLists = memoized((allowed: readonly string[], ...names: string[]): readonly string[] =>
+  allowed.filter((text) => !(text.startsWith('@') && names.includes(text.slice(1)))),
+);
+
+/** Describes the hold on `value`, if the condition allows it only through list entries that are on hold. */
+function holdOn(
+  value: string,
+  allowed: readonly string[],
+  lists: NamedLists,
+  comparison: ValueComparison,
+): string | undefined {
+  const { holds, now } = lists;
+  if (!holds?.size) return undefined;
+  const running = [...(holds.get(normalizedAddress(value) ?? value) ?? [])]
+    .filter(([list, until]) => allowed.includes(`@${list}`) && !(now !== undefined && now.getTime() >= until))
+    .sort(([, a], [, b]) => a - b);
+  if (running.length === 0) return undefined;
+  if (allows(withoutLists(allowed, ...running.map(([list]) => list)), value, lists, comparison))
+    return undefined;
+  const [list, until] = running[0]!;
+  return `is on hold in the list ${list} until ${holdEndText(until)}${now === undefined ? ', and the time is not known' : ''}`;
 }
 
 /** Describes the values that a condition allows, in words that can follow "is not". */

@@ -77,7 +77,7 @@ export interface ConditionContext {
   readonly totals: () => PartTotals;
   readonly lists: NamedLists;
   readonly chains: Catalog['chains'];
-  /** The current time. If it is undefined, rules with `hours` do not match. */
+  /** The current time. If it is undefined, rules with `hours` and list entries with a hold do not match. */
   readonly now: Date | undefined;
   /**
    * Returns the total amount or fee that was signed under a rule, as a decimal number. The period is the

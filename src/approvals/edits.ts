@@ -205,6 +205,8 @@ export interface NewPayee {
    * list.
    */
   readonly list?: string | undefined;
+  /** The end of the recipient's hold, as an ISO 8601 time. */
+  readonly notBefore?: string | undefined;
 }
 
 /**
@@ -241,32 +243,38 @@ function checkAddress(address: string): void {
 const isSameAddress = (one: string, other: string): boolean =>
   (normalizedAddress(one) ?? one) === (normalizedAddress(other) ?? other);
 
-export const addPayee: PolicyTextEdit<NewPayee> = edit((policy, { address, name, list: named }) => {
-  checkAddress(address);
-  const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
-  if (lists.length > 1)
-    throw refusal(
-      `the approval policy has several lists: ${lists.join(', ')}`,
-      'name the allowlist for the recipient',
+export const addPayee: PolicyTextEdit<NewPayee> = edit(
+  (policy, { address, name, list: named, notBefore }) => {
+    checkAddress(address);
+    const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
+    if (lists.length > 1)
+      throw refusal(
+        `the approval policy has several lists: ${lists.join(', ')}`,
+        'name the allowlist for the recipient',
+      );
+    const list = lists[0] ?? listNamed(policy, 'payees');
+    if (policy.lists.get(list)?.some((item) => isSameAddress(item, address)))
+      throw refusal(
+        `${address} is in the list ${list} already`,
+        'for another name or hold, remove the recipient first',
+      );
+    // A name must belong to one address only. Approvers recognise a recipient by its name, and `removePayee`
+    // also finds a recipient by its name.
+    const namesake = [...policy.names].find(
+      ([other, its]) => isSameName(its, name) && !isSameAddress(other, address),
     );
-  const list = lists[0] ?? listNamed(policy, 'payees');
-  if (policy.lists.get(list)?.some((item) => isSameAddress(item, address)))
-    throw refusal(
-      `${address} is in the list ${list} already`,
-      'for another name, remove the recipient first',
+    if (namesake !== undefined)
+      throw refusal(
+        `${show(name)} is the name of ${namesake[0]} already`,
+        'remove that recipient first, or choose a name that tells the two apart',
+      );
+    return appendAt(
+      policy.text,
+      ['lists', list],
+      (name ?? notBefore) === undefined ? address : { address, name, notBefore },
     );
-  // A name must belong to one address only. Approvers recognise a recipient by its name, and `removePayee`
-  // also finds a recipient by its name.
-  const namesake = [...policy.names].find(
-    ([other, its]) => isSameName(its, name) && !isSameAddress(other, address),
-  );
-  if (namesake !== undefined)
-    throw refusal(
-      `${show(name)} is the name of ${namesake[0]} already`,
-      'remove that recipient first, or choose a name that tells the two apart',
-    );
-  return appendAt(policy.text, ['lists', list], name === undefined ? address : { address, name });
-});
+  },
+);
 
 const isSameName = (one?: string, other?: string): boolean =>
   one !== undefined && other !== undefined && normalName(one) === normalName(other);

@@ -1,6 +1,6 @@
 /**
  * The named lists of an approval policy, such as allowlists of recipients. A list item is either a string, or
- * an address with a name.
+ * an address with a name or a hold (see holds.ts).
  *
  * Approvers see that name as a label, in brackets after the address. A name must not be able to imitate the
  * text around it, for example by closing the bracket or by looking like an address.
@@ -11,6 +11,7 @@ import { spellingProblems } from '../config/catalog.js';
 import { type ConfigProblem, rule, show } from '../config/json-file.js';
 import { normalizedAddress } from '../content/addresses.js';
 import { hasPairedBrackets, isDisplayName, skeleton } from '../core/display-name.js';
+import type { NamedLists } from './comparisons.js';
 import { text, textField } from './fields.js';
 
 const MAX_NAME = 60;
@@ -42,6 +43,13 @@ export const namedItemSchema = z.strictObject({
     'write the address in full; write other texts without a name',
   ).describe('an Ethereum, Bitcoin or Solana address'),
   name: itemName.optional().describe('label shown to approvers next to the address'),
+  notBefore: textField(
+    (time) => z.iso.datetime({ offset: true }).safeParse(time).success && !Number.isNaN(Date.parse(time)),
+    'is not a time with a zone',
+    'write for example "2026-03-02T09:30:00Z"',
+  )
+    .optional()
+    .describe('time before which the entry matches no rule'),
 });
 
 export type ListItem = string | z.output<typeof namedItemSchema>;
@@ -61,9 +69,15 @@ type ListsWithNames = Readonly<Record<string, readonly ListItem[]>>;
 
 const textOf = (item: ListItem): string => (typeof item === 'string' ? item : item.address);
 
-/** Returns the lists without their display names, which is the form that rules use. */
-export const textsIn = (lists: ListsWithNames): ReadonlyMap<string, readonly string[]> =>
-  new Map(Object.entries(lists).map(([list, items]) => [list, items.map(textOf)]));
+/** Returns the lists with their holds and without their display names, which is the form that rules use. */
+export function textsIn(lists: ListsWithNames): NamedLists {
+  const texts = new Map(Object.entries(lists).map(([list, items]) => [list, items.map(textOf)]));
+  const holds = new Map<string, Map<string, number>>();
+  for (const { address, list, notBefore } of addressesIn(lists))
+    if (notBefore !== undefined)
+      holds.set(address, (holds.get(address) ?? new Map<string, number>()).set(list, Date.parse(notBefore)));
+  return holds.size === 0 ? texts : Object.assign(texts, { holds });
+}
 
 /**
  * Yields the list items that are addresses. Each address is normalised by `normalizedAddress`. `field` is the
@@ -73,8 +87,8 @@ function* addressesIn(lists: ListsWithNames) {
   for (const [list, items] of Object.entries(lists))
     for (const [index, item] of items.entries()) {
       const address = normalizedAddress(textOf(item));
-      const name = typeof item === 'string' ? undefined : item.name;
-      if (address !== undefined) yield { address, name, list, field: `lists.${list}[${index}]` };
+      const { name, notBefore } = typeof item === 'string' ? {} : item;
+      if (address !== undefined) yield { address, name, notBefore, list, field: `lists.${list}[${index}]` };
     }
 }
 
@@ -89,9 +103,22 @@ export function namesIn(lists: ListsWithNames): ReadonlyMap<string, string> {
   return names;
 }
 
-/** Finds addresses that have two different names, and names that occur in two Unicode spellings. */
+/**
+ * Finds addresses that have two different names, names that occur in two Unicode spellings, and addresses
+ * with a hold that occur twice in one list.
+ */
 export function* listProblems(lists: ListsWithNames): Generator<ConfigProblem> {
   yield* spellingProblems('lists', addressesIn(lists));
+  const isHeld = new Map<string, boolean>();
+  for (const { address, list, notBefore, field } of addressesIn(lists)) {
+    const earlier = isHeld.get(`${list} ${address}`);
+    if (earlier !== undefined && (earlier || notBefore !== undefined))
+      yield {
+        what: `${field} repeats an address that has notBefore in this list`,
+        hint: 'list the address once',
+      };
+    isHeld.set(`${list} ${address}`, notBefore !== undefined);
+  }
   const named = new Map<string, { readonly name: string; readonly field: string }>();
   for (const { address, name, field } of addressesIn(lists)) {
     if (name === undefined) continue;

@@ -25,6 +25,7 @@ import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
 import { isKeyName } from '../storage/keystore/attributes.js';
 import { riskFlagList } from './call-conditions.js';
+import type { NamedLists } from './comparisons.js';
 import {
   CONTENT_CONDITIONS,
   type ConditionName,
@@ -195,7 +196,7 @@ export const approvalPolicySchema = z.strictObject({
     .default({})
     .describe(
       'named allowlists of addresses or other values; rules refer to a list as `@name`. An address can have a ' +
-        'label for approvers: `{"address": "0x…", "name": "Acme Ltd"}`',
+        'label for approvers, and a [hold](rules.md#hold-a-new-payee): `{"address": "0x…", "name": "Acme Ltd", "notBefore": "2026-03-02T09:30:00Z"}`',
     ),
   ...catalogShape('; those of cluster.json do not count'),
   rules: z.array(ruleSchema).max(MAX_RULES).describe('permissions'),
@@ -235,7 +236,7 @@ export interface ApprovalPolicy extends Catalog {
   readonly next?: PasskeySite | undefined;
   readonly people: ReadonlyMap<string, Approver>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
-  readonly lists: ReadonlyMap<string, readonly string[]>;
+  readonly lists: NamedLists;
   /**
    * Maps each address in `lists` to the label that approvers see next to it. The addresses are normalised by
    * `normalizedAddress`.

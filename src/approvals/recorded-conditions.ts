@@ -1,13 +1,14 @@
 /**
  * An audit log says which rules allowed a request. This file checks that claim: it evaluates the conditions
  * of those rules again, with the data in the log. This detects a request that the log attributes to the wrong
- * rule, such as a rule that needs fewer approvers. For daily limits, the amounts of earlier requests are not
- * counted.
+ * rule, such as a rule that needs fewer approvers. For limits per day or month, the amounts of earlier
+ * requests are not counted.
  */
 import type { RiskFlag } from '../content/risk-flags.js';
 import { type RecordedDecoding, unpackCalls } from '../storage/audit/facts.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import { conditionContextOf, type EvaluationContext } from './call-assignment.js';
+import { listsAt } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 import { hasCoin, isForCoin, partsOf, type RequestPart, type RuleMessage, totalsOf } from './parts.js';
 import { pathOf } from './paths.js';
@@ -66,7 +67,13 @@ export function unmetConditions(
   for (const now of [new Date(time), new Date(time - RECORDING_MILLIS)])
     for (const keyName of keyNames ?? [undefined]) {
       const request = { from, client, operation, key, keyName, messages };
-      const setting: EvaluationContext = { request, lists, chains, now, spent: () => '0' };
+      const setting: EvaluationContext = {
+        request,
+        lists: listsAt(lists, now),
+        chains,
+        now,
+        spent: () => '0',
+      };
       reasons = [
         ...rules.flatMap((rule) =>
           rows.flatMap((row) => [...row.refusals(rule[row.field], conditionContextOf(rule, setting))]),

@@ -5,7 +5,7 @@
  */
 
 import { ruleOperationOf } from '../config/operations.js';
-import { asAddress, distinct, mustBeOne } from './comparisons.js';
+import { allows, asAddress, distinct, mustBeOne } from './comparisons.js';
 import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS, type ConditionName, REQUEST_ROWS } from './conditions.js';
 import type { Rule } from './policy.js';
@@ -51,7 +51,9 @@ function unlistedPayee({ to }: Rule, { parts, lists }: ConditionContext): Condit
   if (list === undefined) return undefined;
   for (const { facts, own } of parts)
     for (const address of distinct(facts.to ?? []))
-      if (!isEmpty(mustBeOne('recipient', address, to, lists, asAddress, own))) return { address, list };
+      if (!isEmpty(mustBeOne('recipient', address, to, lists, asAddress, own)))
+        // A recipient that is on hold is in a list already.
+        return allows(to!, address, lists, asAddress) ? undefined : { address, list };
   return undefined;
 }
 

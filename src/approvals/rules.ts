@@ -14,6 +14,7 @@ import type { PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { CallAssigner, conditionContextOf, type EvaluationContext } from './call-assignment.js';
 import { approversOf, consolesOf } from './checks.js';
+import { listsAt } from './comparisons.js';
 import type { ConditionContext, ConditionRequest, TotalName } from './condition.js';
 import {
   areSeatsIndependent,
@@ -331,7 +332,7 @@ export const evaluationContextOf = ({
 }: EvaluationCase): EvaluationContext => ({
   replaced,
   request,
-  lists,
+  lists: listsAt(lists, now),
   chains,
   now,
   spent,

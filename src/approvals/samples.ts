@@ -12,7 +12,7 @@ import { memoized } from '../core/memoized.js';
 import { isKeyName } from '../storage/keystore/attributes.js';
 import { conditionContextOf } from './call-assignment.js';
 import { BASIC_FUNCTIONS, FOR_SMART_ACCOUNTS } from './call-conditions.js';
-import { OWN } from './comparisons.js';
+import { listsAt, OWN } from './comparisons.js';
 import { CONTENT_ROWS } from './conditions.js';
 import { namesOf } from './key-names.js';
 import { pathOf } from './paths.js';
@@ -225,9 +225,10 @@ function fieldsWantedBy(
 ): readonly SampleField[] {
   const judged = conditionContextOf(rule, evaluationContextOf({ ...asked, policy }));
   // A condition that holds at a late enough time, such as one on a payee who is on hold, lacks only the time.
+  const lists = listsAt(policy.lists, FAR_FUTURE);
   const holdsLater = ({ field }: ConditionFailure): boolean => {
     const rows = CONTENT_ROWS.filter((row) => row.field === field);
-    return rows.length > 0 && isEmpty(contentRefusals(rule, { ...judged, now: FAR_FUTURE }, rows));
+    return rows.length > 0 && isEmpty(contentRefusals(rule, { ...judged, now: FAR_FUTURE, lists }, rows));
   };
   const wanted = new Set<SampleField>();
   for (const failures of [requestRefusals(rule, judged), contentRefusals(rule, judged)])

@@ -10,7 +10,7 @@ import { chainText, coinName } from '../content/ethereum/assets.js';
 import { shownName } from '../content/names.js';
 import type { RiskFlag } from '../content/risk-flags.js';
 import { ANY } from './call-conditions.js';
-import { approversOf, consolesOf } from './checks.js';
+import { approversOf, consolesOf, heldListsOf } from './checks.js';
 import { itemsOf, meansOwn } from './comparisons.js';
 import type { ConditionName } from './conditions.js';
 import type { Hours } from './fields.js';
@@ -97,7 +97,7 @@ const listed = (
     texts.map((text) => {
       if (meansOwn(text, policy.lists)) return own;
       if (text.startsWith('@') && policy.lists.has(text.slice(1)))
-        return `${item} in the list ${text.slice(1)}`;
+        return `${item} in the list ${text.slice(1)}${heldListsOf(policy).has(text) ? ' (once its hold, if any, has ended)' : ''}`;
       const name = policy.names.get(normalizedAddress(text) ?? '');
       return name === undefined ? word(text) : `${text} (${shownName(name)})`;
     }),

@@ -1,12 +1,13 @@
 /** Summarises an approval policy in sentences: what each rule allows, and who can approve under it. */
 import { memoized } from '../core/memoized.js';
 import { approversOf } from './checks.js';
+import { holdLinesOf } from './holds.js';
 import type { ApprovalPolicy } from './policy.js';
 import { textOfRule } from './sentences.js';
 
 /**
- * Returns lines for a terminal: two for each rule, and then one for each approver. `mark` is put before the
- * name of each rule.
+ * Returns lines for a terminal: two for each rule, one for each approver, and one for each payee that is on
+ * hold. `mark` is put before the name of each rule.
  */
 export const summaryOf = (policy: ApprovalPolicy, mark = ''): string[] => [
   ...policy.rules.flatMap((rule) => [mark + rule.name, `  ${textOfRule(rule, policy)}`]),
@@ -14,6 +15,7 @@ export const summaryOf = (policy: ApprovalPolicy, mark = ''): string[] => [
     policy.people.keys(),
     (person) => `${person} can approve: ${rulesOf(person, policy).join('; ') || 'nothing'}`,
   ),
+  ...holdLinesOf(policy, new Date()),
 ];
 
 /** Returns the names of the rules under which this approver's approval counts. */

@@ -6,6 +6,7 @@ import { warningsOfCalls } from './call-warnings.js';
 import { approversOf, consolesOf, isForBitcoin, listedOf } from './checks.js';
 import { itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
+import { warningsOfHolds } from './holds.js';
 import { coversSeats, warningsOfIncluding } from './including-warnings.js';
 import { freesOwnNames, mayShareKey } from './key-names.js';
 import { hasLiteralAsterisk } from './name-patterns.js';
@@ -26,6 +27,7 @@ export function* warningsOf(policy: ApprovalPolicy, known: Surroundings = {}): G
   if (!hasApprovers) yield NO_APPROVERS;
   yield* clusterWarningsOf(policy, known);
   yield* startWarningsOf(policy);
+  yield* warningsOfHolds(policy, new Date());
   yield* lookAlikeNameWarnings([...policy.people.keys()]);
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {

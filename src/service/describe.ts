@@ -1,5 +1,8 @@
 /** Builds the descriptions of keys, requests and the daemon's state that commands return. */
 
+import { lateHoldWarnings } from '../approvals/holds.js';
+import { parseAcceptedPolicy } from '../approvals/parse.js';
+import { APPROVALS_FILE } from '../approvals/policy.js';
 import { clusterParty, partiesOf } from '../config/cluster.js';
 import { addressesOf, extendedPublicKeysOf } from '../content/addresses.js';
 import { watchedKeyOf } from '../content/descriptors.js';
@@ -22,7 +25,7 @@ import { recoveryStateOf } from '../party/backups/losses.js';
 import type { WrittenBackup } from '../party/backups/stored-backup.js';
 import { checkComplete, storedName } from '../party/choose-key.js';
 import { isForBitcoin, networkOfSharing } from '../party/key-network.js';
-import type { OperationOutcome } from '../party/operation.js';
+import type { DecodedItem, OperationOutcome } from '../party/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import { rootKeyOf } from '../party/root-key.js';
@@ -302,8 +305,27 @@ export function describeWholeRequest(
   const listed = findRequest(daemon, self, id);
   if (listed === undefined) throw notOpenError();
   const messages =
-    listed.valid?.messages.map((read) => ({ ...describeMessage(read), marks: read.marks })) ?? [];
+    listed.valid?.messages
+      .map((read) => withLateHolds(read, context))
+      .map((read) => ({ ...describeMessage(read), marks: read.marks })) ?? [];
   return { event: 'request-details', party: self, request: describeForApprovers(context, listed), messages };
+}
+
+/**
+ * Adds warnings to a policy change about the holds that have ended, or nearly ended, while it has waited for
+ * approvers. Its other fields were written when it arrived. Returns any other message unchanged.
+ */
+function withLateHolds(read: DecodedItem, { policyApprovals, clock }: PublicContext): DecodedItem {
+  const { policy } = policyApprovals.file;
+  if (read.kind !== 'approvals' || policy === undefined) return read;
+  const next = parseAcceptedPolicy(new TextDecoder().decode(read.message), APPROVALS_FILE);
+  const known = new Set(read.fields.map(({ value }) => value));
+  const late = [...lateHoldWarnings(policy, next, clock.now())].filter((value) => !known.has(value));
+  return {
+    ...read,
+    fields: [...late.map((value) => ({ name: 'warning', value })), ...read.fields],
+    marks: read.marks?.map((mark) => ({ ...mark, field: mark.field! + late.length })),
+  };
 }
 
 /** How many requests are open, and how many of them wait for a decision of this party. */

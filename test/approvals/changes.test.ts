@@ -119,7 +119,14 @@ const SECTIONS = {
     ),
   ),
   groups: named(several(one('ann', 'bea'))),
-  lists: named(several(fc.oneof(one('a', 'a b', '\u00e9'), fc.record({ address, name: title })))),
+  lists: named(
+    several(
+      fc.oneof(
+        one('a', 'a b', '\u00e9'),
+        withAny({ address, name: title }, { notBefore: one('2026-03-02T09:30:00Z', '2099-03-02T09:30:00Z') }),
+      ),
+    ),
+  ),
   tokens: several(fc.record({ chain, address, symbol: one('USDC', 'DAI'), decimals: one(6, 18) })),
   chains: several(fc.record({ chain, name: title, coin: one('ETH', 'POL') })),
   contracts: several(

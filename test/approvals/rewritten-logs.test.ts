@@ -45,12 +45,21 @@ const RULES = [
   free('deposits', { allow: ['calls'], function: 'deposit', arguments: { receiver: '@own' } }),
   free('hosts', { names: '*.*.example.com' }),
   free('staging', { host: 'staging' }),
+  free('monthly', { chain: 1, asset: 'ETH', perMonth: '5' }),
+  free('new payees', { to: '@held' }),
+  free('old payees', { to: '@released' }),
+  { name: 'with cleo', operation: 'sign', approvals: 2, including: 'cleo' },
   free('of customers', { path: '7/*' }),
   { name: 'any call', operation: 'sign', allow: ['calls'], approvals: 1 },
 ];
 
+const LISTS = {
+  held: [{ address: PAYEE, notBefore: '2099-01-01T00:00:00Z' }],
+  released: [{ address: PAYEE, notBefore: '2001-01-01T00:00:00Z' }],
+};
+
 function fileWith(fields: object): AuditEventOf<'approval-policy'> {
-  const text = JSON.stringify({ ...policyFile(), rules: RULES, ...fields });
+  const text = JSON.stringify({ ...policyFile(), lists: LISTS, rules: RULES, ...fields });
   return { event: 'approval-policy', policy: parseApprovalPolicy(text, 'it').hash, text };
 }
 
@@ -201,6 +210,18 @@ test('detects a signature that is attributed to a rule which needs fewer approve
   assert.match(
     await faultsOf(underRule('rehearsals', { requested: { keyName: undefined } })),
     /is not rehearsal$/,
+  );
+});
+
+test('checks monthly limits, holds and included approvers again', async () => {
+  assert.match(await faultsOf(underRule('monthly')), /would make 7 in this month \(UTC\), above 5$/);
+  assert.match(await faultsOf(underRule('new payees')), /is on hold in the list held until 2099-01-01/);
+  assert.equal(await faultsOf(underRule('old payees')), '');
+  const withCleo = changed({ decided: { rule: 'with cleo' } });
+  assert.match(await faultsOf(withCleo), /"with cleo": waits for cleo$/);
+  assert.equal(
+    await faultsOf(inserted('decided', [{ event: 'approval', id, ...decisionOf('cleo') }], withCleo)),
+    '',
   );
 });
 

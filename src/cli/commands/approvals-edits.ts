@@ -5,6 +5,7 @@
 
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { ChainId } from '../../content/catalog.js';
+import { parsePeriod } from '../../core/duration.js';
 import { MpcError } from '../../core/errors.js';
 import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
@@ -28,6 +29,13 @@ const hexOption = (minDigits: number) => (text: string) => {
 function numberOption(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
   throw new InvalidArgumentError('write a whole number');
+}
+
+/** Returns the time at which a hold of this length ends if it begins now, rounded up to a second. */
+function holdOption(text: string): string {
+  const millis = parsePeriod(text);
+  if (millis === undefined) throw new InvalidArgumentError('write a duration, such as 24h or 7d');
+  return new Date(Math.ceil((Date.now() + millis) / 1000) * 1000).toISOString().replace('.000Z', 'Z');
 }
 
 const chainOption = (text: string): ChainId => (/^sol(ana)?$/i.test(text) ? 'solana' : numberOption(text));
@@ -142,6 +150,11 @@ function payeeCommands(context: CommandContext): Command[] {
     .addOption(new Option('--address <address>').hideHelp())
     .option('--name <name>', 'alternative to the positional argument')
     .option('--list <list>', 'name of the allowlist; required if the policy has several')
+    .option(
+      '--hold <duration>',
+      'let no rule match the entry for this long, such as 24h or 7d; counts from now, not from the approval',
+      holdOption,
+    )
     .action(async (first: string | undefined, second: string | undefined, flags, self: Command) => {
       const { normalizedAddress } = await import('../../content/addresses.js');
       // The user may give the name and the address in either order. Take the first argument as the address,
@@ -152,6 +165,7 @@ function payeeCommands(context: CommandContext): Command[] {
         address: either(address, flags.address, 'the address'),
         name: (name ?? flags.name) === undefined ? undefined : either(name, flags.name, 'the name'),
         list: flags.list,
+        notBefore: flags.hold,
       };
       await (await actions()).addPayee(payee, self.optsWithGlobals(), context);
     });

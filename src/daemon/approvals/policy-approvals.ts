@@ -11,6 +11,7 @@
 import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
 import type { TotalName } from '../../approvals/condition.js';
 import { Enrolments, type FirstUse } from '../../approvals/enrolments.js';
+import { labelsAt } from '../../approvals/holds.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { storedGroupSchema } from '../../approvals/replacements.js';
@@ -129,7 +130,8 @@ export class PolicyApprovals {
 
   /** The human-readable names that the approval policy gives to addresses, such as those of recipients. */
   get names(): ApprovalPolicy['names'] | undefined {
-    return this.isInForce ? this.file.policy?.names : undefined;
+    const { policy } = this.file;
+    return this.isInForce && policy !== undefined ? labelsAt(policy, this.#context.clock.now()) : undefined;
   }
 
   /** See {@link PolicyFile.reread}. */

@@ -1,5 +1,7 @@
 // Tests changes of the approval policy. The rules in force must allow a change, and each new passkey must
 // have been used at two parties.
+import { addPayee } from '#src/approvals/edits.js';
+import { describeWholeRequest } from '#src/service/describe.js';
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -253,6 +255,50 @@ test('accepts a missed change from one peer even after its approvals have expire
   const later = { ...systemClock, now: () => new Date(Date.now() + 40 * 86_400_000) };
   const charlie = await daemons.start('charlie', { clock: later });
   await until(() => policyOf(charlie).text === text, 'the change at charlie');
+});
+
+test('a change waits for an included approver, even a suspended one, and an absent party catches up', async () => {
+  const { daemons } = await shared.make();
+  const rule = { name: 'changes', operation: 'approvals', approvals: 2, including: 'cleo' };
+  await daemons.startAll({ policy: policyWith(rule) });
+  daemons.kill('charlie');
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const text = nextAt(alice);
+  bob.context.statements.prohibitions.suspend('cleo', true);
+  const changed = propose(alice, text);
+  await approveAt(alice, bob);
+  const id = await waitingAt(bob);
+  bob.context.statements.prohibitions.suspend('cleo', false);
+  await until(() => !alice.context.statements.suspended.has('cleo'), 'alice knows of the lifting');
+  await settled();
+  assert.deepEqual(bob.context.policyApprovals.waiting, [id]);
+  bob.context.statements.decide(id, decisionAt(bob, 'cleo', id));
+  await changed;
+  await daemons.start('charlie');
+  await inForce(daemons, text);
+});
+
+test('approvers are warned when a hold ends while its proposal waits', async () => {
+  const { daemons } = await shared.make();
+  let ahead = 0;
+  const clock = { ...systemClock, now: () => new Date(Date.now() + ahead) };
+  await daemons.startAll({ policy: FIRST, clock });
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const notBefore = new Date(Date.now() + 2 * 3_600_000).toISOString();
+  const text = addPayee(FIRST, { address: `0x${'35'.repeat(20)}`, notBefore });
+  const changed = propose(alice, text);
+  const id = await waitingAt(bob);
+  const shown = () => describeWholeRequest(bob.daemon, bob.context, id).messages[0]!;
+  assert.doesNotMatch(JSON.stringify(shown().fields), /warning/);
+  ahead = 3 * 3_600_000;
+  const { fields, marks } = shown();
+  ahead = 0;
+  assert.match(fields[0]!.value, /^the hold on 0x35+.* has already ended/);
+  assert.match(fields[marks![0]!.field!]!.value, /^Adds 0x35/);
+  await approveAt(alice, bob);
+  await changed;
+  await inForce(daemons, text);
+  assert.match(bob.context.cluster.names!.get(`0x${'35'.repeat(20)}`)!, /, on hold until /);
 });
 
 test('no party counts the approvals of a suspended approver', async () => {

@@ -166,6 +166,9 @@ export function addApprover(wanted: string, pageContext: PageContext, { groups }
   );
 }
 
+const inHours = (hours: number): string =>
+  new Date(Date.now() + hours * 3_600_000).toISOString().replace(/\.\d+Z$/, 'Z');
+
 export const addPayee = (pageContext: PageContext, { payeeLists }: PolicyView): Promise<void> =>
   fillIn(
     'Add a payee',
@@ -182,12 +185,19 @@ export const addPayee = (pageContext: PageContext, { payeeLists }: PolicyView): 
             'list',
             payeeLists.map((list) => [list, list]),
           ),
+      input('Hold, in hours from now (optional)', 'hold', {
+        required: undefined,
+        type: 'number',
+        min: '1',
+        max: '8760',
+      }),
     ],
     (values) => ({
       edit: 'add-payee',
       address: values.address(),
       name: values.text('name') || undefined,
       list: values.text('list') || undefined,
+      notBefore: values.text('hold') ? inHours(Number(values.text('hold'))) : undefined,
     }),
     pageContext,
   );

@@ -6,7 +6,7 @@ import type { DailyLimitView, PolicyView, RuleView } from '../sections/policy-vi
 import { bullets, grouped } from './changes.js';
 import { address, badge, button, buttons, card, quiet, rows, section } from './components.js';
 import { type DomContent, element } from './elements.js';
-import { capital, count } from './words.js';
+import { capital, count, time } from './words.js';
 
 /** The number of items that an allowlist shows until the user expands it. */
 const FIRST_ITEMS = 10;
@@ -109,12 +109,18 @@ export const lists = (
     lists.length === 0 ? none('There are no allowlists of recipients.') : undefined,
     lists.map(({ name: list, items }) => {
       const shown = list === opened ? items : items.slice(0, FIRST_ITEMS);
-      const item = ({ text, name, isAddress }: (typeof items)[number]): HTMLElement =>
+      const item = ({ text, name, notBefore, isAddress }: (typeof items)[number]): HTMLElement =>
         element(
           'li',
           {},
           line(
-            [name && element('p', {}, name), isAddress ? address(text) : element('code', {}, text)],
+            [
+              name && element('p', {}, name),
+              isAddress ? address(text) : element('code', {}, text),
+              notBefore !== undefined && Date.parse(notBefore) > Date.now()
+                ? element('p', { class: 'unlisted' }, 'On hold until ', time(notBefore))
+                : undefined,
+            ],
             isAddress ? remove(name ?? text, { edit: 'remove-payee', payee: text, list }) : undefined,
           ),
         );

@@ -52,8 +52,8 @@ const partsOf = memoized((policy: ApprovalPolicy) => ({
     items: items.map((item) => {
       const text = typeof item === 'string' ? item : item.address;
       const address = normalizedAddress(text);
-      const called = typeof item === 'string' ? undefined : item.name;
-      return { text: visible(text), name: called, isAddress: address !== undefined };
+      const { name: called, notBefore } = typeof item === 'string' ? {} : item;
+      return { text: visible(text), name: called, notBefore, isAddress: address !== undefined };
     }),
   })),
   tokens: policy.tokens.map((token) => ({ ...token, chainName: chainText(token.chain, policy) })),

@@ -42,6 +42,7 @@ const editSchema = z.discriminatedUnion('edit', [
     address: text,
     name: text.optional(),
     list: text.optional(),
+    notBefore: text.optional(),
   }),
   z.strictObject({ edit: z.literal('remove-payee'), payee: text, list: text }),
   z.strictObject({
