@@ -55,7 +55,7 @@ const RULES = [
 
 const LISTS = {
   held: [{ address: PAYEE, notBefore: '2099-01-01T00:00:00Z' }],
-  released: [{ address: PAYEE, notBefore: '2001-01-01T00:00:00Z' }],
+  released: [{ address: PAYEE, notBefore: '1970-01-01T00:00:00Z' }],
 };
 
 function fileWith(fields: object): AuditEventOf<'approval-policy'> {
