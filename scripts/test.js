@@ -3,8 +3,8 @@
 // TEST_CONCURRENCY files run at a time, and none takes longer than TEST_MINUTES (30). The output ends with
 // the sums of what tests count, the slowest files, and why tests failed. Without a substring the files of
 // test/quick.txt run, with `--slow` all others, and in the long form (TORTURE=1) both.
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { availableParallelism, tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
@@ -87,6 +87,14 @@ const sourceOf = (file) => join('test', relative(built, file)).replace(/\.js$/, 
 if (process.env.NODE_EXTRA_CA_CERTS !== undefined) {
   process.env.TEST_EXTRA_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS;
   delete process.env.NODE_EXTRA_CA_CERTS;
+}
+
+// Test files inherit the options of this process. The long form starts every process as users do.
+if (process.version.startsWith('v20.') && !isLong) {
+  const cache = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-code-'));
+  process.on('exit', () => rmSync(cache, { recursive: true, force: true, maxRetries: 3 }));
+  process.env.TEST_CODE_CACHE = cache;
+  process.execArgv.push('--expose-internals', `--require=${join(root, 'scripts', 'fast-start.cjs')}`);
 }
 
 const stream = run({

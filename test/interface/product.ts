@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import { REPOSITORY } from '../support/processes/command.js';
+import { FAST_START } from '../support/processes/fast-start.js';
 import type { Json, Step, Transcript } from './transcript.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: the script must not know the types of the product
@@ -136,7 +137,7 @@ export class Product implements Disposable {
     const program = join(this.checkout, this.manifest.bin['ecdsa-mpc']);
     const isOwnDaemon = this.checkout === REPOSITORY && line.startsWith('serve ');
     const checks = isOwnDaemon ? ['--import', import.meta.resolve('../support/network/openapi.js')] : [];
-    const child = spawn(process.execPath, [...checks, program, ...wordsOf(line)], {
+    const child = spawn(process.execPath, [...FAST_START, ...checks, program, ...wordsOf(line)], {
       cwd: this.folder,
       env: { ...this.#environment, ...environment },
     });

@@ -38,7 +38,8 @@ for (const [name, code] of Object.entries({
 const QUICK = '# A comment.\na/\n\ninterface/interface\n';
 write('test/quick.txt', QUICK);
 write('package.json', '{"type":"module"}');
-cpSync(join(REPOSITORY, 'scripts/test.js'), join(root, 'scripts/test.js'));
+for (const path of ['scripts/test.js', 'scripts/fast-start.cjs'])
+  cpSync(join(REPOSITORY, path), join(root, path));
 
 function run(...parts: readonly string[]): Promise<Ended> {
   const env = { NODE_EXTRA_CA_CERTS: '/dev/null' };

@@ -1,6 +1,7 @@
 /** Runs the `ecdsa-mpc` command as users do: through its launcher, in a separate process. */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { FAST_START } from './fast-start.js';
 import { runReused } from './reused-processes.js';
 
 export { beginOf, STUCK_IN } from './stuck-in.js';
@@ -109,15 +110,14 @@ export function withoutMachineCas(env: NodeJS.ProcessEnv = process.env): NodeJS.
 }
 
 /** Starts `ecdsa-mpc` with `args`. */
-export const startCommand = (
+export function startCommand(
   args: readonly string[],
-  {
-    storedPrimes = false,
-    launcher = storedPrimes ? STORED_PRIMES_LAUNCHER : LAUNCHER,
-    ...options
-  }: CommandOptions = {},
-): Running =>
-  start(process.execPath, [launcher, ...args], { ...options, env: withoutMachineCas(options.env) });
+  { storedPrimes = false, launcher, ...options }: CommandOptions = {},
+): Running {
+  const program =
+    launcher === undefined ? [...FAST_START, storedPrimes ? STORED_PRIMES_LAUNCHER : LAUNCHER] : [launcher];
+  return start(process.execPath, [...program, ...args], { ...options, env: withoutMachineCas(options.env) });
+}
 
 /**
  * Runs `ecdsa-mpc` with `args`, and waits until it finishes. It runs in a new process, unless the test file
