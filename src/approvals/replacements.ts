@@ -2,9 +2,8 @@
  * Tracks groups of transactions that replace each other. All transactions in a group use the same nonce or
  * the same Bitcoin input, so the chain can accept only one of them.
  *
- * The *spend totals* (spending.ts) are the sums that enforce the daily limits of approval rules. For each
- * rule, a group counts only once towards these totals, with its largest amount and its largest fee. The group
- * counts until 24 hours after its newest transaction.
+ * For each rule and quorum, a group counts only once towards the spend totals (spending.ts), with its largest
+ * amount and its largest fee. The group counts from the time of its newest transaction.
  *
  * There may be a million groups in a day, which is too many for the file that holds the spend totals. Groups
  * are therefore stored in the *journal*, the daemon's key-value store on disk. Three things make this safe in
@@ -17,6 +16,7 @@
  */
 import { z } from 'zod';
 import { unitsOf } from '../content/amount.js';
+import { signedOriginalSchema } from '../content/signed-original.js';
 import { MpcError } from '../core/errors.js';
 import type { JournalTable } from '../storage/journal/journal.js';
 import { DAY_MILLIS, entrySchema, isSameAccount, type SpendEntry } from './spend-entries.js';
@@ -41,6 +41,10 @@ export const groupSchema = z.strictObject({
   common: z.array(z.string()),
   /** The transactions of the group, oldest first. */
   members: z.array(memberSchema),
+  /** The end of the time slot of the newest member. Missing in groups of version 0.4. */
+  until: z.int().optional(),
+  /** The latest transaction of the group that this party has had signed as the initiator. */
+  signed: signedOriginalSchema.optional(),
 });
 export type ReplacementGroup = z.output<typeof groupSchema>;
 
@@ -52,8 +56,8 @@ export const storedGroupSchema = z.union([groupSchema, z.string()]);
 export type ReplacementGroupTable = Pick<JournalTable<ReplacementGroup | string>, 'get' | 'put'>;
 
 /**
- * Returns the entries that a group adds to the spend totals. There is one entry for each rule and asset. It
- * has the largest amount of any member, and the latest time of any member.
+ * Returns the entries that a group adds to the spend totals. There is one entry for each account. It has
+ * the largest amount of any member, and the latest time of any member.
  */
 export function countedOf({ members }: Pick<ReplacementGroup, 'members'>): SpendEntry[] {
   const counted: SpendEntry[] = [];
@@ -72,6 +76,20 @@ export function join(group: ReplacementGroup, member: ReplacementMember): void {
     members.unshift({ name: '', entries: countedOf({ members: members.splice(0, 2) }) });
 }
 
+/** Removes the entries of each account that is not counted. Returns undefined if no entry is left. */
+function withoutUncounted(
+  group: ReplacementGroup,
+  isCounted: (entry: SpendEntry) => boolean,
+): ReplacementGroup | undefined {
+  const counted = countedOf(group).filter(isCounted);
+  for (const member of group.members)
+    member.entries = member.entries.filter((entry) => counted.some((each) => isSameAccount(each, entry)));
+  return counted.length > 0 ? group : undefined;
+}
+
+const keepUntilOf = (group: ReplacementGroup): number =>
+  (group.until ?? Math.max(0, ...countedOf(group).map(({ until }) => until))) + DAY_MILLIS;
+
 /**
  * Finds and stores groups of replacements. It keeps changed groups in memory until the journal has been
  * synced.
@@ -87,11 +105,11 @@ export class Replacements {
   /**
    * Returns the group of each transaction. A transaction is given as the list of nonces or inputs that it
    * uses. Transactions that replace each other get the same object, which the caller may change. A stored
-   * group is ignored if the spend totals do not contain it any more (`isCounted`).
+   * group loses the accounts that the spend totals do not contain any more (`isCounted`).
    */
   groupsOf(
     transactions: readonly (readonly string[] | undefined)[],
-    isCounted: (group: ReplacementGroup) => boolean,
+    isCounted: (entry: SpendEntry) => boolean,
   ): (ReplacementGroup | undefined)[] {
     const [copies, latest] = [
       new Map<string, ReplacementGroup | undefined>(),
@@ -102,7 +120,7 @@ export class Replacements {
       const key = typeof stored === 'string' ? stored : consumed;
       if (!copies.has(key)) {
         const group = stored === undefined ? undefined : this.get(key);
-        copies.set(key, group?.members.length && isCounted(group) ? group : undefined);
+        copies.set(key, group && withoutUncounted(group, isCounted));
       }
       return [latest.get(consumed), copies.get(key)].find((group) => group?.common.includes(consumed));
     };
@@ -138,7 +156,7 @@ export class Replacements {
   store(groups: readonly ReplacementGroup[]): () => void {
     for (const group of groups) this.#unsynced.set(group.key, group);
     for (const group of groups) {
-      const keepUntil = Math.max(0, ...countedOf(group).map(({ until }) => until)) + DAY_MILLIS;
+      const keepUntil = keepUntilOf(group);
       this.#table?.put(group.key, group, keepUntil);
       for (const each of group.common) if (each !== group.key) this.#table?.put(each, group.key, keepUntil);
     }
@@ -146,6 +164,23 @@ export class Replacements {
     return () => {
       for (const [key, group] of stored) if (this.#unsynced.get(key) === group) this.#unsynced.delete(key);
     };
+  }
+
+  /** Returns the latest signed transaction that uses the nonce `consumed`. See {@link setSigned}. */
+  signedOf(consumed: string): ReplacementGroup['signed'] {
+    const stored = this.#read(consumed);
+    return typeof stored === 'object' ? stored.signed : undefined;
+  }
+
+  /**
+   * Stores a signed transaction in the group of its nonce. With it, this party can prove to another quorum
+   * that a replacement only raises the fees.
+   */
+  setSigned(consumed: string, signed: ReplacementGroup['signed']): void {
+    const stored = this.#read(consumed);
+    if (typeof stored !== 'object') return;
+    stored.signed = signed;
+    this.#table?.put(consumed, stored, keepUntilOf(stored));
   }
 
   #read(key: string): ReplacementGroup | string | undefined {

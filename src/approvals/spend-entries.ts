@@ -1,7 +1,7 @@
 /**
- * The entries that make up the *spend totals*, which enforce the daily limits of approval rules. An entry is
- * the amount or fee that was signed under one rule in one short time slot. This file also decides which rule
- * an entry counts for after the rules have changed.
+ * The entries that make up the spend totals. An entry is the amount or fee that one quorum has signed under
+ * one rule in one time slot. This file decides how long an entry counts, and which rule it counts for after
+ * the rules have changed.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -10,9 +10,25 @@ import { coinOf } from '../content/ethereum/assets.js';
 import { invariant } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import type { TotalName } from './condition.js';
+import { type Limit, limitsOf, type Period } from './limits.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
 export const DAY_MILLIS = 24 * 60 * 60 * 1000;
+
+/** The length of a time slot for limits per day. For a limit per month, the slot is the whole month. */
+export const SLOT_MILLIS = 10 * 60 * 1000;
+
+/** The longest time for which an entry of each period counts. A month can gain an hour by daylight saving. */
+export const PERIOD_MILLIS: Readonly<Record<Period, number>> = {
+  day: DAY_MILLIS,
+  month: 31 * DAY_MILLIS + 60 * 60 * 1000,
+};
+
+/**
+ * An entry *lies in the future* if it would count for longer than its period plus this margin. Then either
+ * the clock is wrong, or it was wrong when the entry was created.
+ */
+const AHEAD_MILLIS = 60 * 60 * 1000;
 
 export const entrySchema = z.strictObject({
   /** The name of the rule. */
@@ -23,14 +39,49 @@ export const entrySchema = z.strictObject({
    */
   asset: z.string().optional(),
   conditions: z.string().optional(),
-  /**
-   * The end of the entry's time slot, in milliseconds since 1970. The entry counts for 24 hours after this
-   * time.
-   */
+  /** Missing in an entry for a limit per day. */
+  period: z.literal('month').optional(),
+  /** The label of the signers (see daemon/limits/quorum-labels.ts). Missing in entries of version 0.4. */
+  quorum: z.string().optional(),
+  /** The end of the entry's time slot, in milliseconds since 1970. */
   until: z.int(),
   amount: z.string().regex(/^\d+(\.\d+)?$/),
+  /** The time at which the entry was found to lie in the future, if it was. */
+  noticed: z.int().optional(),
+  /**
+   * The digest of a request's key and messages. An entry with this field is a *named part*: it adds nothing
+   * to the total, but says how much of the total stems from those messages. If several quorums have signed
+   * the same messages, the cluster can thus count them once.
+   */
+  digest: z.string().optional(),
 });
 export type SpendEntry = Readonly<z.output<typeof entrySchema>>;
+
+/** Identifies one total of a policy: that of a rule's amounts or fees, over a day or a month. */
+export interface TotalKey extends Pick<Limit, 'sum' | 'period'> {
+  readonly rule: string;
+}
+
+export const periodOf = ({ period }: SpendEntry): Period => period ?? 'day';
+
+/** Returns the time at which an entry stops counting: a day after its slot, or at the end of its month. */
+export const endOf = ({ until, period }: SpendEntry): number =>
+  until + (period === undefined ? DAY_MILLIS : 0);
+
+export const liesInFuture = (entry: SpendEntry, time: number): boolean =>
+  endOf(entry) > time + PERIOD_MILLIS[periodOf(entry)] + AHEAD_MILLIS;
+
+/**
+ * Whether an entry counts at `time`. Normally it counts until {@link endOf}.
+ *
+ * If the entry has `noticed`, one of the times `until` and `noticed` came from a wrong clock. Nobody knows
+ * which one. So the entry counts twice: for one period from `noticed`, and in the last period before its end.
+ */
+export const countsAt = (entry: SpendEntry, time: number): boolean =>
+  time < endOf(entry) &&
+  (entry.noticed === undefined ||
+    time < entry.noticed + PERIOD_MILLIS[periodOf(entry)] ||
+    !liesInFuture(entry, time));
 
 /** The properties by which entries are matched to a rule. */
 interface SpendAccount {
@@ -46,7 +97,8 @@ interface SpendAccount {
   readonly asset: string;
   /** A hash of all fields of the rule except its name. It is used to detect that a rule has been renamed. */
   readonly conditions: string;
-  readonly hasLimit: boolean;
+  /** The periods for which the rule limits this sum. */
+  readonly periods: readonly Period[];
 }
 
 const FEES = ' (fees)';
@@ -71,7 +123,7 @@ export const accountsOf = memoized(
       rule: name,
       asset: assetOf(conditions),
       conditions: createHash('sha256').update(JSON.stringify(conditions)).digest('hex').slice(0, 16),
-      hasLimit: conditions[sum === 'fee' ? 'feesPerDay' : 'perDay'] !== undefined,
+      periods: limitsOf(conditions).flatMap((limit) => (limit.sum === sum ? limit.period : [])),
     });
     const hasSum = ({ asset, chain }: Rule): boolean =>
       asset !== undefined || (sum === 'fee' && chain !== undefined);
@@ -87,12 +139,12 @@ export function accountOf(policy: ApprovalPolicy, rule: string, sum: TotalName):
 
 /**
  * Whether the rule that created `entry` is still in the policy. The rule must still have the same name and
- * asset, and a daily limit.
+ * asset, and a limit for the entry's period.
  */
 function hasRule(entry: SpendEntry, policy: ApprovalPolicy): boolean {
   const accounts = accountsOf(policy, totalNameOf(entry));
   const sameNameAccount = accounts.get(entry.rule);
-  if (!sameNameAccount?.hasLimit) return false;
+  if (!sameNameAccount?.periods.includes(periodOf(entry))) return false;
   if (entry.asset === undefined) return true;
   if (sameNameAccount.asset !== entry.asset) return false;
   const isSame = ({ conditions }: SpendAccount): boolean => conditions === entry.conditions;
@@ -102,49 +154,46 @@ function hasRule(entry: SpendEntry, policy: ApprovalPolicy): boolean {
   return isSame(sameNameAccount) || ![...accounts.values()].some(isSame);
 }
 
-const unitsIn = memoized(({ amount }: SpendEntry): bigint => unitsOf(amount));
+export const unitsIn = memoized(({ amount }: SpendEntry): bigint => unitsOf(amount));
 
 /**
- * Returns the spend total of a rule. An entry counts for the rule that created it. If that rule was removed
- * or renamed, or has lost its daily limit, the entry counts for every rule with the same asset. An entry
+ * Returns the entries that count for a total. An entry counts for the rule that created it. If that rule was
+ * removed or renamed, or has lost its limit, the entry counts for every rule with the same asset. An entry
  * without `asset` matches every asset.
  */
-export function spentIn(
+export function entriesFor(
   entries: readonly SpendEntry[],
   policy: ApprovalPolicy,
-  rule: string,
-  sum: TotalName,
-): string {
+  { rule, sum, period }: TotalKey,
+): SpendEntry[] {
   const { asset } = accountOf(policy, rule, sum);
-  const counts = (entry: SpendEntry): boolean =>
-    totalNameOf(entry) === sum &&
-    (entry.asset ?? asset) === asset &&
-    (entry.rule === rule || !hasRule(entry, policy));
-  return decimal(
-    entries.reduce((total, entry) => (counts(entry) ? total + unitsIn(entry) : total), 0n),
-    MAX_DECIMALS,
+  return entries.filter(
+    (entry) =>
+      periodOf(entry) === period &&
+      totalNameOf(entry) === sum &&
+      (entry.asset ?? asset) === asset &&
+      (entry.rule === rule || !hasRule(entry, policy)),
   );
 }
 
-type SpendAccountKey = Pick<SpendEntry, 'rule' | 'asset'>;
-
-export const isSameAccount = (one: SpendAccountKey, other: SpendAccountKey): boolean =>
-  one.rule === other.rule && one.asset === other.asset;
+/** Whether two entries differ at most in their time slots, their amounts, and edits of their rule. */
+export const isSameAccount = (one: SpendEntry, other: SpendEntry): boolean =>
+  one.rule === other.rule &&
+  one.asset === other.asset &&
+  one.period === other.period &&
+  one.quorum === other.quorum;
 
 export const isSameSlot = (one: SpendEntry, other: SpendEntry): boolean =>
   one.until === other.until && isSameAccount(one, other) && one.conditions === other.conditions;
 
 function withChange(entries: readonly SpendEntry[], change: SpendEntry, sign: bigint): readonly SpendEntry[] {
-  const { rule, asset, conditions, until } = change;
   const before = entries.findLast((each) => isSameSlot(each, change));
   const units = unitsOf(before?.amount ?? '0') + sign * unitsOf(change.amount);
   const others = entries.filter((each) => each !== before);
-  return units > 0n
-    ? [...others, { rule, asset, conditions, until, amount: decimal(units, MAX_DECIMALS) }]
-    : others;
+  return units > 0n ? [...others, { ...change, amount: decimal(units, MAX_DECIMALS) }] : others;
 }
 
-/** Merges the entries that have the same time slot, rule, asset and conditions. */
+/** Merges the entries that have the same time slot, account and conditions. */
 export const merged = (entries: readonly SpendEntry[]): readonly SpendEntry[] =>
   entries.reduce<readonly SpendEntry[]>((all, each) => withChange(all, each, 1n), []);
 

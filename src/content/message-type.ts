@@ -261,6 +261,8 @@ export interface DecodedMessage {
    * of these items in common, the chain accepts only one of the transactions.
    */
   readonly consumes?: readonly string[] | undefined;
+  /** The gas limit, the maximum gas price and the maximum tip of an Ethereum transaction, with spaces between. */
+  readonly fees?: string | undefined;
   /** The derivation paths of the keys that receive change. */
   readonly change?: readonly Path[] | undefined;
   readonly digests: readonly DigestToSign[];
@@ -353,6 +355,8 @@ export interface MessageType {
   readonly signed: SignedForm | undefined;
   /** Decodes a message. Throws `CONTENT` unless the whole message can be decoded. */
   readonly read: (message: Uint8Array, context: DecoderContext) => DecodedMessage | Promise<DecodedMessage>;
+  /** Returns a copy of a decoded message with other {@link DecodedMessage.fees}. */
+  readonly withFees?: (message: Uint8Array, fees: string) => Promise<Uint8Array>;
 }
 
 /**

@@ -21,6 +21,7 @@ import { EarlierRejections } from './history/earlier-rejections.js';
 import { KeptRequests } from './history/kept-requests.js';
 import { rememberDecision } from './history/remember.js';
 import { Backups } from './keys/backups.js';
+import { ClusterLimits } from './limits/cluster-limits.js';
 import { type PeerLatencies, PipelineDepth } from './presignatures/pipeline-depth.js';
 import { PresignaturePool } from './presignatures/pool.js';
 import type { Recorder } from './recorder.js';
@@ -76,6 +77,13 @@ export interface AssembledDaemon {
 }
 
 /**
+ * A control message leaves only when the audit log and the journal are on disk, unless it has one of these
+ * subjects. `disk` tells the peers that this party's disk hangs, so it cannot wait for a sync. The others
+ * carry only reservations and spend totals that are already stored, and other parties' payments wait for them.
+ */
+const UNSYNCED_SUBJECTS: ReadonlySet<ControlSubject> = new Set(['disk', 'limits', 'reports-held', 'report']);
+
+/**
  * Creates a daemon and its context. Throws `CONFIG` or `FILE` if one of the approval files in the state
  * folder cannot be used.
  */
@@ -105,7 +113,27 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   // does not know such a party, so its methods must not be called with that name.
   const isListed = (party: PartyName): boolean => partiesOf(peers.cluster).includes(party);
   const log = { audit, record, sync, emit };
-  const policyApprovals = new PolicyApprovals(
+  const isUp = (peer: PartyName): boolean => isListed(peer) && peers.isUp(peer);
+  const post: DaemonContext['post'] = (to, subject, body) => {
+    const encoded = encodeControl(subject, body);
+    const send = (): Promise<void> => peers.send(to, subject, encoded);
+    // A failed send is ignored here, because the network layer reports the lost connection separately.
+    void (UNSYNCED_SUBJECTS.has(subject) ? send() : recorder.synced().then(send)).catch(() => {});
+  };
+  const limits = new ClusterLimits(
+    {
+      ...{ self, store, audit, clock, random, isUp, post },
+      get cluster(): ClusterConfig {
+        return peers.cluster;
+      },
+      journal: parts.journal,
+      identity: peers.identity,
+      policyInForce: () => (policyApprovals.isInForce ? policyApprovals.file.policy : undefined),
+      warn: (reason) => parts.logger.warn({ reason }, 'limits'),
+    },
+    parts.folder,
+  );
+  const policyApprovals: PolicyApprovals = new PolicyApprovals(
     {
       ...log,
       self,
@@ -115,7 +143,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
         return peers.cluster;
       },
       approvalMode: () => (assembled?.context.settings ?? settings).approval?.by,
-      journal: parts.journal,
+      limits,
       identity: peers.identity,
       isBehind: (initiator) => assembled?.daemon.exchange.isBehind(initiator) ?? false,
       statements: (): Statements => statements,
@@ -125,7 +153,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   );
   const base: Omit<AssembledDaemon['context'], 'statements'> = {
     ...log,
-    ...{ self, store, settings, policyApprovals, signal, clock, random },
+    ...{ self, store, settings, policyApprovals, limits, signal, clock, random },
     get cluster(): ClusterConfig {
       const { cluster } = peers;
       const { catalog, names, file } = policyApprovals;
@@ -150,20 +178,12 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     ),
     earlierRejections: new EarlierRejections(parts.journal),
     compute: peers.compute,
-    isUp: (peer) => isListed(peer) && peers.isUp(peer),
+    isUp,
     fingerprintOf: (party) => (isListed(party) ? peers.fingerprintOf(party) : undefined),
     identity: peers.identity,
     partials,
     synced,
-    post(to, subject, body) {
-      const encoded = encodeControl(subject, body);
-      // Sync the audit log and the journal to disk before the message is sent. The message `disk` is the
-      // exception: it tells the peers that this party's disk hangs, so it cannot wait for a sync. A failed
-      // send is ignored here, because the network layer reports the lost connection separately.
-      void (subject === 'disk' ? Promise.resolve() : recorder.synced())
-        .then(() => peers.send(to, subject, encoded))
-        .catch(() => {});
-    },
+    post,
     during: (kind, ending, act) =>
       peers.during(kind, ending, (session) => act({ ...session, cluster: context.cluster })),
   };

@@ -22,6 +22,7 @@ import type { DiskWatch } from './disk-watch.js';
 import type { EarlierRejections } from './history/earlier-rejections.js';
 import type { KeptRequests } from './history/kept-requests.js';
 import type { Backups } from './keys/backups.js';
+import type { ClusterLimits } from './limits/cluster-limits.js';
 import type { PipelineDepth } from './presignatures/pipeline-depth.js';
 import type { PresignaturePool } from './presignatures/pool.js';
 import type { Recording } from './recorder.js';
@@ -79,6 +80,7 @@ export interface DaemonContext extends Recording {
   readonly kept: KeptRequests;
   readonly earlierRejections: EarlierRejections;
   readonly policyApprovals: PolicyApprovals;
+  readonly limits: ClusterLimits;
   readonly statements: Statements;
   /** Reports an event to the daemon's operator. */
   readonly emit: EventSink;
@@ -102,6 +104,7 @@ export interface PublicContext
       'earlierRejections' | 'policyApprovals' | 'statements' | 'emit' | 'signal' | 'clock' | 'random'
     > {
   readonly store: PublicStore;
+  readonly limits: Pick<ClusterLimits, 'totals' | 'problems' | 'ignored' | 'ignore'>;
   readonly journal: {
     readonly table: <S extends z.ZodType>(name: EndpointTable, schema: S) => JournalTable<z.output<S>>;
   };

@@ -35,6 +35,7 @@ import { refusalSchema } from './approvals/refusal.js';
 import { SURVEY_SCHEMAS } from './batch-operations/survey-messages.js';
 import { BusyError } from './busy-error.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
+import { LIMIT_SCHEMAS } from './limits/limit-messages.js';
 import { END_STATES } from './requests/states.js';
 import { STATEMENT_SCHEMAS } from './statements/statement.js';
 
@@ -335,6 +336,7 @@ export const CONTROL_SCHEMAS = {
   'deletion-answer': z.strictObject({ id, key: keyIdField, answer: z.enum(['agreed', 'early', 'kept']) }),
   ...STATEMENT_SCHEMAS,
   ...RECOVERY_SCHEMAS,
+  ...LIMIT_SCHEMAS,
   ...SURVEY_SCHEMAS,
   /** The sender's disk hangs, or works again. */
   disk: z.strictObject({ stalled: z.boolean() }),
@@ -368,7 +370,8 @@ const signBody = z.strictObject({ content: sign.request, ...requestFlags });
 export function encodeControl<S extends ControlSubject>(subject: S, body: ControlBody<S>): Uint8Array {
   const message = { subject, body } as ControlMessage;
   switch (message.subject) {
-    // Every request causes these four messages, so they use the faster encoder.
+    // Every request causes these messages, or every limited one does. So they use the faster encoder.
+    case 'limits':
     case 'answer':
     case 'begin':
     case 'end':

@@ -13,7 +13,7 @@
  *   order.
  * - `steady-clock.ts`, `clock-reports.ts`, `disk-watch.ts` and `renewal.ts` watch the clock, the disk and the
  *   TLS certificate.
- * - The subfolders handle requests, approvals, keys, batch operations, presignatures, the history, and
+ * - The subfolders handle requests, approvals, limits, keys, batch operations, presignatures, the history, and
  *   *statements*. A statement is a signed decision of an approver or operator, such as a freeze, that daemons
  *   relay to each other.
  */
@@ -31,7 +31,6 @@ import { type OperationRequest, operationOf } from '../party/operations/table.js
 import { isTransient } from '../storage/files/files.js';
 import type { Approval } from './approvals/approval-request.js';
 import { ApprovalExchange, type ExchangeOptions } from './approvals/exchange.js';
-import { unlessFileFails } from './approvals/policy-file.js';
 import { Holdings } from './batch-operations/holdings.js';
 import { RefreshPreviews } from './batch-operations/refresh-previews.js';
 import { ClockReports } from './clock-reports.js';
@@ -122,6 +121,11 @@ export class Daemon implements Disposable {
     this.reviews = new Reviews(context, [initiator, participant], options.fatal);
     for (const { watchers } of [context.policyApprovals, context.statements])
       watchers.add(() => this.reviews.reviewAll());
+    context.policyApprovals.watchers.add(() => context.limits.followMode());
+    context.limits.changed = () => {
+      const ids = context.policyApprovals.takeDisputed();
+      if (ids.size > 0) this.reviews.reviewAll(({ id }) => ids.has(id));
+    };
     this.exchange = new ApprovalExchange({
       context,
       version,
@@ -193,7 +197,8 @@ export class Daemon implements Disposable {
    * backups may be different.
    */
   keyChanged(keyId: Uint8Array): void {
-    const { pool, store, statements } = this.#options.context;
+    const { pool, store, statements, limits } = this.#options.context;
+    limits.keyChanged();
     pool.keyChanged(keyId, store.key(keyId));
     // Load the code that the key needs ahead of time. A failure is ignored here, because it is reported when
     // that code is first used.
@@ -224,8 +229,7 @@ export class Daemon implements Disposable {
    */
   checkClock(): void {
     this.clocks.check();
-    this.#options.context.policyApprovals.followClock();
-    unlessFileFails(() => this.recovery.followClock());
+    this.#options.context.limits.tick();
   }
 
   /** Called when a connection to `peer` has been established. */
@@ -241,6 +245,7 @@ export class Daemon implements Disposable {
       // freeze.
       this.#options.context.statements.linkUp(peer);
       this.exchange.linkUp(peer);
+      this.#options.context.limits.linkUp(peer);
       this.recovery.linkUp(peer);
       this.coverage.linkUp(peer);
       this.epochs.linkUp(peer);
@@ -269,6 +274,7 @@ export class Daemon implements Disposable {
       this.initiator.answers.lost(peer, error);
       this.participant.lost(peer, error);
       this.#refiller.lost(peer, error);
+      this.#options.context.limits.exchange.peersChanged();
     });
   }
 
@@ -323,6 +329,7 @@ export class Daemon implements Disposable {
     this.backups[Symbol.dispose]();
     this.deletions[Symbol.dispose]();
     this.#options.context.pool[Symbol.dispose]();
+    this.#options.context.limits[Symbol.dispose]();
   }
 
   #ended(content: OperationRequest, isDone: boolean): void {
@@ -368,7 +375,9 @@ export class Daemon implements Disposable {
     epochs: (from, body) => this.epochs.received(from, body),
     recovering: (from, body) => this.recovery.asked(from, body),
     'terms-held': (from, body) => this.recovery.reportsReceived(from, body),
-    remembered: (from, body) => this.recovery.spendTotalsReceived(from, body),
+    limits: (from, body) => this.#options.context.limits.exchange.received(from, body),
+    'reports-held': (from, body) => this.#options.context.limits.keeper.serve(from, body),
+    report: (from, body) => this.#options.context.limits.relayed(from, body),
     begin: async (from, body) => {
       // The message names presignatures. This party may still be computing its parts of them, so wait until
       // it has finished.

@@ -4,7 +4,7 @@
  */
 import { totalmem } from 'node:os';
 import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';
-import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending.js';
+import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending-file.js';
 import type { ResourceUsage } from '../core/usage.js';
 import { FREEZE_LIMITS, freezesOf } from '../party/freezes/freezes.js';
 import { MAX_INTERRUPTED_REFRESHES } from '../party/operations/refresh.js';

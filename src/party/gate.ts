@@ -27,9 +27,10 @@ export interface SigningDetails {
 
 /**
  * Resolves once this party may continue, and the audit record of that decision is on the disk. A signing
- * operation passes a description of its partial signatures.
+ * operation passes a description of its partial signatures, and the signal of its session, because the gate
+ * may wait for the other signers.
  */
-export type Gate = (signing?: SigningDetails) => Promise<void>;
+export type Gate = (signing?: SigningDetails, signal?: AbortSignal) => Promise<void>;
 
 /**
  * The gate for keys that are never stored, such as the key of the demo. No rules apply to such keys, and they
@@ -55,8 +56,8 @@ export function gated<Context extends { readonly gate: Gate }, Request, TOutcome
 ): GatedRun<Context, Request, TOutcome> {
   const checked = async (context: Context, request: Request): Promise<TOutcome> => {
     let hasPassed = false;
-    const gate: Gate = async (signing) => {
-      await context.gate(signing);
+    const gate: Gate = async (signing, signal) => {
+      await context.gate(signing, signal);
       hasPassed = true;
     };
     const made = await run(Object.assign({}, context, { gate }), request);

@@ -159,6 +159,8 @@ export interface DecodedItem extends DecodedMessage {
   /** The path of a derived key. An empty path means the key itself. */
   readonly path: readonly number[];
   readonly message: Uint8Array;
+  /** The fee with which the same transaction was signed before, if the request proves that. */
+  readonly signedFee?: string | undefined;
 }
 
 /** The state that a party needs in order to evaluate a request. */

@@ -71,6 +71,7 @@ export async function decodeTransaction(
     calls,
     signer,
     consumes: [`${chain} ${signer} ${transaction.nonce}`],
+    fees: `${gasLimit} ${price} ${transaction.tip ?? price}`,
     digests: singleDigest(keccak_256(message), context),
   };
 }

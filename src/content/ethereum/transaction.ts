@@ -40,6 +40,14 @@ export const ethereum: MessageType = {
     },
   },
   read: async (message, context) => (await loadTransactionDecoder()).decodeTransaction(message, context),
+  withFees: async (message, fees) => {
+    const { Transaction } = await loadEthSigner();
+    const { type, raw } = Transaction.fromBytes(message);
+    const [gasLimit, price, tip] = fees.split(' ').map(BigInt) as [bigint, bigint, bigint];
+    const prices =
+      'gasPrice' in raw ? { gasPrice: price } : { maxFeePerGas: price, maxPriorityFeePerGas: tip };
+    return new Transaction(type, { ...raw, gasLimit, ...prices }, { strict: false }).toBytes();
+  },
 };
 
 /** Whether `message` is a single RLP list, optionally preceded by a transaction type byte (EIP-2718). */

@@ -16,10 +16,10 @@ import type { MajorityInputs } from '../../party/operation.js';
 import type { OperationRequest } from '../../party/operations/table.js';
 import { freezeOf } from '../../party/operations/unfreeze.js';
 import { hashOfContent } from '../../storage/audit/request-id.js';
+import { unlessFileFails } from '../../storage/files/files.js';
 import type { DaemonContext } from '../context.js';
 import { encodeRequest } from '../control-messages.js';
 import { approvalRequest, type ValidRequest } from '../validate-request.js';
-import { unlessFileFails } from './policy-file.js';
 
 export function majorityInputs(
   {

@@ -3,9 +3,7 @@
  * enough approvers must have approved it with their passkeys. Each daemon evaluates every request itself,
  * including the requests that start at its own party.
  *
- * A rule can have daily limits. The *spend totals* record how much has been signed under each limit. A
- * *session* is one run of a protocol, and can sign for several requests. While a session runs, the amounts of
- * its requests are *reserved*, so that another session cannot use the same part of a limit.
+ * A rule can have limits per day or month. They hold for the whole cluster (see ../limits).
  */
 
 import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
@@ -13,19 +11,20 @@ import type { TotalName } from '../../approvals/condition.js';
 import { Enrolments, type FirstUse } from '../../approvals/enrolments.js';
 import { labelsAt } from '../../approvals/holds.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
+import type { Period } from '../../approvals/limits.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { storedGroupSchema } from '../../approvals/replacements.js';
 import type { PolicyEvaluation } from '../../approvals/rules.js';
-import { type CountedSpend, Spending } from '../../approvals/spending.js';
+import type { TotalKey } from '../../approvals/spend-entries.js';
 import { isForApproversOnly } from '../../config/operations.js';
+import { decimal, MAX_DECIMALS } from '../../content/amount.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
-import { refused } from '../../party/request-fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import { BusyError } from '../busy-error.js';
+import type { SigningSession } from '../limits/cluster-limits.js';
+import { Admission, digestOf } from './admission.js';
 import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
 import { ClusterWarnings } from './cluster-warnings.js';
 import type { ManualApprovals } from './manual-approvals.js';
@@ -33,19 +32,9 @@ import { PolicyChanges } from './policy-changes.js';
 import { INSTALL_HINT, PolicyFile } from './policy-file.js';
 import type { PolicyContext, PolicyState } from './policy-state.js';
 import type { PolicyChange } from './stored-changes.js';
-import { type Verdict, verdictOf } from './verdict.js';
+import { type Verdict, type VerdictInputs, verdictOf } from './verdict.js';
 
 export type StateFolder = Pick<SecretFolder, 'path' | 'read' | 'replace'>;
-
-/**
- * The approval policy's permission to run several requests together in one session. The amounts of these
- * requests stay reserved until this object is disposed.
- */
-export interface Admission extends Disposable {
-  readonly judgements: readonly PolicyEvaluation[];
-  /** Adds the amounts to the spend totals on disk, and releases the reservation. */
-  readonly count: () => CountedSpend;
-}
 
 export class PolicyApprovals {
   /** Whether the setting `approval` (the approval mode) is `policy`. */
@@ -58,7 +47,8 @@ export class PolicyApprovals {
   /** Callbacks that are called synchronously when a different policy comes into force. */
   readonly watchers = new Set<() => void>();
   readonly #context: PolicyContext;
-  readonly #spending: Spending;
+  /** The ids of the requests that wait because the parties' figures for a limit differ. */
+  #disputed = new Set<string>();
   /** Holds the requests that wait for a human decision. */
   readonly #waiting: ManualApprovals;
   readonly #changes: PolicyChanges;
@@ -74,14 +64,6 @@ export class PolicyApprovals {
     this.people = new Enrolments(context, folder);
     // The policy file may have been changed while the daemon was not running.
     if (this.file.policy !== undefined) this.people.applyPolicy(this.file.policy);
-    this.#spending = new Spending(
-      folder,
-      (id) => {
-        const logged = context.audit.unfinished().get(id);
-        return logged !== undefined && logged.commitState !== 'partial-released';
-      },
-      context.journal.table('replacements', storedGroupSchema),
-    );
     this.#waiting = waiting;
     const state: PolicyState = {
       file: this.file,
@@ -118,14 +100,6 @@ export class PolicyApprovals {
   get catalog(): Catalog | undefined {
     const { policy } = this.file;
     return this.isInForce && policy !== undefined ? catalogIn(policy) : undefined;
-  }
-
-  /**
-   * The spend totals. They are exposed for recovery: a party that has lost its state folder rebuilds its
-   * totals from those of its peers.
-   */
-  get spending(): Pick<Spending, 'spent' | 'inherit' | 'recent'> {
-    return this.#spending;
   }
 
   /** The human-readable names that the approval policy gives to addresses, such as those of recipients. */
@@ -169,7 +143,8 @@ export class PolicyApprovals {
     throwIfAborted(signal);
     this.#context.statements().decisions.logged(request.id);
     return (
-      this.decisionOn(request) ?? this.#waiting.wait(request, signal, 'policy', this.#awaitsCatchUp(request))
+      this.decisionOn(request) ??
+      this.#waiting.wait(request, signal, 'policy', this.#needsNoApprover(request))
     );
   }
 
@@ -184,17 +159,25 @@ export class PolicyApprovals {
       this.#waiting.handOver(request.id);
     const decision = this.#waiting.waitsForPolicy(request.id) ? this.decisionOn(request) : undefined;
     if (decision !== undefined) this.#waiting.decide(request.id, decision);
-    else if (this.#waiting.isQuiet(request.id) && !this.#awaitsCatchUp(request))
+    else if (this.#waiting.isQuiet(request.id) && !this.#needsNoApprover(request))
       this.#waiting.announce(request.id);
   }
 
   /**
-   * Whether the request waits only because this party's policy may be outdated. Approvers can do nothing
-   * about such a request, so they are not notified.
+   * Whether the request waits only because this party's policy may be outdated, or because the figures for a
+   * limit differ. Approvers can do nothing about such a request, so they are not notified.
    */
-  #awaitsCatchUp(request: ApprovalRequest): boolean {
+  #needsNoApprover(request: ApprovalRequest): boolean {
+    if (this.#disputed.has(request.id)) return true;
     const verdict = this.isBehind(request.from) ? this.verdictOn(request) : undefined;
     return verdict?.is === 'wait' && verdict.until === 'caught up';
+  }
+
+  /** Returns the ids of the requests that have had to wait for the parties' figures to agree, and forgets them. */
+  takeDisputed(): ReadonlySet<string> {
+    const ids = this.#disputed;
+    this.#disputed = new Set();
+    return ids;
   }
 
   /**
@@ -218,18 +201,13 @@ export class PolicyApprovals {
     return describeChange(changesOf(before, after), warnings);
   }
 
-  /**
-   * Returns how much of a daily limit of `rule` has been used, as a decimal string. `sum` selects the limit
-   * on amounts or the limit on fees.
-   */
-  spent(rule: string, sum: TotalName): string {
-    return this.#spending.spent(this.#policy(), rule, this.#context.clock.now(), sum);
-  }
-
-  /** See {@link Spending.followClock}. */
-  followClock(): void {
-    const { clock } = this.#context;
-    this.#spending.followClock(clock.now().getTime(), boundsOf(clock).settled);
+  /** Returns how much the cluster has used of a limit of `rule`, as a decimal string. */
+  spent(rule: string, sum: TotalName, period: Period = 'day'): string {
+    const { limits, clock } = this.#context;
+    return decimal(
+      limits.totals.used(this.#policy(), { rule, sum, period }, clock.now().getTime()),
+      MAX_DECIMALS,
+    );
   }
 
   /**
@@ -249,13 +227,22 @@ export class PolicyApprovals {
 
   /**
    * Gathers the inputs for the verdict on a request, and computes the verdict. Throws `CONFIG` if no approval
-   * policy is installed.
+   * policy is installed. The limits of the rules in `reservedUnder` count as unused, because the request has
+   * already reserved its part of them.
    */
-  verdictOn(request: ApprovalRequest): Verdict {
-    const policy = this.#policy();
-    const spending = this.#spending;
+  verdictOn(
+    request: ApprovalRequest,
+    policy = this.#policy(),
+    reservedUnder: readonly string[] = [],
+  ): Verdict {
+    const { totals, spending, reserved } = this.#context.limits;
     const now = this.#context.clock.now();
     const { agreed } = boundsOf(this.#context.clock);
+    const digest = (): string => digestOf(request);
+    const spentBy =
+      (total: (key: TotalKey) => bigint): VerdictInputs['spent'] =>
+      (rule, sum, period) =>
+        reservedUnder.includes(rule) ? '0' : decimal(total({ rule, sum, period }), MAX_DECIMALS);
     const { decisions, suspended } = this.#context.statements();
     return verdictOf({
       request,
@@ -267,11 +254,12 @@ export class PolicyApprovals {
         .map(({ approval: { person }, console }) => ({ person, console })),
       rejection: decisions.rejectionOf(request.id)?.approval,
       suspended,
-      spent: (rule, sum) => spending.spent(policy, rule, now, sum),
-      replaced: spending.replacedBy(policy, request.messages, now),
+      spent: spentBy((key) => totals.used(policy, key, now.getTime(), { digest })),
+      undisputed: spentBy((key) => totals.undisputed(policy, key, now.getTime(), { digest })),
+      replaced: spending.replacedBy(policy, request.messages, now.getTime()),
       spentOrReserved:
-        spending.hasReservations || agreed < now.getTime()
-          ? (rule, sum) => spending.spentOrReserved(policy, rule, new Date(agreed), sum)
+        reserved !== undefined || agreed < now.getTime()
+          ? spentBy((key) => totals.used(policy, key, agreed, { digest, reserved }))
           : undefined,
       now,
     });
@@ -288,7 +276,7 @@ export class PolicyApprovals {
   /**
    * Converts the verdict to this party's decision. Returns undefined if the request must keep waiting.
    *
-   * A request counts as approved if its only obstacle is that another request has reserved part of a daily
+   * A request counts as approved if its only obstacle is that another request has reserved part of a
    * limit. The limit is still enforced: {@link admit} does not let the request's session start until its
    * amount fits.
    */
@@ -297,6 +285,10 @@ export class PolicyApprovals {
     if (this.file.policy === undefined)
       return { decision: 'rejected', by, reason: `${this.#context.self} has no approval policy` };
     const verdict = this.verdictOn(request);
+    if (verdict.is === 'wait' && verdict.until === 'figures agreed') {
+      this.#disputed.add(request.id);
+      this.#context.limits.noteDispute();
+    } else this.#disputed.delete(request.id);
     if (verdict.is === 'deny') return rejectionDecision(by, verdict.refusal);
     if (verdict.is === 'wait' && verdict.until !== 'reservation ended') return undefined;
     const decision = 'approved';
@@ -324,35 +316,12 @@ export class PolicyApprovals {
     return this.#context.audit.unfinished().get(id)?.by === 'policy';
   }
 
-  /**
-   * Checks that the requests may run together in one session, and reserves their amounts. Throws
-   * {@link BusyError} if any request is not allowed at the moment. Throws `DISAGREEMENT` if each request is
-   * allowed, but together they exceed a daily limit.
-   */
-  admit(requests: readonly ApprovalRequest[]): Admission {
-    const judgements = requests.map((request) => {
-      const verdict = this.verdictOn(request);
-      if (verdict.is !== 'allow')
-        throw new BusyError('the approval policy does not allow the request at the moment');
-      return verdict.judgement;
-    });
-    const counts = judgements.flatMap((each, i) =>
-      each.counts.map((count) => ({ ...count, id: requests[i]!.id })),
-    );
+  /** Checks that the requests may run together in `session`, and reserves their amounts. See {@link Admission}. */
+  admit(requests: readonly ApprovalRequest[], session: SigningSession): Admission {
     const policy = this.#policy();
-    const { agreed, latest, settled } = boundsOf(this.#context.clock);
-    const now = new Date(agreed);
-    if (!this.#spending.allows(policy, counts, now))
-      throw refused('together the requests of the session would exceed a limit per day');
-    const reservation = this.#spending.reserve(policy, counts, now);
-    return {
-      judgements,
-      count: () => {
-        using _ended = reservation;
-        return this.#spending.count(policy, counts, new Date(latest), settled);
-      },
-      [Symbol.dispose]: () => reservation[Symbol.dispose](),
-    };
+    const verdictOn = (request: ApprovalRequest, reservedUnder?: readonly string[]): Verdict =>
+      this.verdictOn(request, this.#policy(), reservedUnder);
+    return new Admission({ policy, limits: this.#context.limits, verdictOn }, requests, session);
   }
 
   /** Updates all state that depends on the approval policy, after a different policy has come into force. */

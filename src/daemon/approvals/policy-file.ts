@@ -19,7 +19,7 @@ import { savedText } from '../../core/saved-text.js';
 import { legible } from '../../core/untrusted.js';
 import type { EventSink } from '../../party/events.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
-import { isTransient } from '../../storage/files/files.js';
+import { isTransient, unlessFileFails } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { Recording } from '../recorder.js';
 import { describeRequest, identityOf } from '../validate-request.js';
@@ -305,15 +305,6 @@ export class PolicyFile {
     if (hash === this.#recordedHash) return;
     this.#context.record({ event: 'approval-policy', policy: hash, text });
     this.#recordedHash = hash;
-  }
-}
-
-export function unlessFileFails<T>(act: () => T): T | undefined {
-  try {
-    return act();
-  } catch (error) {
-    if (error instanceof MpcError && error.code === 'FILE') return undefined;
-    throw error;
   }
 }
 

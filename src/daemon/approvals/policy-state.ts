@@ -7,8 +7,8 @@ import type { Settings } from '../../config/settings.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import type { PartyIdentity } from '../../network/party-signature.js';
-import type { Journal } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { ClusterLimits } from '../limits/cluster-limits.js';
 import type { Statements } from '../statements/statements.js';
 import type { PolicyFile, PolicyFileContext } from './policy-file.js';
 
@@ -17,7 +17,7 @@ export interface PolicyContext extends PolicyFileContext {
   readonly store: Keystore;
   readonly identity: PartyIdentity;
   readonly clock: Clock;
-  readonly journal: Pick<Journal, 'table'>;
+  readonly limits: ClusterLimits;
   readonly approvalMode: () => Settings['approval']['by'] | undefined;
   /**
    * Whether this party's approval policy may be out of date, so that it could wrongly deny a request from

@@ -27,9 +27,11 @@ export interface VerdictInputs {
   readonly rejection: PasskeyApproval | undefined;
   readonly suspended: ReadonlySet<string>;
   readonly spent: EvaluationInputs['spent'];
+  /** Like `spent`, but without the figures that another member of the same quorum contradicts. */
+  readonly undisputed?: EvaluationInputs['spent'];
   readonly replaced?: EvaluationInputs['replaced'];
   /**
-   * Like `spent`, returns how much of a daily limit has been used. But it is more cautious, and also counts:
+   * Like `spent`, returns how much of a limit has been used. But it is more cautious, and also counts:
    *
    * - amounts that other running requests have reserved;
    * - amounts that are over a day old by this party's clock, if the peers have not confirmed that time yet.
@@ -49,17 +51,18 @@ export type Verdict = { readonly judgement: PolicyEvaluation } & (
   | { readonly is: 'allow' }
   | {
       readonly is: 'wait';
-      readonly until: 'approved' | 'suspension lifted' | 'reservation ended' | 'caught up';
+      readonly until: 'approved' | 'suspension lifted' | 'reservation ended' | 'figures agreed' | 'caught up';
     }
   | { readonly is: 'deny'; readonly refusal: Refusal }
 );
 
 /**
- * Computes the verdict. Three obstacles may be temporary, so they normally make a request wait instead of
+ * Computes the verdict. Four obstacles may be temporary, so they normally make a request wait instead of
  * denying it:
  *
  * - An approver is suspended: that person's approvals do not count until an operator lifts the suspension.
- * - Another request has reserved part of a daily limit.
+ * - Another request has reserved part of a limit.
+ * - A limit is used up only by a figure that another party contradicts. One of the two may be dishonest.
  * - This party may have missed a policy change.
  */
 export function verdictOf(inputs: VerdictInputs): Verdict {
@@ -97,6 +100,9 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
       };
     }
   }
+  const { undisputed } = inputs;
+  if (undisputed !== undefined && judgeWith({ now, replaced, spent: undisputed }).decision !== 'rejected')
+    return { is: 'wait', until: 'figures agreed', judgement: { ...judgement, decision: 'waiting' } };
   return inputs.isBehind
     ? { is: 'wait', until: 'caught up', judgement: { ...judgement, decision: 'waiting' } }
     : deny();

@@ -1,14 +1,11 @@
 /**
  * The messages between daemons with which a party completes its recovery from backups
- * (docs/security/protocol.md §12). The party asks its peers for what it has lost:
- *
- * - The current attributes of its keys: name, message types and state.
- * - The spend totals: the amounts that were signed in the last 24 hours, which count against daily limits.
+ * (docs/security/protocol.md §12). The party asks its peers for the current attributes of its keys: name,
+ * message types and state.
  */
 import { z } from 'zod';
-import { entrySchema } from '../../approvals/spend-entries.js';
 import { bytesField } from '../../core/codec.js';
-import { dateField, timeField } from '../../core/time-fields.js';
+import { dateField } from '../../core/time-fields.js';
 import { keyIdField } from '../../party/request-fields.js';
 import { epochField } from '../../protocol/stored-sharing.js';
 import { attributesSchema } from '../../storage/keystore/attributes.js';
@@ -19,26 +16,12 @@ export const MAX_ASKED = 200;
 /** The maximum number of sharings that an answer lists for one key. */
 export const MAX_REPORTED = 512;
 
-/**
- * The maximum number of entries in an answer with spend totals. An entry is the amount that was signed under
- * one approval rule in one time slot.
- */
-export const MAX_SPEND_ENTRIES = 1_000;
-
-const reportedSpendEntry = entrySchema.extend({
-  rule: z.string().max(200),
-  asset: z.string().max(100).optional(),
-  conditions: z.string().max(16).optional(),
-  until: timeField,
-  amount: z.string().regex(/^\d{1,90}(\.\d{1,78})?$/),
-});
-
 export const RECOVERY_SCHEMAS = {
   /**
    * The question. The sender has recovered its shares of `keys`, and asks what the receiver knows about these
-   * keys. If `folder` is true, the sender has a new state folder and asks for the receiver's spend totals.
+   * keys.
    */
-  recovering: z.strictObject({ keys: z.array(keyIdField).max(MAX_ASKED), folder: z.boolean() }),
+  recovering: z.strictObject({ keys: z.array(keyIdField).max(MAX_ASKED) }),
   /** The answer to `recovering`: what the sender knows about each key that the receiver has recovered. */
   'terms-held': z.strictObject({
     keys: z
@@ -76,6 +59,4 @@ export const RECOVERY_SCHEMAS = {
       )
       .max(MAX_ASKED),
   }),
-  /** The answer to `recovering` with `folder` set: the sender's spend totals. */
-  remembered: z.strictObject({ sums: z.array(reportedSpendEntry).max(MAX_SPEND_ENTRIES) }),
 } as const;

@@ -1,21 +1,14 @@
 /**
  * Completes this party's recovery from backups with the help of its peers, and helps the peers with their own
- * recoveries (docs/security/protocol.md §12). A recovering party asks for two things:
- *
- * - A *report* on each recovered key: its sharings and attributes (name, message types and state). The backup
- *   may be outdated, so the key is blocked at first. `recovery-step.ts` decides from the reports when to
- *   *release* (unblock) it.
- * - The *spend totals*: the amounts signed in the last 24 hours, which count against daily limits. Every
- *   party with a new state folder asks for them, because it may have lost an earlier folder. They are not
- *   verified: a peer that lies can only make this party sign less.
+ * recoveries (docs/security/protocol.md §12). A recovering party asks for a *report* on each recovered key:
+ * its sharings and attributes (name, message types and state). The backup may be outdated, so the key is
+ * blocked at first. `recovery-step.ts` decides from the reports when to *release* (unblock) it.
  *
  * A peer's report counts only after the peer has sent all its *statements*, which are signed decisions such
  * as freezes. Otherwise this party could release a key before it learns that the key is frozen.
  */
 import { equalBytes, fromHex } from '../../core/bytes.js';
-import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { formatPolicy } from '../../crypto/access/policy.js';
 import { type RecoveryState, recoveryStateOf } from '../../party/backups/losses.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
@@ -23,8 +16,7 @@ import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
-import { lostSpendTotalsOf, SPEND_TOTALS_MILLIS } from './lost-spend-totals.js';
-import { MAX_ASKED, MAX_SPEND_ENTRIES } from './recovery-messages.js';
+import { MAX_ASKED } from './recovery-messages.js';
 import { reportFor } from './recovery-report.js';
 import {
   isAbandoned,
@@ -36,7 +28,7 @@ import {
 
 type RecoveryContext = Pick<
   DaemonContext,
-  'self' | 'store' | 'keys' | 'policyApprovals' | 'statements' | 'isUp' | 'post' | 'clock'
+  'self' | 'store' | 'keys' | 'statements' | 'isUp' | 'post' | 'clock'
 >;
 
 export class Recovery {
@@ -53,8 +45,6 @@ export class Recovery {
    * that this party sent it, as JSON. Whenever the report changes, the peer gets the new one.
    */
   readonly #askingPeers = new Map<string, Map<PartyName, string>>();
-  /** The peers that were asked for their spend totals and have not answered yet. */
-  readonly #askedForSpendTotals = new Set<PartyName>();
   /** The peers that have sent all their statements. */
   readonly #peersWithAllStatements = new Set<PartyName>();
   /**
@@ -62,57 +52,26 @@ export class Recovery {
    * (in hex) of the key that has the name to the id of the key that waits for it.
    */
   readonly #awaitingName = new Map<string, Uint8Array>();
-  /**
-   * The signing policies that were used for the last estimate of the lost spend totals (see
-   * `#useSpendTotals`). If a key gets another policy, the estimate must be repeated.
-   */
-  #policies: ReadonlySet<string> = new Set();
-  #awaitedSpendTotals: readonly PartyName[] = [];
 
   /** Throws `FILE` if the file `losses`, which records the progress of the recovery, cannot be used. */
   constructor(context: RecoveryContext) {
     this.#context = context;
     this.#recoveryState = recoveryStateOf(context.store);
     this.#recoveryState.noteIfEmpty(context.clock.now());
-    this.#useSpendTotals();
   }
 
   linkUp(peer: PartyName): void {
     const { post } = this.#context;
-    if (this.#recoveryState.awaitsAnswerFrom(peer)) {
-      this.#askedForSpendTotals.add(peer);
-      post(peer, 'recovering', { keys: [], folder: true });
-    }
     const keys = this.#recovering()
       .filter((key) => isSharedWith(key, peer))
       .map(({ keyId }) => keyId);
     for (let at = 0; at < keys.length; at += MAX_ASKED)
-      post(peer, 'recovering', { keys: keys.slice(at, at + MAX_ASKED), folder: false });
+      post(peer, 'recovering', { keys: keys.slice(at, at + MAX_ASKED) });
   }
 
-  /**
-   * Corrects the recorded time of the recovery if it is in the future, because the clock was ahead. After a
-   * recovery, payments with a daily limit can be blocked until a day after that time. With a wrong time, this
-   * could last for weeks.
-   */
-  followClock(): void {
-    const { latest, settled } = boundsOf(this.#context.clock);
-    if (settled === 0 || (this.#recoveryState.folder?.at ?? 0) <= latest) return;
-    this.#recoveryState.correctTime(latest);
-    this.#useSpendTotals();
-  }
-
-  /** Answers a peer that has recovered shares or has a new state folder. */
-  asked(peer: PartyName, { keys, folder }: ControlBody<'recovering'>): void {
-    const { store, policyApprovals, post, clock } = this.#context;
-    if (folder) {
-      const isKnown = store.list().some((key) => isSharedWith(key, peer));
-      post(peer, 'remembered', {
-        sums: isKnown
-          ? [...policyApprovals.spending.recent(clock.now(), MAX_SPEND_ENTRIES, boundsOf(clock).agreed)]
-          : [],
-      });
-    }
+  /** Answers a peer that has recovered shares. */
+  asked(peer: PartyName, { keys }: ControlBody<'recovering'>): void {
+    const { store } = this.#context;
     for (const { keyId } of store.list(keys))
       this.#askingPeers.set(
         printId(keyId),
@@ -132,12 +91,10 @@ export class Recovery {
       if (isUp(peer)) this.#sendReports(peer, [keyId]);
     const stored = this.#stored(keyId);
     if (stored === undefined) return;
-    const { shid, parties, policy } = inForce(stored).sharing;
-    if (this.#countsLostSpendTotals() && !this.#policies.has(formatPolicy(policy))) this.#useSpendTotals();
+    const { shid, parties } = inForce(stored).sharing;
     if (!this.#recoveryState.isRecovering(key) || this.#sharingWhenAsked.get(key) === printId(shid)) return;
     this.#sharingWhenAsked.set(key, printId(shid));
-    for (const peer of parties)
-      if (peer !== self && isUp(peer)) post(peer, 'recovering', { keys: [keyId], folder: false });
+    for (const peer of parties) if (peer !== self && isUp(peer)) post(peer, 'recovering', { keys: [keyId] });
   }
 
   /** Called when `peer` has sent all its statements. */
@@ -155,17 +112,6 @@ export class Recovery {
       this.#reports.set(key, (this.#reports.get(key) ?? new Map()).set(peer, report));
       this.#advance(keyId);
     }
-  }
-
-  /** Handles the spend totals that `peer` has sent. Only one answer per peer is accepted. */
-  spendTotalsReceived(peer: PartyName, { sums: spendTotals }: ControlBody<'remembered'>): void {
-    if (!this.#askedForSpendTotals.delete(peer)) return;
-    // An amount counts against daily limits for one more day after `until`. Cap `until`. Otherwise a peer
-    // could make an amount count far into the future.
-    const latest = this.#recoveryState.folder!.at + SPEND_TOTALS_MILLIS - 86_400_000;
-    const entries = spendTotals.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
-    this.#recoveryState.recordPeerSpendTotals(peer, entries);
-    this.#useSpendTotals();
   }
 
   /**
@@ -187,18 +133,10 @@ export class Recovery {
       if (!byReason.has(step.reason)) byReason.set(step.reason, []);
       byReason.get(step.reason)!.push(attributes.name ?? printId(keyId).slice(0, 8));
     }
-    const problems = Array.from(byReason, ([reason, names]) => {
+    return Array.from(byReason, ([reason, names]) => {
       const named = `${names.slice(0, 10).join(', ')}${names.length > 10 ? `, and ${names.length - 10} more` : ''}`;
       return `${names.length === 1 ? '1 key is' : `${names.length} keys are`} not fully recovered (${named}): ${reason}`;
     }).slice(0, MAX_PROBLEMS);
-    if (
-      this.#countsLostSpendTotals(this.#context.clock.now().getTime()) &&
-      this.#awaitedSpendTotals.length > 0
-    )
-      problems.push(
-        `daily limits count as used up for a day, or until more of ${this.#awaitedSpendTotals.join(', ')} have sent their spend totals`,
-      );
-    return problems;
   }
 
   #recovering(): readonly ListedKey[] {
@@ -313,21 +251,6 @@ export class Recovery {
     });
     for (let at = 0; at < keys.length; at += REPORTS_PER_MESSAGE)
       post(peer, 'terms-held', { keys: keys.slice(at, at + REPORTS_PER_MESSAGE) });
-  }
-
-  #countsLostSpendTotals(time = boundsOf(this.#context.clock).settled): boolean {
-    return time < (this.#recoveryState.folder?.at ?? 0) + SPEND_TOTALS_MILLIS;
-  }
-
-  #useSpendTotals(): void {
-    const { store, policyApprovals } = this.#context;
-    const { folder } = this.#recoveryState;
-    if (folder === null || !this.#countsLostSpendTotals()) return;
-    const keys = store.list().flatMap(({ keyId }) => this.#stored(keyId) ?? []);
-    const { entries, awaited } = lostSpendTotalsOf(store, keys);
-    this.#policies = new Set(keys.map((key) => formatPolicy(inForce(key).sharing.policy)));
-    this.#awaitedSpendTotals = awaited;
-    policyApprovals.spending.inherit(entries, awaited.length > 0 ? folder.at + SPEND_TOTALS_MILLIS : 0);
   }
 }
 

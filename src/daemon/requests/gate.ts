@@ -4,26 +4,28 @@
  * a partial signature.
  *
  * A request passes only if the current rules allow it, nobody has rejected or cancelled it, and its key is
- * not frozen. The gate then adds the request's amount to the spend totals, against which spending limits are
- * checked. Finally it writes an audit record, and waits until that record is on disk.
+ * not frozen. If a limit applies, all signers must have found that the amount fits. The gate then adds that
+ * amount to the spend totals. Finally it writes an audit record, and waits until that record is on disk.
  *
  * There is one gate for each session. A session is one run of the protocol, and may serve several requests.
  */
 import type { CountedSpend } from '../../approvals/spending.js';
 import { toHex } from '../../core/bytes.js';
 import type { ErrorCode, MpcError } from '../../core/errors.js';
+import type { Signature } from '../../crypto/curve/ecdsa.js';
 import { checkUnfrozen } from '../../party/freezes/check.js';
 import type { SigningDetails } from '../../party/gate.js';
 import { refused } from '../../party/request-fields.js';
-
 import { printId } from '../../protocol/key-share.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
-import type { Admission } from '../approvals/policy-approvals.js';
+import type { Admission } from '../approvals/admission.js';
 import { BusyError } from '../busy-error.js';
 import type { DaemonContext } from '../context.js';
+import type { SigningSession } from '../limits/cluster-limits.js';
 import { approvalRequest, isOutdated, partsOf, type ValidRequest } from '../validate-request.js';
 import { AttemptPartials } from './attempt-partials.js';
 import type { OpenRequest } from './open-request.js';
+import { keepSignedOriginals } from './signed-originals.js';
 
 type GateContext = Pick<
   DaemonContext,
@@ -32,6 +34,7 @@ type GateContext = Pick<
   | 'store'
   | 'clock'
   | 'policyApprovals'
+  | 'limits'
   | 'partials'
   | 'statements'
   | 'record'
@@ -42,6 +45,8 @@ type GateContext = Pick<
 interface GateOptions {
   /** `owners[i]` holds the state of the session's request number `i`. */
   readonly owners: readonly OpenRequest[];
+  /** The number of the attempt for the session's first request. */
+  readonly attempt: number;
   /** Whether the session finishes an earlier attempt, with stored partial signatures. */
   readonly isAgain: boolean;
   readonly signal: AbortSignal;
@@ -74,7 +79,8 @@ export class AttemptGate implements Disposable {
    * request has then already been evaluated, added to the spend totals and recorded.
    */
   readonly #isResend: boolean;
-  #admission: Admission | undefined;
+  readonly #session: SigningSession;
+  readonly #admission: Admission | undefined;
   #counted: CountedSpend | undefined;
 
   /**
@@ -87,9 +93,14 @@ export class AttemptGate implements Disposable {
     this.#options = options;
     this.partials = new AttemptPartials(context, requests, options.owners, options.isAgain);
     this.#isResend = options.isAgain && this.partials.canResend(requests[0]!.id);
+    const [{ id, from, participants }] = requests as [ValidRequest];
+    this.#session = { id: `${id} ${options.attempt}`, initiator: from, signers: participants.parties };
     this.#checkDecoding();
     this.checkKeys();
-    this.#admit();
+    this.#checkRejections();
+    context.limits.followMode();
+    if (this.#isDecidedByPolicy())
+      this.#admission = context.policyApprovals.admit(requests.map(approvalRequest), this.#session);
   }
 
   /**
@@ -101,23 +112,30 @@ export class AttemptGate implements Disposable {
   }
 
   /**
-   * Passes the gate, or throws. See `Gate` in party/gate.ts. The checks and the audit records run
-   * without an `await` between them, so that no state can change in between.
+   * Passes the gate, or throws. See `Gate` in party/gate.ts. First waits for the signers' verdicts on the
+   * limits. The checks and the audit records then run without an `await` between them, so that no state can
+   * change in between.
    */
-  async pass(signing?: SigningDetails): Promise<void> {
-    const { store, record } = this.#context;
+  async pass(signing?: SigningDetails, sessionSignal = this.#options.signal): Promise<void> {
+    const { store, record, limits } = this.#context;
     const { owners, signal, deferred } = this.#options;
-    signal.throwIfAborted();
-    if (signing !== undefined) checkUnfrozen(store, signing.keyId);
+    let count: (() => CountedSpend) | undefined;
     try {
+      const verdicts =
+        signing && limits.exchange.allowed(this.#session.id, this.#session.signers, sessionSignal);
+      if (verdicts !== undefined) await verdicts;
+      signal.throwIfAborted();
+      if (signing !== undefined) checkUnfrozen(store, signing.keyId);
       this.#checkDecoding();
-      this.#admit();
+      this.#checkRejections();
+      if (this.#isDecidedByPolicy() !== (this.#admission !== undefined)) throw modeChangedError();
+      count = this.#admission?.confirm();
     } catch (error) {
-      if (error instanceof BusyError) await deferred?.(error);
+      if (error instanceof BusyError && !signal.aborted) await deferred?.(error);
       throw error;
     }
     if (!this.#isResend) {
-      this.#counted = this.#admission?.count();
+      this.#counted = count?.();
       if (signing !== undefined) this.partials.markReleased();
       for (const event of this.#records(signing)) record(event);
     }
@@ -139,9 +157,29 @@ export class AttemptGate implements Disposable {
     if (code !== 'UNDECIDED' && code !== 'BUG') this.#counted?.takeBack((id) => this.partials.canResend(id));
   }
 
+  /**
+   * Called when the session has succeeded. `signatures` has those of each request, if this party receives them.
+   *
+   * The spend totals go on naming a request's messages if another quorum may have counted them too, in an
+   * earlier attempt or an earlier request.
+   */
+  succeeded(signatures: readonly (readonly Signature[])[] | undefined): void {
+    const { self, limits } = this.#context;
+    const { initiator, signers } = this.#session;
+    if (this.#counted === undefined) return;
+    const retried = this.#requests.filter((_, i) => this.#options.owners[i]!.attemptNumber > 1);
+    this.#counted.ended(
+      (id, digest) => retried.some((each) => each.id === id) || limits.isNamedElsewhere(digest, signers),
+    );
+    this.#counted = undefined;
+    if (signatures !== undefined && initiator === self)
+      keepSignedOriginals(limits, this.#requests, signatures);
+  }
+
   [Symbol.dispose](): void {
+    // The outcome of whatever is still counted here is unknown. Another quorum may sign the same messages.
+    this.#counted?.ended(() => true);
     this.#admission?.[Symbol.dispose]();
-    this.#admission = undefined;
   }
 
   #checkDecoding(): void {
@@ -149,23 +187,24 @@ export class AttemptGate implements Disposable {
       throw new BusyError('the approval policy or the holders have changed since the request was decoded');
   }
 
-  /**
-   * Evaluates the rules for the requests, and reserves their amounts. Throws if a request is not allowed. Any
-   * earlier reservation of this session is dropped first, so that the amounts do not count twice.
-   */
-  #admit(): void {
-    const { policyApprovals } = this.#context;
+  #checkRejections(): void {
     const { decisions } = this.#context.statements;
     for (const { id, facts } of this.#requests) {
       const rejection = decisions.rejectionOf(id) ?? (facts.lot && decisions.rejectionOf(facts.lot));
       if (rejection) throw refused(`${rejection.approval.person} has rejected the request`);
     }
-    this[Symbol.dispose]();
-    if (this.#isResend) return;
-    if (policyApprovals.decides(this.#requests[0]!.operation.name))
-      this.#admission = policyApprovals.admit(this.#requests.map(approvalRequest));
-    else if (this.#requests.some(({ id }) => policyApprovals.hasApproved(id)))
-      throw new BusyError('the approval mode has changed');
+  }
+
+  /**
+   * Whether the approval policy must allow this session. Throws if the policy has approved a request, but does
+   * not decide any more.
+   */
+  #isDecidedByPolicy(): boolean {
+    const { policyApprovals } = this.#context;
+    if (this.#isResend) return false;
+    if (policyApprovals.decides(this.#requests[0]!.operation.name)) return true;
+    if (this.#requests.some(({ id }) => policyApprovals.hasApproved(id))) throw modeChangedError();
+    return false;
   }
 
   #records(signing: SigningDetails | undefined): AuditEvent[] {
@@ -201,3 +240,5 @@ export class AttemptGate implements Disposable {
     };
   }
 }
+
+const modeChangedError = (): BusyError => new BusyError('the approval mode has changed');

@@ -61,6 +61,7 @@ import { afterStorageFailure, cancelled, expired, failureRecord, unfinished } fr
 import { effectRecord, recordFacts, recordRequested } from './request-records.js';
 import type { ReviewableRequest } from './reviews.js';
 import { Scheduler, type SchedulerListeners } from './scheduler.js';
+import { withSignedOriginals } from './signed-originals.js';
 import { alreadyDone, byCaller, mayHaveTakenEffect, stateAfter } from './states.js';
 
 export class Initiator {
@@ -139,6 +140,13 @@ export class Initiator {
    * request is too long, and otherwise throws like {@link validateRequest}.
    */
   async validate(content: OperationRequest): Promise<ValidRequest> {
+    const { limits, policyApprovals } = this.#context;
+    const request = await this.#validate(content);
+    if (!policyApprovals.isInForce) return request;
+    return await withSignedOriginals(limits, request, (other) => this.#validate(other));
+  }
+
+  async #validate(content: OperationRequest): Promise<ValidRequest> {
     if (this.#stopping) throw this.#stopping;
     const { self, audit, policyApprovals } = this.#context;
     const asked = describeRequest(self, content);
@@ -148,7 +156,7 @@ export class Initiator {
     const request = await validateRequest(party, asked, policyApprovals.decides(content.operation));
     // The approval policy may have changed during the decoding. In that case decode again, because the
     // policy's lists of tokens and contracts affect the decoded fields.
-    return isOutdated(this.#context, request) ? await this.validate(content) : request;
+    return isOutdated(this.#context, request) ? await this.#validate(content) : request;
   }
 
   /**

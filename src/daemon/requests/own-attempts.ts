@@ -43,7 +43,12 @@ export async function beginAttempt(
   // Create the `AttemptGate` before sending `begin`, because its constructor throws if the approval rules do
   // not allow the requests. Otherwise the peers would wait for this party in vain. Meanwhile the requests
   // would count against the peers' spending limits.
-  using gate = new AttemptGate(context, requests, { owners: group, isAgain, signal });
+  using gate = new AttemptGate(context, requests, {
+    owners: group,
+    attempt: group[0]!.attemptNumber + 1,
+    isAgain,
+    signal,
+  });
   const kind =
     mode === 'prepared'
       ? request.operation.presignatures?.(request.content, request.participants)

@@ -156,6 +156,7 @@ export class PeerAttempts {
       };
       using gate = new AttemptGate(this.#context, valid, {
         owners: group,
+        attempt: requests[0]!.attempt,
         isAgain: again === true,
         signal: running.signal,
         deferred,

@@ -125,7 +125,7 @@ export async function runOperation(
         messages: requests.flatMap(({ messages }) => messages),
         presignatures: presignatures.length > 0 ? presignatures : undefined,
         presigned,
-        gate: (signing) => gate.pass(signing),
+        gate: (signing, sessionSignal) => gate.pass(signing, sessionSignal),
         keeperOf: (partials) => gate.partials.keeperOf(partials, signal),
         stored: gate.partials.stored,
         emit,
@@ -144,6 +144,7 @@ export async function runOperation(
       throw cause;
     });
     const signatures = outcome.signatures && partsOf(requests, outcome.signatures);
+    gate.succeeded(signatures);
     return requests.map((request, i) => {
       const own = { ...outcome, signatures: signatures?.[i] };
       if (request.from !== self && gate.partials.canResend(request.id)) return own;

@@ -5,13 +5,12 @@
  * - The key's attributes: name, message types and state. They may come from a manifest, which is a signed
  *   file next to the backups.
  * - The freezes.
- * - The spend totals, which are the amounts that count towards daily limits.
+ * - The spend totals, which peers report (daemon/limits).
  *
  * The command `backup recover` records here what is still missing. The daemon then asks its peers for the
  * missing data (daemon/keys/recovery.ts).
  */
 import { z } from 'zod';
-import { entrySchema } from '../../approvals/spend-entries.js';
 import { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
@@ -54,23 +53,29 @@ export type RecoveryStage = keyof typeof STAGES;
 
 export const lacksAttributesAt = (stage: RecoveryStage): boolean => STAGES[stage].lacksTerms;
 
-/**
- * The size limit for the spend totals that peers report: half of the maximum size of an encrypted file. If a
- * peer's answer does not fit, that peer counts as not having answered.
- */
-const MAX_SPEND_TOTALS_BYTES = 8 * 2 ** 20;
-
-const newFolderFields = {
-  /** The time at which the state folder was found empty, in milliseconds since 1970. */
+const lossSchema = z.strictObject({
+  /** The time at which the state folder was found empty or old, in milliseconds since 1970. */
   at: z.int(),
   /**
-   * Whether daily limits count as used up until enough peers have reported their spend totals. Only version 1
-   * of the file `losses` could set this to false.
+   * Whether limits count as used up until enough peers have reported their spend totals. Only version 1 of
+   * the file `losses` could set this to false.
    */
   isHeld: z.boolean(),
-  /** The peers that have answered, with their spend totals. */
-  sums: z.record(z.string(), z.array(entrySchema)),
-};
+  /** The peers whose spend totals this party has stored since then. */
+  heard: z.array(z.string()),
+});
+
+/**
+ * Versions 1 and 2 stored a copy of each peer's spend totals. The peers report them again, so a peer counts
+ * as heard only if it had none.
+ */
+const earlierLossSchema = lossSchema
+  .omit({ heard: true })
+  .extend({ sums: z.record(z.string(), z.array(z.unknown())) })
+  .transform(({ sums, ...loss }) => ({
+    ...loss,
+    heard: Object.keys(sums).filter((peer) => sums[peer]!.length === 0),
+  }));
 
 export const lossesSchema = z.strictObject({
   version: z.literal(3),
@@ -81,8 +86,8 @@ export const lossesSchema = z.strictObject({
    * this party believes it, even if they are not a quorum.
    */
   trusted: z.array(z.string()),
-  /** Set if the state folder was found empty. Such a folder may be the replacement for a lost one. */
-  folder: z.strictObject(newFolderFields).nullable(),
+  /** Set if the state folder was found empty, and so may replace a lost one, or if it is an old copy. */
+  folder: lossSchema.nullable(),
   /**
    * The fingerprints of the recovery keys to which the newest recovered backups are encrypted.
    * replaced-key.ts uses them to detect an outdated recovery key in the settings. The list is cleared once
@@ -94,7 +99,7 @@ type LossesFile = Readonly<z.output<typeof lossesSchema>>;
 
 const version2 = lossesSchema
   .omit({ recoveryKeys: true })
-  .extend({ version: z.literal(2) })
+  .extend({ version: z.literal(2), folder: earlierLossSchema.nullable() })
   .transform((file): LossesFile => ({ ...file, version: 3, recoveryKeys: [] }));
 
 const version1 = z
@@ -102,7 +107,7 @@ const version1 = z
     version: z.literal(1),
     terms: z.record(z.string(), z.enum(['held', 'usable', 'erased'])),
     trusted: z.array(z.string()),
-    folder: z.strictObject(newFolderFields).nullable(),
+    folder: earlierLossSchema.nullable(),
   })
   .transform(
     ({ terms: attributes, trusted, folder }): LossesFile => ({
@@ -185,7 +190,7 @@ export class RecoveryState {
   /** Whether this party has a new state folder, and is still waiting for the spend totals of `peer`. */
   awaitsAnswerFrom(peer: PartyName): boolean {
     const { folder } = this.#file;
-    return folder !== null && !Object.hasOwn(folder.sums, peer);
+    return folder !== null && !folder.heard.includes(peer);
   }
 
   /** Sets the stage of a key. Passing undefined ends the key's recovery. */
@@ -215,7 +220,12 @@ export class RecoveryState {
    */
   noteIfEmpty(now: Date): void {
     if (this.#file.folder === null && this.#store.list().length + this.#store.faults.length === 0)
-      this.#change({ folder: { at: now.getTime(), isHeld: true, sums: {} } });
+      this.#change({ folder: { at: now.getTime(), isHeld: true, heard: [] } });
+  }
+
+  /** Records that the state folder is an old copy. The party must then hear from its peers again. */
+  noteOldCopy(at: number): void {
+    this.#change({ folder: { at, isHeld: true, heard: [] }, trusted: [] });
   }
 
   /**
@@ -241,15 +251,10 @@ export class RecoveryState {
     if (this.recoveryKeys.length > 0) this.#change({ recoveryKeys: [] });
   }
 
-  /**
-   * Stores the spend totals that `peer` has reported. They stand in for the totals in the lost state folder.
-   */
-  recordPeerSpendTotals(peer: PartyName, entries: readonly z.output<typeof entrySchema>[]): void {
+  /** Records that the spend totals of `peer` are stored. They stand in for those of the lost state folder. */
+  noteHeard(peer: PartyName): void {
     const { folder } = this.#file;
-    if (folder === null) return;
-    if (Buffer.byteLength(JSON.stringify([folder, entries])) > MAX_SPEND_TOTALS_BYTES) return;
-    const spendTotals = { ...folder.sums, [peer]: [...entries] };
-    this.#change({ folder: { ...folder, sums: spendTotals } });
+    if (folder !== null) this.#change({ folder: { ...folder, heard: [...folder.heard, peer] } });
   }
 
   #change(fields: Partial<LossesFile>): void {

@@ -15,6 +15,7 @@ import {
   type MessageTypeName,
   plainMessage,
 } from '../../content/content.js';
+import { signedOriginalSchema } from '../../content/signed-original.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import type { Curve } from '../../crypto/curve/curve.js';
@@ -60,6 +61,7 @@ const itemField = z.strictObject({
   kind: kindField,
   path: z.array(z.int().min(0).max(0x7fffffff)).max(MAX_PATH_LENGTH),
   message: z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a message'),
+  original: signedOriginalSchema.exactOptional(),
 });
 
 export { itemParams, type RequestItem };

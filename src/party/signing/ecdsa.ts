@@ -146,7 +146,7 @@ export async function signWith(
       signSession(run, {
         reserved,
         receivers,
-        gate: () => gate(facts),
+        gate: () => gate(facts, run.signal),
         keeper: keeperOf?.(facts),
       }),
     );

@@ -2,12 +2,15 @@
 
 import type { ClusterConfig } from '../../config/cluster.js';
 import { catalogOf } from '../../content/catalog.js';
-import { decodeMessage, type MessageTypeName } from '../../content/content.js';
-import { refusal } from '../../content/message-type.js';
+import { decodeMessage, MESSAGE_TYPES, type MessageTypeName } from '../../content/content.js';
+import { type DecoderContext, type MessageType, refusal } from '../../content/message-type.js';
+import type { SignedOriginal } from '../../content/signed-original.js';
 import { signingKeyOf } from '../../content/signing-key.js';
-import { bytesToBigint, toHex } from '../../core/bytes.js';
+import { bytesToBigint, fromHex, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
+import type { Point } from '../../crypto/curve/curve.js';
 import { deriveKey } from '../../crypto/curve/derivation.js';
+import { isSignature } from '../../crypto/curve/ecdsa.js';
 import type { Sharing } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { DecodedItem } from '../operation.js';
@@ -19,6 +22,8 @@ export interface RequestItem {
   readonly kind: MessageTypeName;
   readonly path: number[];
   readonly message: Uint8Array;
+  /** A claim that the same transaction was signed before, with other fees. */
+  readonly original?: SignedOriginal;
 }
 
 /**
@@ -70,14 +75,12 @@ export async function decodeItem(
   const derived = path.length === 0 ? undefined : deriveKey(rootKeyOf(sharing), path).publicKey;
   const key = signingKeyOf(publicKey, history?.chainCode, history?.network);
   const { hosts, names, payees } = cluster;
-  const decoded = await decodeMessage(kind, message, {
-    ...catalogOf(cluster),
-    key,
-    path,
-    hosts,
-    names,
-    payees,
-  });
+  const context = { ...catalogOf(cluster), key, path, hosts, names, payees };
+  const read = await decodeMessage(kind, message, context);
+  const decoded =
+    item.original === undefined
+      ? read
+      : { ...read, signedFee: await signedFeeOf(item, item.original, derived ?? publicKey, context) };
   if (decoded.digests.some(({ digest }) => curve.mod(bytesToBigint(digest)) === 0n))
     throw refusal(
       'the digest is 0 modulo the order of the curve',
@@ -94,4 +97,28 @@ export async function decodeItem(
     mark.field === undefined ? mark : { ...mark, field: mark.field + 1 },
   );
   return { kind, path, message, ...decoded, marks, fields: [signedBy, ...decoded.fields] };
+}
+
+/**
+ * Returns the fee of `original`, if `publicKey` has really signed the message of `item` with those fees.
+ * Otherwise the claim is ignored, and the message counts in full against limits.
+ */
+async function signedFeeOf(
+  { kind, message }: RequestItem,
+  original: SignedOriginal,
+  publicKey: Point,
+  context: DecoderContext,
+): Promise<string | undefined> {
+  const { withFees }: MessageType = MESSAGE_TYPES[kind];
+  if (withFees === undefined) return undefined;
+  try {
+    const { digests, facts } = await decodeMessage(kind, await withFees(message, original.fees), context);
+    const signature = fromHex(original.signature)!;
+    return isSignature(publicKey.curve, publicKey, digests[0]!.digest, signature, 'compact')
+      ? facts.fee
+      : undefined;
+  } catch {
+    // No transaction can have these fees.
+    return undefined;
+  }
 }

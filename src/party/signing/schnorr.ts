@@ -54,7 +54,7 @@ export const schnorr: SignatureScheme = {
       const { sharing } = share;
       const signatures = await signSchnorr(run, share, items, (names) => {
         const facts = { keyId, epoch: sharing.epoch, quorum, receivers, digests, presignatures: names };
-        return { receivers, gate: () => gate(facts), keeper: keeperOf?.(facts) };
+        return { receivers, gate: () => gate(facts, run.signal), keeper: keeperOf?.(facts) };
       });
       return { sharing, receivers, signatures };
     });

@@ -36,7 +36,8 @@ export async function signStored(
   const again = scheme.resendSession(sharing, messages, stored);
   const terms = { ...signingDescriptor(asked), ...again.terms };
   const plan = { id: name, operation: 'sign again', parties: quorum, keyId, rounds: again.rounds, terms };
-  const delivery = { receivers, gate: () => gate(stored), keeper: keeperOf?.(stored) };
-  const signatures = await openSession(session, plan, (run) => again.run(run, delivery));
+  const signatures = await openSession(session, plan, (run) =>
+    again.run(run, { receivers, gate: () => gate(stored, run.signal), keeper: keeperOf?.(stored) }),
+  );
   return { sharing: { ...sharing, epoch: stored.epoch }, receivers, signatures };
 }

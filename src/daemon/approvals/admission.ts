@@ -1,0 +1,96 @@
+/** Admits requests to a session: the approval policy must allow each of them, and their amounts are reserved. */
+import { createHash } from 'node:crypto';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import type { PolicyEvaluation } from '../../approvals/rules.js';
+import type { RequestSpendCount } from '../../approvals/spend-plan.js';
+import type { CountedSpend } from '../../approvals/spending.js';
+import { memoized } from '../../core/memoized.js';
+import { BusyError } from '../busy-error.js';
+import type { ClusterLimits, Reservation, SigningSession } from '../limits/cluster-limits.js';
+import type { ApprovalRequest } from './approval-request.js';
+import type { Verdict } from './verdict.js';
+
+const digestOfMessages = memoized((messages: ApprovalRequest['messages'], key: string): string => {
+  const hash = createHash('sha256').update(`ecdsa-mpc counted messages 1 ${key}\n`);
+  for (const { kind, path, message } of messages)
+    hash.update(`${kind} ${path.join('/')} ${message.length}\n`).update(message);
+  return hash.digest('base64url');
+});
+
+/** Returns the digest by which spend totals name a request's messages. A retry has the same digest. */
+export const digestOf = ({ messages, key = '' }: ApprovalRequest): string => digestOfMessages(messages, key);
+
+export interface AdmissionContext {
+  readonly policy: ApprovalPolicy;
+  readonly limits: ClusterLimits;
+  /** Computes the verdict. The limits of the rules in `reserved` count as unused. */
+  readonly verdictOn: (request: ApprovalRequest, reserved?: readonly string[]) => Verdict;
+}
+
+/**
+ * The approval policy's permission to run several requests together in one session. The amounts of these
+ * requests stay reserved until they are counted, or until this object is disposed.
+ */
+export class Admission implements Disposable {
+  readonly #context: AdmissionContext;
+  readonly #requests: readonly ApprovalRequest[];
+  readonly #reservation: Reservation | undefined;
+  #judgements: readonly PolicyEvaluation[];
+
+  /**
+   * Throws {@link BusyError} if any request is not allowed at the moment. Throws `DISAGREEMENT` if each request
+   * is allowed, but together they exceed a limit.
+   */
+  constructor(context: AdmissionContext, requests: readonly ApprovalRequest[], session: SigningSession) {
+    this.#context = context;
+    this.#requests = requests;
+    this.#judgements = requests.map((request) => allowed(context.verdictOn(request)));
+    const counts = this.#counts();
+    if (counts.length > 0) this.#reservation = context.limits.reserve(context.policy, counts, session);
+  }
+
+  get judgements(): readonly PolicyEvaluation[] {
+    return this.#judgements;
+  }
+
+  /**
+   * Evaluates the requests again, at the gate. Returns the step that counts their amounts, if they have any.
+   * Throws {@link BusyError} if a request is not allowed any more, or needs amounts that are not reserved.
+   *
+   * The reserved limits are not checked again. The signers have agreed that the amounts fit, and a cosigner may
+   * have counted them already.
+   */
+  confirm(): (() => CountedSpend) | undefined {
+    const reserved = this.#judgements.map(({ counts }) => counts.map(({ rule }) => rule));
+    this.#judgements = this.#requests.map((request, at) =>
+      allowed(this.#context.verdictOn(request, reserved[at])),
+    );
+    const counts = this.#counts();
+    if (counts.length === 0) return undefined;
+    const isReserved = this.#judgements.every((each, at) =>
+      each.counts.every(({ rule }) => reserved[at]!.includes(rule)),
+    );
+    if (this.#reservation === undefined || !isReserved)
+      throw new BusyError('another rule allows the request now');
+    return this.#reservation.prepare(counts);
+  }
+
+  [Symbol.dispose](): void {
+    this.#reservation?.[Symbol.dispose]();
+  }
+
+  #counts(): RequestSpendCount[] {
+    return this.#judgements.flatMap(({ counts }, at) => {
+      const request = this.#requests[at]!;
+      return counts.map(({ rule, sum, amount, message, consumes }) => {
+        const signedFee = message === undefined ? undefined : request.messages[message]!.signedFee;
+        return { rule, sum, amount, message, consumes, signedFee, id: request.id, digest: digestOf(request) };
+      });
+    });
+  }
+}
+
+function allowed(verdict: Verdict): PolicyEvaluation {
+  if (verdict.is === 'allow') return verdict.judgement;
+  throw new BusyError('the approval policy does not allow the request at the moment');
+}

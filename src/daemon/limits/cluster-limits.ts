@@ -1,0 +1,376 @@
+/**
+ * This folder makes the limits of approval rules hold for the whole cluster (docs/security/protocol.md §12).
+ * Each party counts what it helps to sign, by quorum, and reports that to all others. Before a limited
+ * payment, its signers ask all parties for their current figures.
+ *
+ * - `figures.ts` computes the cluster's total from the figures of its parties, and `cluster-totals.ts` feeds it.
+ * - `limit-exchange.ts` is the protocol between the parties, with the messages of `limit-messages.ts`.
+ *   `reservations.ts` computes what a session reserves, and `quorum-labels.ts` how it names its signers.
+ * - `report.ts`, `stored-reports.ts` and `report-keeper.ts` sign, store and relay the reports.
+ * - `lost-witnesses.ts` says whom a recovered party waits for, and `limit-problems.ts` what `status` shows.
+ *
+ * This file connects those parts to the daemon.
+ */
+import { limitsOf } from '../../approvals/limits.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import type { SpendEntry, TotalKey } from '../../approvals/spend-entries.js';
+import type { RequestSpendCount, SpendPlan } from '../../approvals/spend-plan.js';
+import type { CountedSpend, Spending } from '../../approvals/spending.js';
+import { partiesOf } from '../../config/cluster.js';
+import { bytesToBigint } from '../../core/bytes.js';
+import { boundsOf } from '../../core/clock.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
+import { refused } from '../../party/request-fields.js';
+import { unlessFileFails } from '../../storage/files/files.js';
+import type { SecretFolder } from '../../storage/files/folder.js';
+import { BusyError } from '../busy-error.js';
+import type { DaemonContext } from '../context.js';
+import { ClusterTotals, limitOf } from './cluster-totals.js';
+import { LimitExchange } from './limit-exchange.js';
+import { MAX_FOLDERS, type SignedReport } from './limit-messages.js';
+import { LimitProblems, oldCopyProblem } from './limit-problems.js';
+import { awaitedWitnesses, forgottenAt } from './lost-witnesses.js';
+import { labelOf, membersOf } from './quorum-labels.js';
+import { quorumsNaming, type Report } from './report.js';
+import { type ReportContext, ReportKeeper } from './report-keeper.js';
+import { covers, entriesOf, keysOf } from './reservations.js';
+
+/** How long a peer's report may stay in memory only. */
+const SAVE_MILLIS = 2_000;
+
+/**
+ * An active party numbers its totals anew this often, even if it signs nothing that counts. Its peers can
+ * then expose any copy of its state folder that is older.
+ */
+const RENUMBER_MILLIS = 60_000;
+
+/** The maximum number of limited sessions of one initiator. An honest one runs a quarter of that. */
+const MAX_SESSIONS = 16;
+
+export interface LimitsContext extends ReportContext, Pick<DaemonContext, 'isUp'> {
+  /** The approval policy, if this party decides by it. */
+  readonly policyInForce: () => ApprovalPolicy | undefined;
+  readonly warn: (reason: string) => void;
+}
+
+/** One run of a signing protocol. */
+export interface SigningSession {
+  readonly id: string;
+  readonly initiator: PartyName;
+  readonly signers: readonly PartyName[];
+}
+
+/** The amounts of one session. They stay reserved until they are counted, or until this is disposed. */
+export interface Reservation extends Disposable {
+  /**
+   * Returns the step that adds the amounts to the spend totals on disk. Call it without an `await` in
+   * between. Throws {@link BusyError} if `counts` need more than was reserved.
+   */
+  readonly prepare: (counts: readonly RequestSpendCount[]) => () => CountedSpend;
+}
+
+export class ClusterLimits implements Disposable {
+  readonly totals: ClusterTotals;
+  readonly exchange: LimitExchange;
+  readonly keeper: ReportKeeper;
+  readonly #context: LimitsContext;
+  readonly #problems: LimitProblems;
+  /** The number of open sessions of each initiator. */
+  readonly #sessionCounts = new Map<PartyName, number>();
+  /** Called when the figures of another party have changed, or when they count differently. */
+  changed: () => void = () => {};
+  /** Whether this party applies rules, as it has told its peers. */
+  #appliesRules = false;
+  /** A cache of `awaitedWitnesses`, which reads the list of all keys. */
+  #awaited: readonly PartyName[] | undefined;
+  #saveTimer: Disposable | undefined;
+  /** When the totals were last numbered anew, and the length of the audit log at that time. */
+  #renumbered: { readonly millis: number; readonly records: number };
+
+  /** `folder` is the state folder. Throws `FILE` if the spend totals or the reports in it cannot be used. */
+  constructor(context: LimitsContext, folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>) {
+    const { self, clock, audit } = context;
+    this.#context = context;
+    this.keeper = new ReportKeeper(context, folder);
+    this.#problems = new LimitProblems(context);
+    this.#renumbered = { millis: clock.millis(), records: audit.head.n };
+    this.totals = new ClusterTotals({
+      self,
+      own: () => this.spending.stored,
+      reports: () => this.#reports(),
+      folderOf: (party) => this.#folderOf(party),
+      unknownUntil: (policy, key) => this.#unknownUntil(policy, key),
+    });
+    this.exchange = new LimitExchange({
+      self,
+      clock,
+      firstQuestion: Number(bytesToBigint(context.random(6))) + 1,
+      connectedPeers: () => partiesOf(context.cluster).filter((name) => name !== self && context.isUp(name)),
+      isIgnored: (peer) => this.ignored.includes(peer),
+      own: () => ({ folder: this.#folderOf(self), report: this.#appliesRules ? this.keeper.own : undefined }),
+      time: () => boundsOf(clock).latest,
+      send: (peer, message) => context.post(peer, 'limits', message),
+      heard: (peer, report) => {
+        if (report !== undefined) this.keeper.stored.put(report);
+        if (this.#noteWitness(peer) || report !== undefined) this.#reportsChanged();
+      },
+    });
+    this.spending.changed = () => {
+      if (this.#appliesRules) this.exchange.announce();
+    };
+  }
+
+  get spending(): Spending {
+    return this.keeper.spending;
+  }
+
+  /** The parties whose reports and reservations do not count here. */
+  get ignored(): readonly PartyName[] {
+    return this.keeper.stored.ignored;
+  }
+
+  /**
+   * Starts or stops ignoring a party's reports and reservations. Throws `USAGE` unless the party is a peer or
+   * has a report, and `FILE` if the choice cannot be stored.
+   */
+  ignore(party: PartyName, on: boolean): void {
+    const { self, cluster } = this.#context;
+    const known = [
+      ...partiesOf(cluster),
+      ...this.ignored,
+      ...this.keeper.stored.all.map((each) => each.party),
+    ];
+    const others = [...new Set(known)].filter((name) => name !== self).toSorted();
+    if (!others.includes(party))
+      throw new MpcError('USAGE', 'that is not the name of another party', {
+        hint: `name one of ${others.join(', ')}`,
+      });
+    this.keeper.stored.setIgnored(
+      others.filter((name) => (name === party ? on : this.ignored.includes(name))),
+    );
+    this.#awaited = undefined;
+    this.exchange.peersChanged();
+    this.changed();
+  }
+
+  linkUp(peer: PartyName): void {
+    // The list of reports goes first. If this folder is an old copy, the proof then arrives before any answer.
+    this.keeper.linkUp(peer);
+    this.followMode();
+    this.exchange.linkUp(peer);
+  }
+
+  relayed(peer: PartyName, report: SignedReport): void {
+    const outcome = this.keeper.relayed(peer, report);
+    if (outcome === 'ignored') return;
+    if (outcome === 'old copy') {
+      this.#context.warn(oldCopyProblem(this.#context.self, this.spending.stored.identity));
+      this.#awaited = undefined;
+      for (const name of partiesOf(this.#context.cluster)) this.#noteWitness(name);
+    }
+    this.#reportsChanged();
+  }
+
+  /** Called when the holders of a key may have changed. */
+  keyChanged(): void {
+    this.#awaited = undefined;
+  }
+
+  /** Tells the peers if this party has begun or ceased to apply rules. */
+  followMode(): void {
+    const appliesRules = this.#context.policyInForce() !== undefined;
+    // The folder's id must be on the disk before a peer counts anything under it.
+    if (appliesRules && this.spending.stored.number === 0) unlessFileFails(() => this.spending.renumber());
+    if (appliesRules === this.#appliesRules) return;
+    this.#appliesRules = appliesRules;
+    this.exchange.announce();
+  }
+
+  /** Does the periodic work. Call this frequently, because the clock may jump at any time. */
+  tick(): void {
+    const { clock, audit, store } = this.#context;
+    const { latest, settled } = boundsOf(clock);
+    this.followMode();
+    this.spending.followClock(clock.now().getTime(), settled);
+    // If the clock was ahead during a recovery, the limits could otherwise stay blocked for weeks.
+    const recovery = recoveryStateOf(store);
+    if (settled > 0 && (recovery.folder?.at ?? 0) > latest)
+      unlessFileFails(() => recovery.correctTime(latest));
+    const { millis, records } = this.#renumbered;
+    if (!this.#appliesRules || clock.millis() < millis + RENUMBER_MILLIS || audit.head.n === records) return;
+    this.#renumbered = { millis: clock.millis(), records: audit.head.n };
+    unlessFileFails(() => this.spending.renumber());
+  }
+
+  /** The amounts that this party's running sessions have reserved. Undefined if there are none. */
+  get reserved(): ReadonlyMap<PartyName, readonly SpendEntry[]> | undefined {
+    const { reserving } = this.exchange;
+    return reserving.length === 0
+      ? undefined
+      : new Map([[this.#context.self, reserving.flatMap((each) => each.entries)]]);
+  }
+
+  /**
+   * Reserves the amounts of a session, and starts asking the other parties whether they fit. Throws
+   * {@link BusyError} if other sessions of this party stand in the way. Throws `DISAGREEMENT` if the amounts
+   * together exceed a limit.
+   */
+  reserve(
+    policy: ApprovalPolicy,
+    counts: readonly RequestSpendCount[],
+    session: SigningSession,
+  ): Reservation {
+    const { self, clock } = this.#context;
+    const { id, initiator, signers } = session;
+    const quorum = this.#labelOf(signers);
+    const planAt = (current: readonly RequestSpendCount[]): SpendPlan =>
+      this.spending.plan(policy, current, quorum, boundsOf(clock).latest);
+    const entries = entriesOf(planAt(counts));
+    const keys = keysOf(policy, counts);
+    const exceeded = (reserved: ReadonlyMap<PartyName, readonly SpendEntry[]>): TotalKey | undefined =>
+      keys.find(
+        (key) => this.totals.used(policy, key, boundsOf(clock).agreed, { reserved }) > limitOf(policy, key),
+      );
+    const openSessions = this.#sessionCounts.get(initiator) ?? 0;
+    const withOthers = new Map([[self, [...(this.reserved?.get(self) ?? []), ...entries]]]);
+    if (openSessions >= MAX_SESSIONS || exceeded(withOthers) !== undefined) {
+      const key = exceeded(new Map([[self, entries]]));
+      if (key === undefined) throw new BusyError('other requests have reserved the rest of a limit');
+      throw refused(
+        `with ${signers.join(', ')}, the requests of the session would exceed a limit per ${key.period}`,
+      );
+    }
+    const judge = (ofPeers: ReadonlyMap<PartyName, readonly SpendEntry[]>): BusyError | undefined => {
+      if (this.#labelOf(signers) !== quorum) return new BusyError('the state folder of a signer has changed');
+      const key = exceeded(new Map([...ofPeers, ...(this.reserved ?? [])]));
+      const reservers = key ? [...ofPeers].flatMap(([peer, each]) => (each.length > 0 ? peer : [])) : [];
+      this.#problems.judged(reservers);
+      if (key === undefined) return undefined;
+      const cause = reservers.length > 0 ? `, with what ${reservers.join(', ')} has reserved` : '';
+      return new BusyError(`the request would exceed a limit per ${key.period} of "${key.rule}"${cause}`);
+    };
+    this.exchange.open({ id, signers, quorum, entries, judge });
+    this.#sessionCounts.set(initiator, openSessions + 1);
+    return {
+      prepare: (current) => {
+        const plan = planAt(current);
+        if (!covers(entries, entriesOf(plan)))
+          throw new BusyError('the request counts differently than was reserved');
+        return () => {
+          const { latest, settled } = boundsOf(clock);
+          this.exchange.release(id);
+          return this.spending.count(plan, latest, settled);
+        };
+      },
+      [Symbol.dispose]: () => {
+        this.exchange.close(id);
+        this.#sessionCounts.set(initiator, this.#sessionCounts.get(initiator)! - 1);
+      },
+    };
+  }
+
+  /** Whether a report says that a quorum other than `signers` has counted the messages with this digest. */
+  isNamedElsewhere(digest: string, signers: readonly PartyName[]): boolean {
+    const quorum = labelOf(signers, (party) => this.#folderOf(party));
+    return this.#reports().some((report) =>
+      quorumsNaming(report)
+        .get(digest)
+        ?.some((each) => each !== quorum),
+    );
+  }
+
+  /** Records that a request waits only because of a contradicted figure. `status` then names both parties. */
+  noteDispute(): void {
+    this.#problems.disputed();
+  }
+
+  /** Returns messages for the operator about what keeps the limits from working normally. */
+  problems(): string[] {
+    const policy = this.#context.policyInForce();
+    const now = this.#context.clock.now().getTime();
+    const keys = (policy?.rules ?? []).flatMap((rule) =>
+      limitsOf(rule).map((limit) => ({ ...limit, rule: rule.name })),
+    );
+    return this.#problems.list({
+      identity: this.spending.stored.identity,
+      awaited: keys.some((key) => now < this.#unknownUntil(policy!, key)) ? this.#awaited! : [],
+      uses: () => keys.map((key) => [key, this.totals.describe(policy!, key, now)]),
+    });
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#saveTimer !== undefined) this.#save();
+  }
+
+  #reports(): Report[] {
+    // A peer's own latest report is not among the stored ones if one with a higher number is.
+    const all = new Set([...this.keeper.stored.all, ...this.exchange.reports]);
+    return [...all].filter(({ party }) => !this.ignored.includes(party));
+  }
+
+  #folderOf(party: PartyName): string | undefined {
+    if (party === this.#context.self)
+      return this.#appliesRules ? this.spending.stored.identity.id : undefined;
+    const announced = this.exchange.folderOf(party);
+    if (announced !== undefined) return announced ?? undefined;
+    return this.keeper.stored.all.findLast((report) => report.party === party)?.folder;
+  }
+
+  /** Returns the label for a session. Throws if this party could not keep or report totals under it. */
+  #labelOf(signers: readonly PartyName[]): string {
+    if (this.keeper.own === undefined)
+      throw new MpcError('FILE', 'the spend totals are too large to be reported to the other parties', {
+        hint: 'sign with fewer different quorums, or under fewer rules with limits',
+      });
+    const label = labelOf(signers, (party) => this.#folderOf(party));
+    const { entries } = this.spending.stored;
+    if (entries.some(({ quorum }) => quorum === label)) return label;
+    // A dishonest cosigner could otherwise fill the totals, by claiming a new folder for each payment.
+    const labels = [...new Set([label, ...entries.flatMap(({ quorum }) => quorum ?? [])])].map(membersOf);
+    const restless = signers.find(
+      (party) => new Set(labels.flatMap((each) => each.get(party) ?? [])).size > MAX_FOLDERS,
+    );
+    if (restless === undefined) return label;
+    throw new MpcError('DISAGREEMENT', `${restless} has signed with too many different state folders`, {
+      culprits: [restless],
+    });
+  }
+
+  #unknownUntil({ rules }: ApprovalPolicy, { rule, period }: TotalKey): number {
+    const { store, clock } = this.#context;
+    const loss = recoveryStateOf(store).folder;
+    if (loss === null) return 0;
+    const until = forgottenAt(loss.at, period, rules.find(({ name }) => name === rule)?.monthZone);
+    if (until < boundsOf(clock).settled) return 0;
+    this.#awaited ??= awaitedWitnesses(store, this.ignored);
+    return this.#awaited.length === 0 ? 0 : until;
+  }
+
+  /** After a loss, records that `peer` has said all that it knows. Returns whether that is new. */
+  #noteWitness(peer: PartyName): boolean {
+    const recovery = recoveryStateOf(this.#context.store);
+    if (!recovery.awaitsAnswerFrom(peer)) return false;
+    const folder = this.exchange.folderOf(peer);
+    const hasReported = this.exchange.reports.some((each) => each.party === peer && each.folder === folder);
+    if (folder !== null && !hasReported) return false;
+    unlessFileFails(() => {
+      this.keeper.save();
+      recovery.noteHeard(peer);
+    });
+    this.#awaited = undefined;
+    return true;
+  }
+
+  #reportsChanged(): void {
+    this.#saveTimer ??= this.#context.clock.after(SAVE_MILLIS, () => this.#save());
+    this.changed();
+  }
+
+  /** Writes the reports. If that fails, the next change tries again. */
+  #save(): void {
+    this.#saveTimer?.[Symbol.dispose]();
+    this.#saveTimer = undefined;
+    unlessFileFails(() => this.keeper.save());
+  }
+}

@@ -1,0 +1,235 @@
+/**
+ * Holds what this party knows about the spend totals of all parties, and answers how much of a limit is used.
+ * It reads the party's own totals and the reports of the others, and changes none of them.
+ */
+import { limitsOf } from '../../approvals/limits.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import {
+  countsAt,
+  endOf,
+  entriesFor,
+  PERIOD_MILLIS,
+  SLOT_MILLIS,
+  type SpendEntry,
+  type TotalKey,
+} from '../../approvals/spend-entries.js';
+import type { StoredTotals } from '../../approvals/spending-file.js';
+import { larger, unitsOf } from '../../content/amount.js';
+import type { PartyName } from '../../core/errors.js';
+import {
+  breakdownOf,
+  type Figure,
+  type FolderFigures,
+  figuresOf,
+  type QuorumFigure,
+  totalOf,
+  without,
+} from './figures.js';
+import type { Report } from './report.js';
+import { isLive } from './stored-reports.js';
+
+/** Totals are computed as of the beginning of each minute, and cached for that minute. */
+const CACHE_MILLIS = 60_000;
+
+export interface TotalsSources {
+  readonly self: PartyName;
+  readonly own: () => StoredTotals;
+  /** The reports of all other state folders, without those of ignored parties. */
+  readonly reports: () => readonly Report[];
+  /** The id of a party's current state folder. Undefined if the party applies no rules, or is unknown. */
+  readonly folderOf: (party: PartyName) => string | undefined;
+  /** Returns the time until which this total may lack payments that only an absent peer knows of. */
+  readonly unknownUntil: (policy: ApprovalPolicy, key: TotalKey) => number;
+}
+
+export interface TotalOptions {
+  /** Amounts that are not counted yet, by the party that has reserved them. */
+  readonly reserved?: ReadonlyMap<PartyName, readonly SpendEntry[]> | undefined;
+  /**
+   * Returns the digest of the request at hand. Other parties may have counted it in an earlier attempt, so it
+   * is taken out of their figures. The caller then adds it once.
+   */
+  readonly digest?: (() => string) | undefined;
+}
+
+/** How much of a limit is used. Amounts are in the units of `unitsOf`. */
+export interface LimitUse {
+  readonly limit: bigint;
+  readonly used: bigint;
+  /** Whether the limit counts as used up, because this party waits for reports after a loss. */
+  readonly isUnknown: boolean;
+  /** The next time at which `used` falls, and by how much. Undefined if nothing is used. */
+  readonly next: { readonly at: number; readonly freed: bigint } | undefined;
+  readonly quorums: readonly QuorumFigure[];
+}
+
+export const limitOf = ({ rules }: ApprovalPolicy, { rule, sum, period }: TotalKey): bigint => {
+  const limits = limitsOf(rules.find(({ name }) => name === rule) ?? {});
+  return unitsOf(limits.find((each) => each.sum === sum && each.period === period)?.limit ?? '0');
+};
+
+interface CachedFigures {
+  readonly policy: ApprovalPolicy;
+  readonly time: number;
+  readonly entries: readonly SpendEntry[];
+  readonly byKey: Map<string, ReadonlyMap<string, Figure>>;
+}
+
+export class ClusterTotals {
+  readonly #sources: TotalsSources;
+  /** A payment is evaluated many times, and each evaluation would otherwise add up hundreds of entries. */
+  readonly #cache = new WeakMap<StoredTotals | Report, CachedFigures>();
+
+  constructor(sources: TotalsSources) {
+    this.#sources = sources;
+  }
+
+  /** Returns how much the cluster has used of a limit at `time`. */
+  used(policy: ApprovalPolicy, key: TotalKey, time: number, options: TotalOptions = {}): bigint {
+    return this.#orUnknown(totalOf(this.#folders(policy, key, time, options)), policy, key, time, options);
+  }
+
+  /** Like {@link used}, but without what another member of the same quorum contradicts. */
+  undisputed(policy: ApprovalPolicy, key: TotalKey, time: number, options: TotalOptions = {}): bigint {
+    return this.#orUnknown(
+      this.#breakdown(policy, key, time, options).undisputed,
+      policy,
+      key,
+      time,
+      options,
+    );
+  }
+
+  describe(policy: ApprovalPolicy, key: TotalKey, time: number): LimitUse {
+    const { own, reports, unknownUntil } = this.#sources;
+    const used = this.used(policy, key, time);
+    const { quorums } = this.#breakdown(policy, key, time, {});
+    const reported = reports().flatMap(({ lines }) => [...lines.values()]);
+    const entries = entriesFor([...own().entries, ...reported.map(({ entry }) => entry)], policy, key);
+    const exceptions = [
+      unknownUntil(policy, key),
+      ...entries.flatMap(({ noticed }) => (noticed === undefined ? [] : noticed + PERIOD_MILLIS[key.period])),
+      ...reported.flatMap(({ entry, latestEnd }) => (latestEnd < endOf(entry) ? latestEnd : [])),
+    ];
+    const ends = [...entries.map(endOf), ...exceptions].map(
+      (end) => Math.ceil(end / CACHE_MILLIS) * CACHE_MILLIS,
+    );
+    const at = [...new Set(ends)]
+      .filter((end) => end > time)
+      .sort((a, b) => a - b)
+      .find((end) => this.used(policy, key, end) < used);
+    return {
+      limit: limitOf(policy, key),
+      used,
+      isUnknown: time < unknownUntil(policy, key),
+      next: at === undefined ? undefined : { at, freed: used - this.used(policy, key, at) },
+      quorums,
+    };
+  }
+
+  /** While a total is unknown, the limit counts as used up, and the party's own reservations come on top. */
+  #orUnknown(
+    units: bigint,
+    policy: ApprovalPolicy,
+    key: TotalKey,
+    time: number,
+    options: TotalOptions,
+  ): bigint {
+    if (time >= this.#sources.unknownUntil(policy, key)) return units;
+    const reserved = figuresOf(entriesFor(options.reserved?.get(this.#sources.self) ?? [], policy, key));
+    return larger(
+      units,
+      [...reserved.values()].reduce((sum, figure) => sum + figure.units, limitOf(policy, key)),
+    );
+  }
+
+  #breakdown(
+    policy: ApprovalPolicy,
+    key: TotalKey,
+    time: number,
+    options: TotalOptions,
+  ): ReturnType<typeof breakdownOf> {
+    const { self, own, reports, folderOf } = this.#sources;
+    const { id, since } = own().identity;
+    const known = [{ party: self, folder: id, since }, ...reports()];
+    const knows = (party: PartyName, folder: string | undefined): boolean =>
+      folderOf(party) !== undefined &&
+      known.some(
+        (each) =>
+          each.party === party &&
+          (each.folder === folder ||
+            // A folder that is older than the period has seen every payment of its party that still counts.
+            (each.folder === folderOf(party) && each.since < time - PERIOD_MILLIS[key.period] - SLOT_MILLIS)),
+      );
+    return breakdownOf(this.#folders(policy, key, time, options), { self, folder: folderOf(self), knows });
+  }
+
+  #folders(
+    policy: ApprovalPolicy,
+    key: TotalKey,
+    time: number,
+    { reserved, digest }: TotalOptions,
+  ): FolderFigures[] {
+    const { self, own, reports, folderOf } = this.#sources;
+    const minute = time - (time % CACHE_MILLIS);
+    const stored = own();
+    const folders: FolderFigures[] = [
+      { party: self, folder: stored.identity.id, figures: this.#figures(stored, policy, key, minute) },
+    ];
+    for (const report of reports()) {
+      const figures = this.#figures(report, policy, key, minute);
+      folders.push({
+        party: report.party,
+        folder: report.folder,
+        figures: digest === undefined ? figures : withoutRequest(figures, digest),
+      });
+    }
+    if (reserved === undefined) return folders;
+    return folders.map((each) => {
+      const entries = each.folder === folderOf(each.party) ? reserved.get(each.party) : undefined;
+      if (entries === undefined || entries.length === 0) return each;
+      return { ...each, figures: plus(each.figures, figuresOf(entriesFor(entries, policy, key))) };
+    });
+  }
+
+  #figures(
+    source: StoredTotals | Report,
+    policy: ApprovalPolicy,
+    key: TotalKey,
+    time: number,
+  ): ReadonlyMap<string, Figure> {
+    let cached = this.#cache.get(source);
+    if (cached?.policy !== policy || cached.time !== time) {
+      const entries =
+        'lines' in source
+          ? [...source.lines.values()].filter((line) => isLive(line, time)).map(({ entry }) => entry)
+          : [...source.entries, ...source.parts].filter((entry) => countsAt(entry, time));
+      cached = { policy, time, entries, byKey: new Map() };
+      this.#cache.set(source, cached);
+    }
+    const name = `${key.sum} ${key.period} ${key.rule}`;
+    if (!cached.byKey.has(name)) cached.byKey.set(name, figuresOf(entriesFor(cached.entries, policy, key)));
+    return cached.byKey.get(name)!;
+  }
+}
+
+function withoutRequest(
+  figures: ReadonlyMap<string, Figure>,
+  digest: () => string,
+): ReadonlyMap<string, Figure> {
+  const isNamed = [...figures.values()].some(({ parts }) => parts.size > 0 && parts.has(digest()));
+  return isNamed
+    ? new Map(Array.from(figures, ([label, figure]) => [label, without(figure, digest())]))
+    : figures;
+}
+
+function plus(one: ReadonlyMap<string, Figure>, other: ReadonlyMap<string, Figure>): Map<string, Figure> {
+  const sums = new Map(one);
+  for (const [label, { units, parts }] of other) {
+    const before = one.get(label);
+    const allParts = new Map(before?.parts);
+    for (const [digest, part] of parts) allParts.set(digest, (allParts.get(digest) ?? 0n) + part);
+    sums.set(label, { units: (before?.units ?? 0n) + units, parts: allParts });
+  }
+  return sums;
+}

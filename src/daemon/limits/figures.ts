@@ -1,0 +1,163 @@
+/**
+ * Computes how much the whole cluster has signed under one limit, from what its parties report.
+ *
+ * Each party has a *figure* for each quorum in which it has signed. An honest member has counted all that its
+ * quorum has signed, but nobody knows which member is honest. So the largest figure of each quorum counts,
+ * and the cluster's total is the sum of those.
+ */
+
+import { type SpendEntry, unitsIn } from '../../approvals/spend-entries.js';
+import { larger } from '../../content/amount.js';
+import type { PartyName } from '../../core/errors.js';
+import { membersOf, NO_QUORUM } from './quorum-labels.js';
+
+/** What one party has counted for one quorum. `parts` maps digests of messages to their share of `units`. */
+export interface Figure {
+  readonly units: bigint;
+  readonly parts: ReadonlyMap<string, bigint>;
+}
+
+const NOTHING: Figure = { units: 0n, parts: new Map() };
+
+/** The figures of one state folder, by the label of the quorum. */
+export interface FolderFigures {
+  readonly party: PartyName;
+  readonly folder: string;
+  readonly figures: ReadonlyMap<string, Figure>;
+}
+
+/** Adds up entries and named parts by quorum. The caller has selected those that count for the limit. */
+export function figuresOf(entries: readonly SpendEntry[]): Map<string, Figure> {
+  const figures = new Map<string, { units: bigint; parts: Map<string, bigint> }>();
+  for (const entry of entries) {
+    const { quorum = NO_QUORUM, digest } = entry;
+    if (!figures.has(quorum)) figures.set(quorum, { units: 0n, parts: new Map() });
+    const figure = figures.get(quorum)!;
+    if (digest === undefined) figure.units += unitsIn(entry);
+    else figure.parts.set(digest, (figure.parts.get(digest) ?? 0n) + unitsIn(entry));
+  }
+  return figures;
+}
+
+/** Returns a copy of `figure` without the messages that have this digest. */
+export function without(figure: Figure, digest: string): Figure {
+  const part = figure.parts.get(digest);
+  if (part === undefined) return figure;
+  const parts = new Map(figure.parts);
+  parts.delete(digest);
+  return { units: larger(0n, figure.units - part), parts };
+}
+
+/** A figure, with the state folder that reports it. */
+interface Claim extends Figure, Pick<FolderFigures, 'party' | 'folder'> {}
+
+/** Groups the figures by quorum. A party's figure for a quorum without that party is left out. */
+function claimsOf(folders: readonly FolderFigures[]): Map<string, Claim[]> {
+  const claims = new Map<string, Claim[]>();
+  for (const { party, folder, figures } of folders)
+    for (const [label, { units, parts }] of figures)
+      if (label === NO_QUORUM || membersOf(label).has(party))
+        claims.set(label, [...(claims.get(label) ?? []), { party, folder, units, parts }]);
+  return claims;
+}
+
+/**
+ * Sums the largest figure of each quorum. Messages that several quorums name are taken out of each figure
+ * that names them, and then count once, with their largest amount.
+ *
+ * A party that names messages falsely lowers only its own figure. The figure of an honest member stays.
+ */
+function sumOf(quorums: readonly (readonly Figure[])[]): bigint {
+  const firstNamedIn = new Map<string, readonly Figure[]>();
+  const shared = new Map<string, bigint>();
+  if (quorums.length > 1)
+    for (const figures of quorums)
+      for (const { parts } of figures)
+        for (const digest of parts.keys())
+          if (!firstNamedIn.has(digest)) firstNamedIn.set(digest, figures);
+          else if (firstNamedIn.get(digest) !== figures) shared.set(digest, 0n);
+  let total = 0n;
+  for (const figures of quorums) {
+    let largest = 0n;
+    for (const { units, parts } of figures) {
+      let rest = units;
+      if (shared.size > 0)
+        for (const [digest, part] of parts) {
+          if (!shared.has(digest)) continue;
+          rest -= part;
+          shared.set(digest, larger(shared.get(digest)!, part));
+        }
+      largest = larger(largest, rest);
+    }
+    total += largest;
+  }
+  for (const part of shared.values()) total += part;
+  return total;
+}
+
+/** Returns the cluster's total. It is an upper bound if each quorum has an honest member that has reported. */
+export const totalOf = (folders: readonly FolderFigures[]): bigint => sumOf([...claimsOf(folders).values()]);
+
+/** What this party needs to know in order to tell which figures are contradicted. */
+export interface Witnesses {
+  readonly self: PartyName;
+  /** The id of this party's state folder, if it applies rules. */
+  readonly folder: string | undefined;
+  /**
+   * Whether `party` would know of all payments in which it took part with the state folder `folder`. That is
+   * not so if it applies no rules, is ignored, or has lost that folder's totals.
+   */
+  readonly knows: (party: PartyName, folder: string | undefined) => boolean;
+}
+
+/** One quorum's share of the cluster's total. */
+export interface QuorumFigure {
+  /** The signers. Empty for the totals of version 0.4. */
+  readonly signers: readonly PartyName[];
+  /** The largest figure, and the party that reports it. */
+  readonly units: bigint;
+  readonly party: PartyName;
+  /** Set if another member has a lower figure. */
+  readonly contradiction?: { readonly party: PartyName; readonly units: bigint } | undefined;
+}
+
+const byUnits = (a: Figure, b: Figure): number => Number(b.units > a.units) - Number(b.units < a.units);
+
+/**
+ * Returns the figure of a quorum that is beyond dispute. `claims` are sorted, largest first.
+ *
+ * - A party believes itself.
+ * - Otherwise the lowest figure of a member counts, among the members that would know.
+ * - Totals of version 0.4 name no signers. But every payment had two, so the second largest figure counts.
+ */
+function undisputedOf(label: string, claims: readonly Claim[], { self, folder, knows }: Witnesses): Claim {
+  const of = (party: PartyName): Claim =>
+    claims.find((claim) => claim.party === party) ?? { ...NOTHING, party, folder: '' };
+  if (label === NO_QUORUM) {
+    const second = claims.find(({ party }) => party !== claims[0]!.party);
+    return claims[0]!.party === self ? claims[0]! : (second ?? of(self));
+  }
+  const members = membersOf(label);
+  if (folder !== undefined && members.get(self) === folder) return of(self);
+  const witnesses = [...members].filter(([party, id]) => knows(party, id)).map(([party]) => of(party));
+  return witnesses.sort(byUnits).at(-1) ?? claims[0]!;
+}
+
+/**
+ * Returns the share of each quorum, and the total that remains if every contradicted figure is wrong. A
+ * dishonest party can report too much, so a request is denied only if it exceeds a limit even by that total.
+ */
+export function breakdownOf(
+  folders: readonly FolderFigures[],
+  witnesses: Witnesses,
+): { readonly quorums: readonly QuorumFigure[]; readonly undisputed: bigint } {
+  const chosen: Figure[][] = [];
+  const quorums = Array.from(claimsOf(folders), ([label, claims]): QuorumFigure => {
+    const [{ party, units }] = claims.sort(byUnits) as [Claim];
+    const sure = undisputedOf(label, claims, witnesses);
+    chosen.push([sure]);
+    const contradiction = sure.units < units ? { party: sure.party, units: sure.units } : undefined;
+    return { signers: [...membersOf(label).keys()], units, party, contradiction };
+  });
+  return { quorums: quorums.filter(({ units }) => units > 0n), undisputed: sumOf(chosen) };
+}

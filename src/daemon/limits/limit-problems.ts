@@ -1,0 +1,90 @@
+/** Describes for `status` what keeps the cluster's limits from working normally, and what the operator can do. */
+import type { TotalKey } from '../../approvals/spend-entries.js';
+import type { FolderIdentity } from '../../approvals/spending-file.js';
+import { decimal, MAX_DECIMALS } from '../../content/amount.js';
+import type { PartyName } from '../../core/errors.js';
+import type { DaemonContext } from '../context.js';
+import type { LimitUse } from './cluster-totals.js';
+
+/** How long an old copy is reported. That is long enough for an operator to see it after a weekend. */
+const OLD_COPY_MILLIS = 3 * 24 * 60 * 60_000;
+
+/** An obstacle is reported for this long after a request has met it. Waiting requests are reviewed every minute. */
+const RECENT_MILLIS = 150_000;
+
+/** Honest parties reserve amounts only while they sign, so their reservations do not block a limit for this long. */
+const BLOCKED_MILLIS = 30_000;
+
+const MAX_DISPUTES = 10;
+
+const IGNORE = 'ecdsa-mpc approvals ignore-totals';
+
+export const oldCopyProblem = (self: PartyName, { since, exposedBy }: FolderIdentity): string =>
+  `${self} runs on an old copy of its state folder: ${exposedBy} showed a later report of it at ${new Date(since).toISOString()}. Limits count what the other parties report. Check the clients and settings, because changes since the copy are undone`;
+
+export interface LimitState {
+  readonly identity: FolderIdentity;
+  /** The peers whose reports this party needs before it can use its limits. */
+  readonly awaited: readonly PartyName[];
+  readonly uses: () => readonly (readonly [TotalKey, LimitUse])[];
+}
+
+export class LimitProblems {
+  readonly #context: Pick<DaemonContext, 'self' | 'clock'>;
+  /** When a request last had to wait because of a contradicted figure. All times are of the monotonic clock. */
+  #disputedAt = Number.NEGATIVE_INFINITY;
+  /** Set while the reservations of peers have made every session fail, from `since` to `latest`. */
+  #blocked:
+    | { readonly since: number; readonly latest: number; readonly by: readonly PartyName[] }
+    | undefined;
+
+  constructor(context: Pick<DaemonContext, 'self' | 'clock'>) {
+    this.#context = context;
+  }
+
+  disputed(): void {
+    this.#disputedAt = this.#context.clock.millis();
+  }
+
+  /** Called for each verdict on a session, with the peers whose reservations have made it fail. */
+  judged(by: readonly PartyName[]): void {
+    const latest = this.#context.clock.millis();
+    const since = this.#isRecent(this.#blocked?.latest) ? this.#blocked!.since : latest;
+    this.#blocked = by.length === 0 ? undefined : { since, latest, by };
+  }
+
+  list({ identity, awaited, uses }: LimitState): string[] {
+    const { self, clock } = this.#context;
+    const problems: string[] = [];
+    if (identity.exposedBy !== undefined && clock.now().getTime() < identity.since + OLD_COPY_MILLIS)
+      problems.push(oldCopyProblem(self, identity));
+    if (awaited.length > 0)
+      problems.push(
+        `limits count as used up until their period is over, or until more of ${awaited.join(', ')} have sent their spend totals. If a party is gone for good: ${IGNORE} PARTY`,
+      );
+    const blocked = this.#blocked;
+    if (
+      blocked !== undefined &&
+      this.#isRecent(blocked.latest) &&
+      blocked.latest - blocked.since >= BLOCKED_MILLIS
+    )
+      problems.push(
+        `requests wait because ${blocked.by.join(', ')} keeps the rest of a limit reserved. If no payment is being signed there: ${IGNORE} PARTY`,
+      );
+    if (this.#isRecent(this.#disputedAt)) problems.push(...uses().flatMap(disputesIn).slice(0, MAX_DISPUTES));
+    return problems;
+  }
+
+  #isRecent(millis: number | undefined): boolean {
+    return millis !== undefined && this.#context.clock.millis() - millis < RECENT_MILLIS;
+  }
+}
+
+function disputesIn([{ rule, sum, period }, { quorums }]: readonly [TotalKey, LimitUse]): string[] {
+  const amount = (units: bigint): string => decimal(units, MAX_DECIMALS);
+  return quorums.flatMap(({ signers, party, units, contradiction }) => {
+    if (contradiction === undefined) return [];
+    const who = signers.length === 0 ? 'it' : signers.join(' and ');
+    return `requests wait because the figures differ for the ${sum} per ${period} of "${rule}": ${party} reports that ${who} signed ${amount(units)}, and ${contradiction.party} reports ${amount(contradiction.units)}. Compare their audit logs. If one reports too much: ${IGNORE} PARTY`;
+  });
+}
