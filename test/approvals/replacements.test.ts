@@ -5,9 +5,10 @@ import fc from 'fast-check';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import type { ReplacementGroup } from '#src/approvals/replacements.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
-import { SPENDING_FILE, Spending } from '#src/approvals/spending.js';
+import { SPENDING_FILE } from '#src/approvals/spending-file.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { policyFile } from '../support/approvals/approvals.js';
+import { OwnTotals } from '../support/approvals/spending.js';
 
 const RULE = { name: 'pay', operation: 'sign', asset: 'BTC', perDay: '10', feesPerDay: '100', approvals: 0 };
 const policyOf = (more: object = {}) =>
@@ -50,8 +51,8 @@ class Party {
     const id = String(++this.#requests);
     const { counts } = evaluatePolicy(policy, { from: 'alice', operation: 'sign', messages }, [], {
       now,
-      spent: (rule, sum) => spending.spentOrReserved(policy, rule, now, sum),
-      replaced: spending.replacedBy(policy, messages, now),
+      spent: (rule, sum) => spending.spent(policy, rule, now, sum),
+      replaced: spending.spending.replacedBy(policy, messages, now.getTime()),
     });
     return counts.map((count) => ({ ...count, id }));
   }
@@ -81,8 +82,8 @@ class Party {
     this.spending = this.#open();
   }
 
-  #open(): Spending {
-    return new Spending(this.folder, (id) => this.#unrecorded.has(id), {
+  #open(): OwnTotals {
+    return new OwnTotals(this.folder, (id) => this.#unrecorded.has(id), {
       get: (key) => this.journal.get(key),
       put: (key, value) => void this.journal.set(key, structuredClone(value)),
     });
@@ -122,10 +123,8 @@ test('transactions form a group only if they all share an input, whether in one 
 test('a replacement reserves and releases only the amount by which it exceeds its group', () => {
   const party = new Party();
   const first = party.count(['a', 6])!;
-  {
-    using _reserved = party.spending.reserve(party.policy, party.countsOf(['a', 8]), party.now);
-    assert.equal(party.spending.spentOrReserved(party.policy, 'pay', party.now, 'amount'), '8');
-  }
+  const reserved = party.countsOf(['a', 8]);
+  assert.equal(party.spending.spent(party.policy, 'pay', party.now, 'amount', { reserved }), '8');
   party.count(['a', 8, 2])!.takeBack();
   assert.deepEqual(party.totals, [6, 1]);
   party.sign(['a', 5]);

@@ -5,10 +5,11 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { SPENDING_FILE, Spending } from '#src/approvals/spending.js';
+import { SPENDING_FILE } from '#src/approvals/spending-file.js';
 import { MpcError } from '#src/core/errors.js';
 import { folderInMemory, folderOnDisk } from '#src/storage/files/folder.js';
 import { policyFile } from '../support/approvals/approvals.js';
+import { OwnTotals } from '../support/approvals/spending.js';
 
 const path = mkdtempSync(join(tmpdir(), 'mpc-spending-'));
 after(() => rmSync(path, { recursive: true }));
@@ -39,7 +40,7 @@ function policyOf(changed: typeof RULES = {}, more: object = {}): ApprovalPolicy
 const policy = policyOf();
 
 /** Lists the rules that have a daily limit and a non-zero spend total, each with its total. */
-const sums = (spending: Spending, file: ApprovalPolicy): string[] =>
+const sums = (spending: OwnTotals, file: ApprovalPolicy): string[] =>
   file.rules
     .filter(({ perDay }) => perDay !== undefined)
     .map(({ name }) => `${name} ${spending.spent(file, name, NOW)}`)
@@ -47,11 +48,11 @@ const sums = (spending: Spending, file: ApprovalPolicy): string[] =>
 
 test('an amount counts for its rule, also after a restart', () => {
   const folder = folderOnDisk(path);
-  const spending = new Spending(folder);
+  const spending = new OwnTotals(folder);
   assert.deepEqual(sums(spending, policy), []);
   spending.count(policy, [payment('600.5')], NOW);
   spending.count(policy, [payment('399.5'), payment('1', 'others')], at('02T10:01'));
-  for (const each of [spending, new Spending(folder)]) {
+  for (const each of [spending, new OwnTotals(folder)]) {
     assert.deepEqual(sums(each, policy), ['payments 1000', 'others 1']);
     assert.equal(each.allows(policy, [payment('0.000000000000000001')], NOW), false);
     assert.equal(each.allows(policy, [payment('999', 'others')], NOW), true);
@@ -59,7 +60,7 @@ test('an amount counts for its rule, also after a restart', () => {
 });
 
 test('an amount counts for at least 24 hours, and then expires', () => {
-  const spending = new Spending(folderInMemory());
+  const spending = new OwnTotals(folderInMemory());
   spending.count(policy, [payment('700')], at('02T10:09:59'));
   spending.count(policy, [payment('300')], at('02T10:10'));
   assert.equal(spending.spent(policy, 'payments', at('03T10:09:59')), '1000');
@@ -70,7 +71,7 @@ test('an amount counts for at least 24 hours, and then expires', () => {
 });
 
 test('amounts of a removed or renamed rule count for every rule with that chain and asset', () => {
-  const spending = new Spending(folderInMemory());
+  const spending = new OwnTotals(folderInMemory());
   spending.count(policy, [payment('7')], NOW);
   const { payments, others, base } = RULES;
   const after = (changed: typeof RULES) => sums(spending, policyOf(changed));
@@ -85,7 +86,7 @@ test('amounts of a removed or renamed rule count for every rule with that chain 
 });
 
 test('an edited rule keeps its amounts, and so does a token whose symbol changes', () => {
-  const spending = new Spending(folderInMemory());
+  const spending = new OwnTotals(folderInMemory());
   spending.count(policy, [payment('7'), payment('8', 'dollars')], NOW);
   const tokens = policyFile().tokens.map((token) => ({ ...token, symbol: 'USD' }));
   const edited = policyOf(
@@ -99,8 +100,8 @@ test('loads a file of version 1, whose amounts count for every rule if their own
   const folder = folderInMemory();
   const entries = [{ rule: 'payments', until: NOW.getTime(), amount: '7' }];
   folder.replace(SPENDING_FILE, new TextEncoder().encode(JSON.stringify({ version: 1, entries })));
-  new Spending(folder).count(policy, [payment('1', 'base')], NOW);
-  const spending = new Spending(folder);
+  new OwnTotals(folder).count(policy, [payment('1', 'base')], NOW);
+  const spending = new OwnTotals(folder);
   assert.deepEqual(sums(spending, policy), ['payments 7', 'base 1']);
   for (const payments of [undefined, { ...ETH, perDay: undefined }])
     assert.deepEqual(sums(spending, policyOf({ payments })), [
@@ -113,43 +114,43 @@ test('loads a file of version 1, whose amounts count for every rule if their own
 
 test('amounts that are taken back stop counting, and other amounts stay', () => {
   const folder = folderInMemory();
-  const spending = new Spending(folder);
+  const spending = new OwnTotals(folder);
   const first = spending.count(policy, [payment('1'), payment('2', 'others')], NOW);
   spending.count(policy, [payment('4')], NOW);
   first.takeBack();
-  assert.deepEqual(sums(new Spending(folder), policy), ['payments 4']);
+  assert.deepEqual(sums(new OwnTotals(folder), policy), ['payments 4']);
 });
 
 test('loads a file of version 2', () => {
   const folder = folderInMemory();
   const entries = [{ rule: 'payments', asset: '1 ETH', conditions: '', until: NOW.getTime(), amount: '7' }];
   folder.replace(SPENDING_FILE, new TextEncoder().encode(JSON.stringify({ version: 2, entries })));
-  new Spending(folder, () => true).count(policy, [payment('1')], NOW);
-  assert.deepEqual(sums(new Spending(folder), policy), ['payments 8']);
+  new OwnTotals(folder, () => true).count(policy, [payment('1')], NOW);
+  assert.deepEqual(sums(new OwnTotals(folder), policy), ['payments 8']);
 });
 
 test('a restart takes back the amounts of requests without a signing record, and does so only once', () => {
   const folder = folderInMemory();
-  const spending = new Spending(folder);
+  const spending = new OwnTotals(folder);
   spending.count(policy, [payment('1', 'payments', 'recorded')], NOW).recorded();
   spending.count(policy, [payment('2', 'payments', 'cut off'), payment('4', 'payments', 'signed')], NOW);
   spending.count(policy, [payment('8', 'payments', 'also cut off')], NOW);
   const isUnsigned = (id: string): boolean => id !== 'signed';
   for (const start of ['first', 'second'])
-    assert.deepEqual(sums(new Spending(folder, isUnsigned), policy), ['payments 5'], start);
+    assert.deepEqual(sums(new OwnTotals(folder, isUnsigned), policy), ['payments 5'], start);
 });
 
 test('some amounts of a session can stay counted while the others are taken back', () => {
   const folder = folderInMemory();
   const counts = [payment('1', 'payments', 'kept'), payment('2')];
-  new Spending(folder).count(policy, counts, NOW).takeBack((id) => id === 'kept');
-  assert.deepEqual(sums(new Spending(folder, () => true), policy), ['payments 1']);
+  new OwnTotals(folder).count(policy, counts, NOW).takeBack((id) => id === 'kept');
+  assert.deepEqual(sums(new OwnTotals(folder, () => true), policy), ['payments 1']);
 });
 
 test('if the file cannot be written, amounts are neither counted nor taken back', () => {
   const folder = folderInMemory();
   let isFull = false;
-  const spending = new Spending({
+  const spending = new OwnTotals({
     ...folder,
     replace: (name, bytes) => {
       if (isFull) throw new MpcError('FILE', 'the disk is full');
@@ -164,21 +165,21 @@ test('if the file cannot be written, amounts are neither counted nor taken back'
 });
 
 test('a damaged file is an error, and is not treated as empty', () => {
-  new Spending(folderOnDisk(path)).count(policy, [payment('1')], NOW);
+  new OwnTotals(folderOnDisk(path)).count(policy, [payment('1')], NOW);
   const file = join(path, SPENDING_FILE);
   const sound = readFileSync(file, 'utf8');
   const refused = (text: string, message: RegExp): void => {
     writeFileSync(file, text);
     chmodSync(file, 0o600);
-    assert.throws(() => new Spending(folderOnDisk(path)), { code: 'FILE', message });
+    assert.throws(() => new OwnTotals(folderOnDisk(path)), { code: 'FILE', message });
   };
   refused('', /spending\.json is damaged$/);
   refused(sound.slice(0, -10), /is damaged$/);
-  refused(sound.replace('"version":4', '"version":5'), /newer version/);
+  refused(sound.replace('"version":5', '"version":6'), /newer version/);
 });
 
 test('checks several amounts together against their limits', () => {
-  const spending = new Spending(folderInMemory());
+  const spending = new OwnTotals(folderInMemory());
   assert.equal(spending.allows(policy, [payment('600'), payment('401')], NOW), false);
   assert.equal(spending.allows(policy, [payment('600'), payment('400'), payment('1', 'others')], NOW), true);
   assert.equal(spending.allows(policy, [payment('1'), payment('1001', 'others')], NOW), false);
@@ -193,8 +194,8 @@ test('fees have separate totals, which count for every rule on their chain once 
     ['payments', 'base'].map((name) => spending.spent(file, name, NOW, 'fee'));
   const folder = folderInMemory();
   const file = policyOf(rules);
-  new Spending(folder).count(file, [payment('7'), fee('999', 'payments'), fee('0.5', 'calls')], NOW);
-  const spending = new Spending(folder);
+  new OwnTotals(folder).count(file, [payment('7'), fee('999', 'payments'), fee('0.5', 'calls')], NOW);
+  const spending = new OwnTotals(folder);
   assert.deepEqual([sums(spending, file), fees(file)], [['payments 7'], ['999', '0']]);
   assert.equal(spending.allows(file, [payment('993'), fee('1', 'payments')], NOW), true);
   assert.equal(spending.allows(file, [fee('1', 'payments'), fee('0.1', 'payments')], NOW), false);
@@ -207,14 +208,14 @@ test('the native coin of a listed chain keeps its total if its symbol changes', 
       { listed: { ...ETH, chain: 59144, asset: coin } },
       { chains: [{ chain: 59144, name: 'Linea', coin }] },
     );
-  const spending = new Spending(folderInMemory());
+  const spending = new OwnTotals(folderInMemory());
   spending.count(fileWith('ETH'), [payment('3', 'listed')], NOW);
   assert.deepEqual(sums(spending, fileWith('Ether')), ['listed 3']);
 });
 
 test('totals that could not be loaded again are neither written nor counted', () => {
   const folder = folderInMemory();
-  const spending = new Spending(folder);
+  const spending = new OwnTotals(folder);
   const large = payment('1', 'payments', 'x'.repeat(2 ** 24));
   assert.throws(() => spending.count(policy, [large], NOW), { code: 'FILE', message: /would be larger/ });
   assert.throws(() => spending.count(policy, [payment('1')], new Date(Number.NaN)), { code: 'BUG' });
@@ -230,25 +231,25 @@ test('loads a file of version 3, including its unrecorded amounts', () => {
     unrecorded: [{ ...entry, amount: '2', id: 'one' }],
   };
   folder.replace(SPENDING_FILE, Buffer.from(JSON.stringify(file)));
-  assert.deepEqual(sums(new Spending(folder), policy), ['payments 5']);
-  assert.deepEqual(sums(new Spending(folder, () => true), policy), ['payments 3']);
+  assert.deepEqual(sums(new OwnTotals(folder), policy), ['payments 5']);
+  assert.deepEqual(sums(new OwnTotals(folder, () => true), policy), ['payments 3']);
 });
 
 test('a clock that was ahead drops no amount, and its entries expire a day after it is corrected', () => {
   const folder = folderInMemory();
-  const spending = new Spending(folder);
+  const spending = new OwnTotals(folder);
   spending.count(policy, [payment('1')], NOW);
   spending.count(policy, [payment('2')], at('30T10:00'), NOW.getTime());
-  spending.followClock(at('02T11:00').getTime());
-  const spent = (time: string): string => new Spending(folder).spent(policy, 'payments', at(time));
+  spending.spending.followClock(at('02T11:00').getTime());
+  const spent = (time: string): string => new OwnTotals(folder).spent(policy, 'payments', at(time));
   assert.deepEqual(['02T11:00', '03T10:30', '03T11:00'].map(spent), ['3', '2', '0']);
-  spending.followClock(at('04T10:00').getTime(), at('04T10:00').getTime());
+  spending.spending.followClock(at('04T10:00').getTime(), at('04T10:00').getTime());
   assert.equal(spent('30T11:00'), '0');
 });
 
 test('a clock that was behind does not make an amount expire early', () => {
-  const spending = new Spending(folderInMemory());
+  const spending = new OwnTotals(folderInMemory());
   spending.count(policy, [payment('1')], at('30T10:00'));
-  spending.followClock(NOW.getTime());
+  spending.spending.followClock(NOW.getTime());
   assert.equal(spending.spent(policy, 'payments', at('31T10:00')), '1');
 });

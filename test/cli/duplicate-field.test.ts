@@ -31,7 +31,7 @@ const READERS: Readonly<Record<string, readonly [code: string, read: (path: stri
   'trustees.json': ['FILE', readRecipientText],
   'wallet.json': ['FILE', (path) => readPrivateKey(path, undefined)],
   'people.json': ['FILE', () => new Enrolments({ self: 'alice' }, folderOnDisk(folder))],
-  'spending.json': ['FILE', () => new Spending(folderOnDisk(folder))],
+  'spending.json': ['FILE', () => new Spending(folderOnDisk(folder), { id: '', since: 0 })],
   'keystore.json': ['FILE', (path) => parseHeader(Buffer.from(TEXT), path)],
 };
 

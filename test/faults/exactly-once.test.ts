@@ -12,7 +12,7 @@ import { json } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { computeAddress, formatEther, hexlify, keccak256, parseEther, recoverAddress } from 'ethers';
-import { SPENDING_FILE, spendingSchema } from '#src/approvals/spending.js';
+import { SPENDING_FILE, spendingSchema } from '#src/approvals/spending-file.js';
 import type { PartyName } from '#src/core/errors.js';
 import type { DescribedSignature } from '#src/service/schemas.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';

@@ -6,10 +6,11 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { peopleSchema } from '#src/approvals/enrolments.js';
 import { approvalPolicySchema } from '#src/approvals/policy.js';
-import { spendingSchema } from '#src/approvals/spending.js';
+import { spendingSchema } from '#src/approvals/spending-file.js';
 import { bundleSchema } from '#src/certificates/bundle.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { storedChange } from '#src/daemon/approvals/stored-changes.js';
+import { reportsSchema } from '#src/daemon/limits/stored-reports.js';
 import { lossesSchema } from '#src/party/backups/losses.js';
 import { backupManifestSchema } from '#src/party/backups/manifest-file.js';
 import { noteSchema } from '#src/party/batch-operations/unfinished.js';
@@ -46,6 +47,7 @@ for (const [name, version, schema] of [
   ['losses', lossesSchema.shape.version.value, lossesSchema],
   ['unfinished-lot', noteSchema.shape.version.value, noteSchema],
   ['people', peopleSchema.shape.version.value, peopleSchema],
+  ['spend-reports', reportsSchema.shape.version.value, reportsSchema],
   ['spending', spendingSchema.shape.version.value, spendingSchema],
 ] as const)
   test(`${name} has changed since the last release only if its version has`, () =>

@@ -17,6 +17,7 @@ import {
   recordsOf,
   signContent,
 } from '../../support/daemons/daemons.js';
+import { newSession } from '../../support/daemons/gate.js';
 import { itemOf } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
@@ -68,9 +69,9 @@ test('an approval becomes invalid when it expires, the policy changes, or its ap
   ];
   for (const end of ends) {
     approve();
-    policyApprovals.admit([request]);
+    policyApprovals.admit([request], newSession());
     end();
-    assert.throws(() => policyApprovals.admit([request]), {
+    assert.throws(() => policyApprovals.admit([request], newSession()), {
       message: /does not allow the request at the moment/,
     });
   }

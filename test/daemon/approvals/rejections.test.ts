@@ -279,7 +279,7 @@ test('no approval overrides a rejection, and no partial signature is sent after 
   bob.context.statements.decide(id, decisionAt(bob, 'cleo', id));
   assert.equal(explain(bob, { id }).decision, 'rejected');
   const open = bob.daemon.participant.list()[0]!;
-  const attempt = { owners: [open], isAgain: false, signal: open.signal };
+  const attempt = { owners: [open], attempt: 1, isAgain: false, signal: open.signal };
   for (const decodedUnder of [open.valid!.decodedUnder, undefined]) {
     policyApprovals.isInForce = decodedUnder !== undefined;
     const request = { ...open.valid!, decodedUnder };

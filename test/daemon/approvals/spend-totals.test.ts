@@ -6,7 +6,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { encodeFunctionData, erc20Abi, hexToBytes, parseEther, serializeTransaction } from 'viem';
-import { Spending } from '#src/approvals/spending.js';
+import { unitsOf } from '#src/content/amount.js';
 import { decodeMessage } from '#src/content/content.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { systemClock } from '#src/core/clock.js';
@@ -18,6 +18,7 @@ import { awaitsApprovers, findRequest } from '#src/service/open-requests.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { PAYEE, policyFile } from '../../support/approvals/approvals.js';
 import { approveAt, decisionAt, policyWith, waitingAt } from '../../support/approvals/people.js';
+import { OwnTotals } from '../../support/approvals/spending.js';
 import {
   assertAgreement,
   Daemons,
@@ -26,7 +27,7 @@ import {
   recordsOf,
   signContent,
 } from '../../support/daemons/daemons.js';
-import { atCounting } from '../../support/daemons/gate.js';
+import { atCounting, newSession } from '../../support/daemons/gate.js';
 import { keyOn } from '../../support/input/content.js';
 import { valuesOf } from '../../support/protocol/memory-network.js';
 import { Homes } from '../../support/storage/stores.js';
@@ -70,7 +71,7 @@ async function start(...rules: Record<string, unknown>[]) {
   const spent = async (): Promise<string[]> => {
     await until(() => daemons.at('bob').daemon.participant.list().length === 0, 'nothing is open at bob');
     return PARTIES.map((self) =>
-      new Spending(folderOnDisk(daemons.homes.folderOf(self))).spent(
+      new OwnTotals(folderOnDisk(daemons.homes.folderOf(self)), undefined, undefined, self).spent(
         daemons.at(self).context.policyApprovals.file.policy!,
         'small',
         new Date(),
@@ -139,20 +140,20 @@ test("checks the total of a session's requests against the limit before the sess
     from: 'alice',
     operation: 'sign' as const,
     summary: '',
-    messages: [message],
+    messages: [{ ...message, message: Buffer.from(byte) }],
   }));
-  assert.throws(() => policyApprovals.admit(requests), /would exceed a limit per day/);
+  assert.throws(() => policyApprovals.admit(requests, newSession()), /would exceed a limit per day/);
   const [first, second] = [requests.slice(0, 1), requests.slice(1)];
   {
-    using _reserved = policyApprovals.admit(first);
-    assert.throws(() => policyApprovals.admit(second), /at the moment/);
+    using _reserved = policyApprovals.admit(first, newSession());
+    assert.throws(() => policyApprovals.admit(second, newSession()), /at the moment/);
     assert.equal(
       policyApprovals.decisionOn(second[0]!)?.decision,
       'approved',
       'a reservation denies nothing',
     );
   }
-  policyApprovals.admit(second).count();
+  policyApprovals.admit(second, newSession()).confirm()!();
   assert.match(policyApprovals.decisionOn(first[0]!)!.reason!, /would make 1.2 in 24 hours, above 1$/);
 });
 
@@ -193,7 +194,8 @@ test('in a burst, payments beyond the limit wait for approvers, and the audit lo
 test('a payment that needs approvers only at a peer is shown at every console', async () => {
   const { daemons, pay } = await start(LARGE);
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
-  bob.context.policyApprovals.spending.inherit([], Number.POSITIVE_INFINITY);
+  // Only bob believes that the limit is used up.
+  bob.context.limits.totals.used = () => unitsOf('1');
   const paid = pay('0.1');
   const id = await waitingAt(bob);
   const listed = () => [findRequest(alice.daemon, 'alice', id)!];

@@ -341,6 +341,7 @@ test('the gate stops a request whose batch operation was rejected, even if nothi
   const gate = (): AttemptGate =>
     new AttemptGate(alice.context, [part], {
       owners: [own],
+      attempt: 1,
       isAgain: false,
       signal: new AbortController().signal,
     });

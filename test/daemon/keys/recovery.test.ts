@@ -163,18 +163,18 @@ test('a new machine does not reset a daily limit, and treats it as used up while
   await pay('0.7', 'bob');
   await replace('alice');
   daemons.kill('bob');
-  const { daemon, context } = await daemons.start('alice', { policy });
+  const { context } = await daemons.start('alice', { policy });
   await settled();
-  const { spending, file } = context.policyApprovals;
-  assert.equal(spending.spent(file.policy!, 'small', new Date()), '1');
-  assert.match(daemon.recovery.problems().join(), /count as used up .* bob/);
+  assert.equal(context.policyApprovals.spent('small', 'amount'), '1');
+  assert.match(context.limits.problems().join(), /count as used up .* bob/);
   await daemons.start('bob');
   await until(() => isBack('alice'), 'the terms');
   await daemons.restart('alice');
   assert.equal((await failure(pay('0.4', 'charlie'))).code, 'REJECTED');
   await pay('0.3', 'charlie');
-  const later = new Date(Date.now() + 25 * 3_600_000);
-  assert.equal(daemons.at('alice').context.policyApprovals.spending.spent(file.policy!, 'small', later), '0');
+  const { limits, policyApprovals } = daemons.at('alice').context;
+  const key = { rule: 'small', sum: 'amount', period: 'day' } as const;
+  assert.equal(limits.totals.used(policyApprovals.file.policy!, key, Date.now() + 25 * 3_600_000), 0n);
 });
 
 test("the lost machine's suspensions and freezes stay in force, and approvers' freezes reach the new machine", async () => {

@@ -72,7 +72,13 @@ test('an approved request waits again after a policy change, is decoded with the
   await approve(id, alice, bob);
   assert.notEqual(open.valid!.messages, before.messages);
   assert.throws(
-    () => new AttemptGate(bob.context, [before], { owners: [open], isAgain: false, signal: open.signal }),
+    () =>
+      new AttemptGate(bob.context, [before], {
+        owners: [open],
+        attempt: 1,
+        isAgain: false,
+        signal: open.signal,
+      }),
     /since the request was decoded/,
   );
   await daemons.start('charlie', { policy: alice.context.policyApprovals.file.policy!.text });
@@ -218,7 +224,7 @@ test('after a change of the approval mode, requests are decided again, even thos
   await approveAt(bob, { ...bob, self: 'alice' });
   await until(() => open.isApproved, 'the approval');
   policyApprovals.isInForce = false;
-  const attempt = { owners: [open], isAgain: false, signal: open.signal };
+  const attempt = { owners: [open], attempt: 1, isAgain: false, signal: open.signal };
   assert.throws(
     () => new AttemptGate(bob.context, [{ ...open.valid!, decodedUnder: undefined }], attempt),
     /the approval mode has changed/,

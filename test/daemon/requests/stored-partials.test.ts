@@ -17,7 +17,7 @@ import { printId } from '#src/protocol/key-share.js';
 import { decisionAt } from '../../support/approvals/people.js';
 import { COIN_CURVES, type CoinCurve } from '../../support/daemons/coins.js';
 import { assertAgreement, nobody, refreshContent } from '../../support/daemons/daemons.js';
-import { atCounting } from '../../support/daemons/gate.js';
+import { atCounting, NOTHING_COUNTED } from '../../support/daemons/gate.js';
 import {
   nameOf,
   type Payment,
@@ -418,7 +418,7 @@ for (const victim of ['alice', 'bob'])
           count();
           payments.daemons.kill(victim);
           resolve();
-          return { recorded() {}, takeBack() {} };
+          return NOTHING_COUNTED;
         }),
       );
       const payment = await payments.pay();
@@ -443,7 +443,7 @@ onKeys(
       count();
       alice.context.sync();
       payments.daemons.kill('alice');
-      return { recorded() {}, takeBack() {} };
+      return NOTHING_COUNTED;
     });
     const payment = await payments.pay('alice', false);
     await until(() => alice.end.signal.aborted, 'the kill');

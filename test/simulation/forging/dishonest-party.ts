@@ -273,7 +273,7 @@ export class DishonestParty implements Distortion {
     const run = async (): Promise<void> => {
       const unrecorded = { ...context, record: () => {} };
       const requests = [{ ...valid, decodedUnder: undefined }];
-      using gate = new AttemptGate(unrecorded, requests, { owners: [], isAgain: false, signal });
+      using gate = new AttemptGate(unrecorded, requests, { owners: [], attempt: 1, isAgain: false, signal });
       await runOperation(unrecorded, requests, { ...attempt, gate });
     };
     const done = await run().then(

@@ -2,7 +2,7 @@
 // seeds.test.ts runs more seeds.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Spending } from '#src/approvals/spending.js';
+import { ClusterTotals } from '#src/daemon/limits/cluster-totals.js';
 import { assertNothingNew, explain, findingsOf } from './findings.js';
 import { simulate } from './history.js';
 import { overlapReport, overlapsOf } from './overlaps.js';
@@ -30,7 +30,7 @@ test('seeds use every action with every signing policy', () => {
 test('finds an injected bug, and shrinks the plan to the payments that exceed the limit', async ({
   mock,
 }) => {
-  mock.method(Spending.prototype, 'spent', () => '0');
+  mock.method(ClusterTotals.prototype, 'used', () => 0n);
   for (let seed = 1; seed <= 100; seed += 1) {
     const finding = findingsOf(await simulate(planOf(seed))).find(
       ({ check, known }) => check === 'G7 daily limit' && !known,

@@ -119,6 +119,10 @@ const byParty = {
   signed: { party: 'alice', certificate: 'AQID', signature: 'AQID' },
 };
 
+const FOLDER = 'ab'.repeat(8);
+const LINE = JSON.stringify({ rule: 'small', quorum: 'alice,bob', until: 1, amount: '0.5' });
+const reportHead = { since: 1, number: 1, run: FOLDER, signature: byParty.signed };
+
 export const STATEMENTS: { readonly [T in Statement['type']]: StatementOf<T> } = {
   approval: { type: 'approval', id: 'ab'.repeat(32), approval },
   rejection: {
@@ -176,15 +180,21 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   end: { id, state: 'done', code: '', reason: '' },
   ended: { id },
   epochs: { isAnswer: false, keys: [{ key: common.key, held: { oldest: 0, newest: 1 } }] },
-  recovering: { keys: [common.key], folder: true },
+  recovering: { keys: [common.key] },
   'terms-held': {
     keys: [
       { key: common.key, held: { terms: DEFAULT_ATTRIBUTES, shid: id, since: '2030-01-01T00:00:00.000Z' } },
     ],
   },
-  remembered: {
-    sums: [{ rule: 'small', until: 1, amount: '0.5' }],
+  limits: {
+    folder: FOLDER,
+    report: { ...reportHead, base: null, add: [LINE], remove: [] },
+    sessions: [{ id: 'a session', quorum: 'alice,bob', state: 'asking', reserved: [LINE] }],
+    asked: 1,
+    answered: 0,
   },
+  'reports-held': { held: [{ party: 'alice', folder: FOLDER, number: 1 }] },
+  report: { ...reportHead, folder: FOLDER, lines: [LINE] },
   'backed-up': { anew: true, folder: 'ready' as const, shares: [{ key: common.key, shid: id }] },
   unconfirmed: { key: common.key, above: 1 },
   certificate: { sharing, certificate: { sid: id, proofs: [randomBytes(65)] } },

@@ -1,6 +1,18 @@
 /** Hooks that let a test intervene at a daemon's gate. */
+
+import { randomUUID } from 'node:crypto';
 import type { CountedSpend } from '#src/approvals/spending.js';
+import type { SigningSession } from '#src/daemon/limits/cluster-limits.js';
 import type { TestDaemon } from './daemons.js';
+
+export const NOTHING_COUNTED: CountedSpend = { recorded() {}, takeBack() {}, ended() {} };
+
+/** Returns a new session of alice and bob, for tests that admit requests themselves. */
+export const newSession = (): SigningSession => ({
+  id: randomUUID(),
+  initiator: 'alice',
+  signers: ['alice', 'bob'],
+});
 
 /**
  * Calls `instead` when the gate would add the amounts to the spend totals, just before it writes its audit
@@ -11,9 +23,14 @@ export function atCounting(
   instead: (count: () => CountedSpend) => CountedSpend,
 ): void {
   const admit = policyApprovals.admit.bind(policyApprovals);
-  policyApprovals.admit = (requests) => {
-    const admission = admit(requests);
-    return { ...admission, count: () => instead(admission.count) };
+  policyApprovals.admit = (...given) => {
+    const admission = admit(...given);
+    const confirm = admission.confirm.bind(admission);
+    admission.confirm = () => {
+      const count = confirm() ?? (() => NOTHING_COUNTED);
+      return () => instead(count);
+    };
+    return admission;
   };
 }
 

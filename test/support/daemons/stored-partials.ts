@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { setImmediate as turn } from 'node:timers/promises';
 import { z } from 'zod';
-import { Spending } from '#src/approvals/spending.js';
 import { toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -17,6 +16,7 @@ import { decodeFrame, type Frame } from '#src/protocol/session/frames.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { policyWith } from '../approvals/people.js';
+import { OwnTotals } from '../approvals/spending.js';
 import { valuesOf } from '../protocol/memory-network.js';
 import { Homes } from '../storage/stores.js';
 import { until } from '../until.js';
@@ -190,7 +190,12 @@ export class Payments implements Disposable {
   spendTotals(): number[] {
     return this.daemons.homes.parties.map((self) => {
       const { policy } = this.daemons.at(self).context.policyApprovals.file;
-      const spending = new Spending(folderOnDisk(this.daemons.homes.folderOf(self)));
+      const spending = new OwnTotals(
+        folderOnDisk(this.daemons.homes.folderOf(self)),
+        undefined,
+        undefined,
+        self,
+      );
       return Number(spending.spent(policy!, RULE.name, this.clock.now()));
     });
   }
