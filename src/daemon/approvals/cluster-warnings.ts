@@ -4,8 +4,9 @@ import { clusterWarningsOf, type Surroundings } from '../../approvals/surroundin
 import { partiesOf } from '../../config/cluster.js';
 import { toHex } from '../../core/bytes.js';
 import { legible } from '../../core/untrusted.js';
+import { unlessFileFails } from '../../storage/files/files.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import { MAX_WARNING, type PolicyFile, unlessFileFails } from './policy-file.js';
+import { MAX_WARNING, type PolicyFile } from './policy-file.js';
 import type { PolicyContext } from './policy-state.js';
 
 export class ClusterWarnings {
