@@ -10,7 +10,6 @@ import { z } from 'zod';
 import { checkAssertion } from '../../../approvals/assertion.js';
 import { approversOf } from '../../../approvals/checks.js';
 import { approverField } from '../../../approvals/enrolments.js';
-import { countEmpty, seatsAmong, seatsOf } from '../../../approvals/including.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { toHex } from '../../../core/bytes.js';
 import { MpcError } from '../../../core/errors.js';
@@ -103,14 +102,12 @@ export async function suspend({
  * Whether enough approvers remain if those in `suspended` are suspended. Both conditions must hold:
  *
  * - More than half of all approvers remain.
- * - Some rule for policy changes keeps the approvers that it needs, and at least two.
+ * - Some rule for policy changes keeps as many approvers as it needs, and at least two.
  */
 const leavesEnough = (policy: ApprovalPolicy, suspended: ReadonlySet<string>): boolean =>
   2 * suspended.size < policy.people.size &&
   policy.rules.some(
     (rule) =>
       rule.operation === 'approvals' &&
-      approversOf(rule, policy).filter((name) => !suspended.has(name)).length >=
-        Math.max(2, rule.approvals) &&
-      countEmpty(seatsAmong(seatsOf(rule, policy), (name) => !suspended.has(name))) === 0,
+      approversOf(rule, policy).filter((name) => !suspended.has(name)).length >= Math.max(2, rule.approvals),
   );
