@@ -157,6 +157,18 @@ test('a recipient that was added through the form can be paid', { skip: NO_BROWS
   await pay(1, BOLT);
 });
 
+test('a recipient that was added with a hold is marked, and cannot be paid', {
+  skip: NO_BROWSER,
+}, async () => {
+  const held = `0x${'43'.repeat(20)}`;
+  await fillIn('Add a payee', { Address: held, Hold: '24' });
+  await click('Preview change');
+  assert.match(await carryThrough(/to the list payees/, (text) => text.includes(held)), /however late/);
+  await assert.rejects(pay(1, held), { message: /is on hold in the list payees until / });
+  await ann.goTo('Approvers and rules');
+  await ann.page.getByText(/^On hold until /).waitFor();
+});
+
 test("the forms add a token, and a contract from a compiler's artifact file", {
   skip: NO_BROWSER,
 }, async () => {
