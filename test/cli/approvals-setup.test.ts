@@ -122,7 +122,8 @@ test('edits a draft while no policy exists, even without a daemon', async () => 
   await fails(run('alice', 'add-payee'), /the address is missing/);
   const hold = ['add-payee', `0x${'35'.repeat(20)}`, '--dry-run', '--hold'];
   const earliest = Date.now() + 24 * 3_600_000;
-  const [, end] = /until (\S+ \S+ UTC)/.exec(await succeeds(run('alice', ...hold, '24h')))!;
+  const unfolded = (await succeeds(run('alice', ...hold, '24h'))).replaceAll(/\n *> /g, '');
+  const [, end] = /until (\S+ \S+ UTC)/.exec(unfolded)!;
   assert.ok(earliest <= Date.parse(end!) && Date.parse(end!) <= Date.now() + 24 * 3_600_000 + 1000, end);
   await fails(run('alice', ...hold, '24'), /write a duration, such as 24h or 7d/);
   await daemons.startAll();

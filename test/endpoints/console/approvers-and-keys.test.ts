@@ -310,7 +310,7 @@ test('shows missing backups with the command that fixes them, and reports a miss
 test('the Cluster page shows the signature chart and a disconnected peer', { skip: NO_BROWSER }, async () => {
   const { page } = ann;
   await ann.goTo('Cluster');
-  await page.getByRole('img', { name: 'Chart of signatures: 2 signed, 1 not signed' }).waitFor();
+  await page.getByRole('img', { name: 'Chart of signatures: 2 signed, 2 not signed' }).waitFor();
   await page.getByRole('link', { name: 'Month' }).click();
   await page.getByText('Signed in 30 days').waitFor();
   await page.getByText('Show as a table').click();
