@@ -26,6 +26,8 @@ export interface ClusterLists {
 }
 
 export interface ClusterPlan extends ClusterLists {
+  /** The fields `people`, `groups`, `lists` and `rules` of an approval policy that decides on all requests. */
+  readonly policy?: object | undefined;
   /** Whether to start a console at each party and create the key `treasury`, for `dev --people`. */
   readonly people?: boolean | undefined;
 }

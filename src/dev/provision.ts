@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { readApprovalPolicy } from '../approvals/flaws.js';
 import { makeCertificates } from '../certificates/trial-ca.js';
 import { loadCluster } from '../config/cluster.js';
 import { APPROVE_ALSO_VALUES } from '../config/operations.js';
@@ -16,6 +17,7 @@ import { Keystore } from '../storage/keystore/keystore.js';
 import { readPassphrase } from '../storage/keystore/passphrase.js';
 import { PARTIES, settingsIn, socketIn, stateIn } from './folder.js';
 import type { ClusterDetails, ClusterKey, ClusterPlan } from './messages.js';
+import { policyText } from './rules.js';
 
 const HOST = '127.0.0.1';
 /**
@@ -46,13 +48,15 @@ const TREASURY: NewKey = { name: 'treasury', curve: 'secp256k1', kinds: ['ethere
 const writeJson = (path: string, value: object): void => writeFileSync(path, JSON.stringify(value, null, 2));
 
 /**
- * Writes the files of all parties, and returns the URL of the API. A second call for the same folder changes
- * only the ports. Throws `CONFIG` if the tokens, contracts, chains or nodes are invalid.
+ * Writes the files of all parties. Returns the URL of the API, and the text of the plan's approval policy. A
+ * second call for the same folder changes only the ports. Throws `CONFIG` if the tokens, contracts, chains,
+ * nodes or the policy are invalid.
  */
 export async function writeFiles(
   folder: string,
-  { people, nodes, tokens, contracts, chains }: ClusterPlan,
-): Promise<string> {
+  plan: ClusterPlan,
+): Promise<{ url: string; policy: string | undefined }> {
+  const { people, nodes, tokens, contracts, chains } = plan;
   const [api, ...addresses] = (await freePorts(HOST, 1 + 2 * PARTIES.length)).map(
     (port) => `${HOST}:${port}`,
   );
@@ -71,7 +75,13 @@ export async function writeFiles(
     contracts,
     chains,
   });
-  await makeCertificates(loadCluster(config));
+  const cluster = loadCluster(config);
+  const consoles = Object.fromEntries(PARTIES.map((party) => [party, addresses.pop()!]));
+  const origins = PARTIES.map((party) => [party, `http://${consoles[party]!.replace(HOST, 'localhost')}`]);
+  const policy =
+    plan.policy &&
+    readApprovalPolicy(policyText(plan, Object.fromEntries(origins)), 'the approval policy').text;
+  await makeCertificates(cluster);
   using passphrase = await readPassphrase({ file: join(folder, 'passphrase'), environment: {}, isNew: true });
   for (const party of PARTIES) {
     using store = await Keystore.open({
@@ -86,11 +96,11 @@ export async function writeFiles(
       approveAlso: APPROVE_ALSO_VALUES,
       audit: { facts: true },
       api: party === 'alice' ? { address: api, tls: false, insecureSecrets: true, nodes } : undefined,
-      console: people ? { address: addresses.pop(), signIn: true } : undefined,
+      console: people || policy ? { address: consoles[party], signIn: true } : undefined,
     });
     loadSettings({ stateFolder: store.folder });
   }
-  return `http://${api}`;
+  return { url: `http://${api}`, policy };
 }
 
 /** Creates the keys and the API client. The daemons must be running. */

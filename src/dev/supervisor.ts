@@ -14,6 +14,7 @@ import { runCommand } from '../endpoints/control/client.js';
 import { createFolder, PARTIES, socketIn } from './folder.js';
 import type { ClusterPlan, SupervisorMessage } from './messages.js';
 import { createKeys, writeFiles } from './provision.js';
+import { enforce, sharesPolicy } from './rules.js';
 
 const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
 /**
@@ -55,10 +56,14 @@ const isConnected = (socket: string): Promise<boolean> =>
     () => false,
   );
 
-async function untilConnected(folder: string, exited: Promise<never>): Promise<void> {
+async function untilAll(
+  folder: string,
+  exited: Promise<never>,
+  isReady: (socket: string) => Promise<boolean>,
+): Promise<void> {
   const deadline = performance.now() + START_MILLIS;
   for (const party of PARTIES)
-    while (!(await Promise.race([exited, isConnected(socketIn(folder, party))]))) {
+    while (!(await Promise.race([exited, isReady(socketIn(folder, party))]))) {
       if (performance.now() > deadline)
         throw new MpcError('TIMEOUT', `${party} did not connect to its peers`);
       await setTimeout(50);
@@ -72,13 +77,19 @@ async function supervise(plan: ClusterPlan): Promise<void> {
   process.chdir(folder);
   await sendToParent({ folder });
   for (let attempt = 1; ; attempt++) {
-    const url = await writeFiles(folder, plan);
+    const { url, policy } = await writeFiles(folder, plan);
     if (isEnding) return;
     const exits = PARTIES.map((party) => runDaemon(folder, party));
     const exited = Promise.race(exits);
     try {
-      await untilConnected(folder, exited);
-      await sendToParent({ ready: await Promise.race([exited, createKeys(folder, url, plan)]) });
+      await untilAll(folder, exited, isConnected);
+      const ready = await Promise.race([exited, createKeys(folder, url, plan)]);
+      // The rules come last, so that they need not allow the creation of the keys.
+      if (policy !== undefined) {
+        await Promise.race([exited, enforce(folder, policy)]);
+        await untilAll(folder, exited, sharesPolicy);
+      }
+      await sendToParent({ ready });
     } catch (error) {
       if (attempt === ATTEMPTS || asMpcError(error).code !== 'UNREACHABLE') throw error;
       await killDaemons();

@@ -2,18 +2,17 @@
  * The guided tour of `dev --people`. It installs an approval policy in a local cluster, and leads the user
  * through creating a passkey and approving a payment.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { firstApprovers } from '../approvals/adoption.js';
 import { nextDraft } from '../approvals/draft.js';
-import { setAt } from '../approvals/json-edits.js';
 import { parseAcceptedPolicy } from '../approvals/parse.js';
 import { toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { signatureOf } from '../crypto/signatures/described.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { requestOperation } from '../endpoints/control/operations.js';
-import { PARTIES, settingsIn, socketIn } from './folder.js';
+import { PARTIES, socketIn } from './folder.js';
+import { enforce, install } from './rules.js';
 
 /** A sign-in link for the console of each party. */
 type SignInLinks = Record<string, string>;
@@ -50,11 +49,6 @@ const policyFor = (links: SignInLinks): object => ({
   ],
 });
 
-async function install(folder: string, text: string): Promise<void> {
-  for (const party of PARTIES)
-    await runCommand({ socket: socketIn(folder, party) }, 'install-approvals', { text });
-}
-
 /**
  * Requests a payment, and returns one line that describes the outcome. `milliEther` must be between 73 and
  * 18,000, because the hard-coded transaction needs an amount of exactly 8 bytes.
@@ -90,16 +84,9 @@ async function pay(
  */
 export async function prepareTour(folder: string): Promise<SignInLinks> {
   const links: SignInLinks = {};
-  for (const party of PARTIES) {
-    const [socket, path] = [socketIn(folder, party), settingsIn(folder, party)];
-    writeFileSync(
-      path,
-      setAt(setAt(readFileSync(path, 'utf8'), ['approval'], 'policy'), ['approveAlso'], []),
-    );
-    await runCommand({ socket }, 'reload', {});
-    links[party] = (await runCommand({ socket }, 'console', {})).link;
-  }
-  await install(folder, JSON.stringify(policyFor(links), null, 2));
+  for (const party of PARTIES)
+    links[party] = (await runCommand({ socket: socketIn(folder, party) }, 'console', {})).link;
+  await enforce(folder, JSON.stringify(policyFor(links), null, 2));
   await pay(socketIn(folder, 'charlie'), 'Invoice 1041', 1, ACME, 80n);
   await pay(socketIn(folder, 'bob'), 'Servers, last month', 2, HOSTING, 95n);
   await pay(socketIn(folder, 'charlie'), 'Urgent: new bank details', 3, UNLISTED, 90n);
