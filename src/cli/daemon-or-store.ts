@@ -108,7 +108,7 @@ export async function runOperation<N extends OperationName>(
 }
 
 /** Throws `USAGE` for a note or an idempotency key that a daemon would reject. */
-function checkSubmitFlags({ note, idempotencyKey }: SharedOptions): void {
+export function checkSubmitFlags({ note, idempotencyKey }: SharedOptions): void {
   for (const [flag, field, value] of [
     ['--note', noteField, note],
     ['--idempotency-key', idempotencyKeyField, idempotencyKey],
@@ -119,7 +119,7 @@ function checkSubmitFlags({ note, idempotencyKey }: SharedOptions): void {
 }
 
 /** Throws `USAGE` when the operation does not accept the value of an option. */
-async function checkParams<N extends OperationName>(name: N, params: ParamsOf<N>): Promise<void> {
+export async function checkParams<N extends OperationName>(name: N, params: ParamsOf<N>): Promise<void> {
   const [issue] = safeEncode((await schemasOf(name)).params, params).error?.issues ?? [];
   if (issue === undefined) return;
   const field = issue.path.findLast((key) => typeof key === 'string');

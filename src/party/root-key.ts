@@ -7,7 +7,11 @@ import type { ExtendedKey } from '../crypto/curve/derivation.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 
 /** Throws `USAGE` for a key without a chain code. */
-export function rootKeyOf({ publicKey, history, keyId }: Sharing): ExtendedKey {
+export function rootKeyOf({
+  publicKey,
+  history,
+  keyId,
+}: Pick<Sharing, 'publicKey' | 'history' | 'keyId'>): ExtendedKey {
   if (history !== undefined) return { publicKey, chainCode: history.chainCode };
   throw new MpcError('USAGE', `no keys can be derived from the key ${printId(keyId)} yet`, {
     hint: 'refresh the key first: keys of version 0.1.0 get their chain code then',

@@ -28,6 +28,7 @@ import {
   describeWholeRequest,
   describeWithKeyName,
 } from './describe.js';
+import { dryRunCommand } from './dry-run.js';
 import { cancel, listAllDurable, requestState } from './durable.js';
 import { freezeByOperator, giveFreeze } from './freezes.js';
 import { keptRequest, searchHistory } from './history.js';
@@ -161,6 +162,7 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
   },
   'approval-policy': describeApprovalPolicy,
   explain,
+  'dry-run': dryRunCommand,
   history: searchHistory,
   'kept-request': keptRequest,
   'give-approval': giveApproval,

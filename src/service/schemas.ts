@@ -12,6 +12,7 @@ import { madeBackupField, resultHead, sharingFields } from '../party/operations/
 import { keyField } from '../party/request-fields.js';
 import { APPROVAL_COMMANDS } from './approval-schemas.js';
 import { newClient } from './clients/clients-file.js';
+import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
 import { DURABLE_COMMANDS, requestIdField as id } from './durable-schemas.js';
 import { FREEZE_COMMANDS } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
@@ -284,6 +285,7 @@ export const COMMANDS = {
     }),
   },
   ...APPROVAL_COMMANDS,
+  ...DRY_RUN_COMMANDS,
   /**
    * Erases this party's share of a key that is scheduled for deletion. The deletion's waiting period must be
    * over according to this party's clock.

@@ -3,9 +3,10 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { serializeTransaction } from 'viem';
 import { enrolmentId } from '#src/approvals/enrolments.js';
 import { freePort } from '../network/node.js';
-import { PEOPLE, policyFile } from '../support/approvals/approvals.js';
+import { PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command, REPOSITORY } from '../support/processes/command.js';
@@ -222,4 +223,44 @@ test('goes from the first policy file to a change that approvers approve, and su
   const { stdout: log } = await daemons.run('alice', 'audit', 'show');
   assert.match(log, / suspension person=ann by=alice suspended=false ignored=bob\n/);
   await daemons.stopAll();
+});
+
+test('check tries a message without a daemon, and says what it assumes', async () => {
+  const file = policyFile();
+  file.rules.push({
+    name: 'texts',
+    operation: 'sign',
+    kind: 'text',
+    from: 'bob',
+    client: 'shop',
+    approvals: 0,
+  });
+  writeFileSync(join(cwd, 'tried.json'), JSON.stringify(file));
+  const check = (...args: string[]) => approvals('check', 'tried.json', ...args);
+  const data = `0xa9059cbb${PAYEE.slice(2).padStart(64, '0')}${'4c4b40'.padStart(64, '0')}` as const;
+  const to = `0x${'11'.repeat(20)}` as const;
+  const payment = serializeTransaction({ chainId: 1, to, data, gas: 60_000n, maxFeePerGas: 1n });
+
+  const waiting = await check('--message', payment);
+  assert.equal(waiting.status, 0, waiting.stderr);
+  assert.match(waiting.stdout, /alice asks to sign with the key treasury\n.* 5 USDC/);
+  assert.match(waiting.stdout, /"payments to known payees" applies/);
+  for (const assumed of [
+    'no limit has been used',
+    'alice asks',
+    'the message type is ethereum',
+    'the key signs',
+  ])
+    assert.ok(waiting.stdout.includes(`\nassumed: ${assumed}`), assumed);
+  assert.equal((await check('--message', payment, '--key', 'other')).status, 4);
+
+  const text = ['--message', 'hello', '--from', 'bob'];
+  const { stdout } = await check(...text, '--client', 'shop', '--json');
+  assert.equal(JSON.parse(stdout.trim().split('\n').at(-1)!).decision, 'approved');
+  assert.equal((await check(...text)).status, 4);
+  assert.match((await check('--key', 'treasury')).stderr, /--key needs a message/);
+
+  const dry = await command(['sign', '--self', 'alice', '--message', 'hello', '--dry-run'], { cwd });
+  assert.equal(dry.status, 3);
+  assert.match(dry.stderr, /no daemon of alice is running, and --dry-run needs one/);
 });

@@ -1,37 +1,51 @@
 /**
- * `ecdsa-mpc approvals check`: validates an approval policy file, and summarises what it allows. The command
- * needs no daemon.
+ * `ecdsa-mpc approvals check`: validates an approval policy file, and summarises what it allows, or says what it
+ * would do with given messages. The command needs no daemon.
  */
 
 import { readApprovalPolicy } from '../../approvals/flaws.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { summaryOf } from '../../approvals/summary.js';
 import { NO_APPROVERS, warningsOf } from '../../approvals/warnings.js';
+import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { readText } from '../../storage/files/files.js';
-import type { CommandContext, SharedOptions } from '../options.js';
+import { reportDryRun } from '../dry-run.js';
+import type { CommandContext } from '../options.js';
 import { printFolded, printJson, printLine } from '../ui.js';
 import { surroundingsOf } from './approvals-surroundings.js';
+import type { TryOptions } from './approvals-try.js';
 
-export async function checkFile(
-  file: string,
-  options: SharedOptions,
-  context: CommandContext,
-): Promise<void> {
+export async function checkFile(file: string, options: TryOptions, context: CommandContext): Promise<void> {
   const policy = readPolicyFile(file);
   noteStrayWhiteSpace(file, policy);
+  const answer = hasMessages(options)
+    ? await (await import('./approvals-try.js')).tryDraft(policy, options, context)
+    : undefined;
   const { hash, previous, tests } = policy;
   // Do not warn that the first policy has no approvers. Approvers can enrol (create their passkeys) only
   // after a policy is installed.
   const isFirst = previous === null && policy.people.size === 0;
   const known = await surroundingsOf(options, context);
   const warnings = [...warningsOf(policy, known)].filter((each) => !(isFirst && each === NO_APPROVERS));
-  if (options.json)
-    return printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
-  printLine(`hash ${hash}, ${tests.length === 1 ? '1 test passes' : `${tests.length} tests pass`}`);
-  for (const line of summaryOf(policy)) printFolded(line);
-  for (const warning of warnings) printFolded(warning, 'warning: ');
-  if (isFirst) printLine(`next, add the approvers: ecdsa-mpc approvals setup NAME… --file ${file}`);
+  if (options.json) printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
+  else {
+    printLine(`hash ${hash}, ${tests.length === 1 ? '1 test passes' : `${tests.length} tests pass`}`);
+    if (answer === undefined) for (const line of summaryOf(policy)) printFolded(line);
+    for (const warning of warnings) printFolded(warning, 'warning: ');
+    if (isFirst) printLine(`next, add the approvers: ecdsa-mpc approvals setup NAME… --file ${file}`);
+  }
+  if (answer !== undefined) reportDryRun(answer, options);
+}
+
+/** Throws `USAGE` for an option that describes a request without a message, because it would have no effect. */
+function hasMessages(options: TryOptions): boolean {
+  if ((options.message ?? options.messageFile ?? options.digest) !== undefined) return true;
+  const given = (['key', 'kind', 'derive', 'from', 'client'] as const).find((name) => name in options);
+  if (given === undefined) return false;
+  throw new MpcError('USAGE', `--${given} needs a message to try`, {
+    hint: 'add --message, --message-file or --digest',
+  });
 }
 
 /** Reads the approval policy in `file`. Throws if the policy is invalid or one of its tests fails. */

@@ -2,10 +2,13 @@
 
 import { MpcError } from '../../core/errors.js';
 import { SignatureEventBuilder } from '../../party/one-message.js';
-import { findDaemon } from '../daemon.js';
-import { runOperation } from '../daemon-or-store.js';
+import type { DryRunAnswer } from '../../service/dry-run-answer.js';
+import { findDaemon, whenDaemonIsUp } from '../daemon.js';
+import { checkParams, checkSubmitFlags, findKeyAt, runOperation } from '../daemon-or-store.js';
+import { askDryRun, reportDryRun } from '../dry-run.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
+import type { PartyAccess } from '../party-keys.js';
 import {
   checkOutputFiles,
   outputSignatures,
@@ -16,10 +19,13 @@ import { SignCommandRequest, type SigningOptions } from '../signing.js';
 import { givenSubmitFlag } from '../submit-flags.js';
 import type { OutputSink } from '../ui.js';
 
-interface SignCommandOptions extends SharedOptions, SigningOptions, SignatureOutputOptions {}
+interface SignCommandOptions extends SharedOptions, SigningOptions, SignatureOutputOptions {
+  readonly dryRun?: boolean;
+}
 
 export async function sign(options: SignCommandOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
+  let answer: DryRunAnswer | undefined;
   const body = async (emit: OutputSink): Promise<void> => {
     if (options.detach && options.out !== undefined)
       throw new MpcError('USAGE', '--detach ends before there is a signature for --out', {
@@ -28,9 +34,15 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
     // Ignore a failure of `findDaemon` here, so that the user first sees any mistake in the messages to sign.
     // `runOperation` looks for the daemon again, and reports the failure then.
     const isForDaemon = async (): Promise<boolean> =>
+      options.dryRun === true ||
       (givenSubmitFlag(options) ?? (await findDaemon(options, self).catch(() => undefined))) !== undefined;
-    const { params, complete, write } = await SignCommandRequest.of(options, context.signal, isForDaemon);
+    const request = await SignCommandRequest.of(options, context.signal, isForDaemon);
+    const { params, complete, write } = request;
     checkOutputFiles(options.out, params.items.length);
+    if (options.dryRun) {
+      answer = await dryRun(request, { self, options, context });
+      return;
+    }
     const eventBuilder = new SignatureEventBuilder();
     const runOptions = { self, options, context, emit: eventBuilder.watching(emit), complete };
     const result = await runOperation('sign', params, runOptions);
@@ -41,4 +53,20 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
     await outputSignatures(result, eventBuilder.quorum, write, options);
   };
   await asParty(self, options, body, progressStreamOf(options));
+  // A denial is reported outside `asParty`, so that with --json the answer is the only line.
+  if (answer !== undefined) reportDryRun(answer, options);
+}
+
+/** Checks the options as for a real request, and asks the daemon what would become of that request. */
+async function dryRun({ params, complete }: SignCommandRequest, access: PartyAccess): Promise<DryRunAnswer> {
+  await checkParams('sign', params);
+  checkSubmitFlags(access.options);
+  const socket = await whenDaemonIsUp(access, (found) => found).catch((error) => {
+    if (!(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
+    throw new MpcError(error.code, `${error.message}, and --dry-run needs one`, {
+      hint: `${error.hint}; or try a policy file without a daemon: ecdsa-mpc approvals check FILE --message …`,
+    });
+  });
+  const client = { socket, signal: access.context.signal };
+  return await askDryRun(client, await complete(findKeyAt(client)));
 }

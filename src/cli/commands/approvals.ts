@@ -1,7 +1,8 @@
 /** Flags and help of `ecdsa-mpc approvals`. */
 
-import { Command } from 'commander';
+import { Command, InvalidArgumentError } from 'commander';
 import { addExamples } from '../help.js';
+import { withMessageOptions } from '../message-options.js';
 import { type CommandContext, digitsOption, namesOption } from '../options.js';
 import { withSubmitFlags } from '../submit-flags.js';
 import { editCommands, setupCommand } from './approvals-edits.js';
@@ -18,7 +19,13 @@ const EXAMPLES = `  $ ecdsa-mpc approvals setup ann bea cleo
     Spending USDC on Ethereum (chain 1) with the key treasury to an address in the
       >  list payees, up to 250,000 USDC at a time, needs the approval of 2 of the
   …
+  $ ecdsa-mpc approvals check approvals.json --key treasury --kind ethereum --message-file payment.hex
   $ ecdsa-mpc approvals explain ID --self bob`;
+
+function clientOption(text: string): string {
+  if (/^[a-z][a-z0-9-]{0,39}$/.test(text)) return text;
+  throw new InvalidArgumentError('write the name of a client, with lower-case letters, digits and hyphens');
+}
 
 export function approvalsCommand(context: CommandContext): Command {
   const init = new Command('init')
@@ -33,13 +40,17 @@ export function approvalsCommand(context: CommandContext): Command {
       (await changeActions()).write(file, self.optsWithGlobals(), context),
     );
 
-  const check = new Command('check')
+  const check = withMessageOptions(new Command('check'))
     .summary('validate an approval policy and show who can do what')
     .description(
       'Validate an approval policy and run its tests. Prints its hash, what each rule allows, what each ' +
-        'approver can approve, and warnings about likely mistakes.',
+        'approver can approve, and warnings about likely mistakes. With a message, says instead which rule ' +
+        'would apply to it and who must approve, like `sign --dry-run`, and exits with status 4 if it would be ' +
+        'denied. Nothing is signed, and no daemon is needed.',
     )
     .argument('<file>', 'the approval policy')
+    .option('--from <party>', 'with a message: the party that asks (default: --self)')
+    .option('--client <name>', 'with a message: the API client that asks (default: none)', clientOption)
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/approvals-check.js')).checkFile(file, self.optsWithGlobals(), context),
     );

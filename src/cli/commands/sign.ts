@@ -1,9 +1,9 @@
 /** Flags and help of `ecdsa-mpc sign`. */
 
 import { Command, Option } from 'commander';
-import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
 import { addExamples } from '../help.js';
-import { type CommandContext, keyOption, quorumOption, receiverOption } from '../options.js';
+import { withMessageOptions } from '../message-options.js';
+import { type CommandContext, quorumOption, receiverOption } from '../options.js';
 import type { SignatureFormat } from '../signing.js';
 import { withSubmitFlags } from '../submit-flags.js';
 
@@ -35,6 +35,7 @@ const EXAMPLES = `  $ ecdsa-mpc sign --self alice --message "first of March" --q
   $ ecdsa-mpc sign --self bob --key 1f6c --message-file release.tar.gz --receiver all --json
   $ ecdsa-mpc sign --self alice --key treasury --kind ethereum --derive 0/5 --message-file payment.hex --format signed
   $ ecdsa-mpc sign --self alice --key treasury --kind bitcoin --message-file - --format signed --out signed.psbt < payment.psbt
+  $ ecdsa-mpc sign --self alice --key treasury --kind ethereum --message-file payment.hex --dry-run
   $ ID=$(ecdsa-mpc sign --self alice --message-file payment.hex --note "rent for March" --idempotency-key invoice-17 --detach)
   $ ecdsa-mpc requests $ID --wait --format signed --self alice`;
 
@@ -45,25 +46,17 @@ export function signCommand(context: CommandContext): Command {
       'Sign with a stored key. Without daemons, the parties of the quorum run this command with the same key, ' +
         'messages, quorum and receiver. The message type (--kind) determines how a message is decoded and ' +
         'hashed; see docs/reference/message-types.md.',
-    )
-    .addOption(keyOption())
-    .addOption(
-      new Option('--kind <kind>', "message type (default: the key's only message type, or bytes)").choices(
-        MESSAGE_TYPE_NAMES,
-      ),
-    )
-    .option('--message <text>', 'message to sign: UTF-8 text, a transaction in hex, or a PSBT in base64')
-    .option(
-      '--message-file <file>',
-      'read the message from this file, or - for standard input; may be repeated',
-      (file: string, files: readonly string[] = []) => [...files, file],
-    )
-    .option('--digest <hex>', 'sign this raw 32-byte digest (blind signing, message type digest)')
-    .option('--derive <path>', 'sign with a derived key, such as 0/5')
+    );
+  withMessageOptions(command)
     .addOption(quorumOption())
     .addOption(receiverOption())
     .addOption(formatOption().default('der'))
     .addOption(outOption())
+    .option(
+      '--dry-run',
+      'sign nothing and create no request: say which rule would apply and who must approve; exits with ' +
+        'status 4 if the request would be denied; needs a daemon',
+    )
     .action(async (_options, self: Command) => {
       // If the user gave no --format, pass undefined instead of the flag's default, `der`. The format then
       // depends on the key's signature scheme: Schnorr signatures have no DER form.

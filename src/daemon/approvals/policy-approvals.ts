@@ -247,7 +247,7 @@ export class PolicyApprovals {
     return verdictOf({
       request,
       policy,
-      isBehind: this.isBehind(request.from),
+      isBehind: policy === this.file.policy && this.isBehind(request.from),
       key: this.#namesOf(request),
       approvals: decisions
         .approvalsOf(request.lot ?? request.id)

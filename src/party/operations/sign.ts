@@ -218,7 +218,7 @@ export function kindOf(
  * converted to raw bytes. Signing calls from all APIs pass through this function, so peers, approvers and
  * logs see only the raw bytes.
  */
-const requestItemOf = (
+export const requestItemOf = (
   { message, path }: z.output<typeof itemParams>,
   kind: MessageTypeName,
 ): RequestItem => ({

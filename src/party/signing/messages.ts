@@ -1,7 +1,7 @@
 /** Decodes the messages of a signing request. Every signer does this independently. */
 
 import type { ClusterConfig } from '../../config/cluster.js';
-import { catalogOf } from '../../content/catalog.js';
+import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { decodeMessage, MESSAGE_TYPES, type MessageTypeName } from '../../content/content.js';
 import { type DecoderContext, type MessageType, refusal } from '../../content/message-type.js';
 import type { SignedOriginal } from '../../content/signed-original.js';
@@ -26,6 +26,10 @@ export interface RequestItem {
   readonly original?: SignedOriginal;
 }
 
+/** The parts of a sharing and of the configuration on which the decoding depends. */
+export type DecodingKey = Pick<Sharing, 'curve' | 'keyId' | 'publicKey' | 'history'>;
+type DecodingConfig = Catalog & Pick<ClusterConfig, 'hosts' | 'names' | 'payees'>;
+
 /**
  * The maximum number of inner calls in one request. An inner call is a contract call that is wrapped in
  * another one, as in an Ethereum multicall. The limit bounds the work, because every approval rule is
@@ -39,11 +43,14 @@ const MAX_CALLS = 1000;
  * Throws `CONTENT` if a message cannot be decoded completely. Also throws `CONTENT` if a hash to sign is 0,
  * because anyone can sign that hash without the key. Throws `USAGE` if a derived key does not exist, if the
  * messages have too many inner calls, or if they need too many signatures.
+ *
+ * The metrics count each message that cannot be decoded, except in a dry run.
  */
 export async function decodeItems(
   items: readonly RequestItem[],
-  sharing: Sharing,
-  cluster: ClusterConfig,
+  sharing: DecodingKey,
+  cluster: DecodingConfig,
+  { isDryRun = false } = {},
 ): Promise<readonly DecodedItem[]> {
   const decodings: DecodedItem[] = [];
   let calls = 0;
@@ -51,7 +58,8 @@ export async function decodeItems(
     // Some messages take a second to decode. Yield to the event loop between messages, so that other requests
     // can proceed.
     if (decodings.length > 0) await new Promise((resolve) => setImmediate(resolve));
-    decodings.push(await decodeItem(item, sharing, cluster).catch((error) => countRefusal(error, item.kind)));
+    const decoding = decodeItem(item, sharing, cluster);
+    decodings.push(await (isDryRun ? decoding : decoding.catch((error) => countRefusal(error, item.kind))));
     calls += decodings.at(-1)!.calls?.length ?? 0;
     if (calls > MAX_CALLS)
       throw new MpcError('USAGE', `the messages have more than ${MAX_CALLS} calls inside`, {
@@ -67,8 +75,8 @@ export async function decodeItems(
 
 export async function decodeItem(
   item: RequestItem,
-  sharing: Sharing,
-  cluster: ClusterConfig,
+  sharing: DecodingKey,
+  cluster: DecodingConfig,
 ): Promise<DecodedItem> {
   const { kind, path, message } = item;
   const { publicKey, history, curve } = sharing;

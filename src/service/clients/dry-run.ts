@@ -5,6 +5,7 @@
 import { MpcError } from '../../core/errors.js';
 import { whyNot } from '../../daemon/approvals/refusal.js';
 import { approvalRequest } from '../../daemon/validate-request.js';
+import { currentVerdict } from '../dry-run.js';
 import type { Service } from '../service.js';
 import type { CallParams, Client } from './clients.js';
 import { checkPaths } from './paths.js';
@@ -18,16 +19,7 @@ export async function dryRun(service: Service, client: Client, params: CallParam
   const request = await service.decode(params, client.name);
   checkPaths(client, request.messages);
   if (!policyApprovals.isInForce) return;
-  const verdict = policyApprovals.verdictOn(approvalRequest(request));
-  const { judgement } = verdict;
-  if (verdict.is === 'wait' && verdict.until === 'caught up')
-    throw new MpcError(
-      'UNREACHABLE',
-      `${self} may have missed a policy change, and its rules do not allow the request`,
-      {
-        hint: 'ask again when the party is connected to its peers',
-      },
-    );
+  const { judgement } = currentVerdict(service.context, approvalRequest(request));
   if (judgement.decision === 'rejected')
     throw new MpcError('REJECTED', `${self} would reject the request: ${whyNot(judgement)}`);
 }

@@ -88,6 +88,7 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> |
   'backup-status': NEVER,
   clients: NEVER,
   console: NEVER,
+  'dry-run': NEVER,
   enrol: NEVER,
   erase: NEVER,
   explain: NEVER,

@@ -1,0 +1,117 @@
+/**
+ * Implements the command `dry-run`, which says what would become of a signing call. No peer, approver or
+ * approval hook is asked. Nothing is signed, reserved, counted against limits or recorded.
+ */
+
+import { readApprovalPolicy } from '../approvals/flaws.js';
+import { MpcError } from '../core/errors.js';
+import { approvalOf } from '../daemon/approvals/approval.js';
+import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
+import { INSTALL_HINT } from '../daemon/approvals/policy-file.js';
+import type { Verdict } from '../daemon/approvals/verdict.js';
+import type { PublicContext } from '../daemon/context.js';
+import { approvalRequest } from '../daemon/validate-request.js';
+import { storedName } from '../party/choose-key.js';
+import { sign } from '../party/operations/sign.js';
+import { inForce } from '../party/sharings.js';
+import { decodeItems } from '../party/signing/messages.js';
+import { answerOf, type DryRunAnswer, type DryRunOutcome, outcomeOf } from './dry-run-answer.js';
+import { requestUnder, triedKeyIn } from './dry-run-draft.js';
+import { requesterContextOf } from './handle-request.js';
+import type { ServiceParts, User } from './parts.js';
+import type { CommandParams } from './schemas.js';
+
+type DryRunParams = CommandParams<'dry-run'>;
+
+/**
+ * Throws the errors that the real call would get before any rule is applied, for example for a frozen key or
+ * a message that cannot be decoded.
+ */
+export async function dryRunCommand(
+  parts: ServiceParts,
+  { draft, ...params }: DryRunParams,
+  { signal }: User,
+): Promise<DryRunAnswer> {
+  if (draft !== undefined) return await tryDraft(parts, params, draft);
+  const { context, daemon } = parts;
+  const { self, store, policyApprovals } = context;
+  const content = sign.requestOf(params, requesterContextOf(parts, undefined));
+  // `validate` would count a message that cannot be decoded, which raises an alert. So find such a message first.
+  const { sharing } = inForce(store.key(content.key)!);
+  await decodeItems(content.items, sharing, context.cluster, { isDryRun: true });
+  const request = approvalRequest(await daemon.validate(content));
+  const answer = (outcome: DryRunOutcome, assumptions: string[]): DryRunAnswer =>
+    answerOf(request, outcome, { party: self, keyName: storedName(store, request.key), assumptions });
+
+  if (!policyApprovals.isInForce)
+    return answer(await outcomeWithoutRules(parts, request, signal), [
+      `the other signers have the same approval settings as ${self}, which applies no rules`,
+    ]);
+  const { policy } = policyApprovals.file;
+  if (policy === undefined) {
+    const summary = `The request would be denied: ${self} has no approval policy.`;
+    return answer({ decision: 'rejected', summary, rules: [], people: [], hint: INSTALL_HINT }, []);
+  }
+  const others = daemon.exchange.peersWithOtherPolicy();
+  return answer(
+    outcomeOf(currentVerdict(context, request), policy, request),
+    others.length === 0
+      ? []
+      : [`the other signers agree, although another approval policy, or none, is at ${others.join(', ')}`],
+  );
+}
+
+/**
+ * Returns the verdict of the active policy on a request that has not been made. Throws `UNREACHABLE` if this
+ * party cannot tell, because its policy may be outdated.
+ */
+export function currentVerdict({ self, policyApprovals }: PublicContext, request: ApprovalRequest): Verdict {
+  const verdict = policyApprovals.verdictOn(request);
+  if (verdict.is !== 'wait' || verdict.until !== 'caught up') return verdict;
+  throw new MpcError(
+    'UNREACHABLE',
+    `${self} may have missed a policy change, and its rules do not allow the request`,
+    { hint: 'ask again when the party is connected to its peers' },
+  );
+}
+
+/**
+ * Without rules, a party approves its own requests, and only the other signers decide. Their settings are not
+ * known here, so this function says what a signer with this party's settings would do.
+ */
+async function outcomeWithoutRules(
+  { context: { settings }, approvals }: ServiceParts,
+  request: ApprovalRequest,
+  signal: AbortSignal,
+): Promise<DryRunOutcome> {
+  const outcome = (decision: DryRunOutcome['decision'], summary: string): DryRunOutcome => ({
+    decision,
+    summary: `The request would ${summary}.`,
+    rules: [],
+    people: [],
+  });
+  const mode = settings.approval?.by ?? 'manual';
+  if (mode === 'manual') return outcome('waiting', 'wait for the operators of the other signers');
+  // An approval hook sees only the requests that the mode `auto` would approve.
+  const automatically = approvalOf(
+    { by: 'auto' },
+    { manualApprovals: approvals, also: settings.approveAlso },
+  );
+  const { decision, reason } = await automatically(request, signal);
+  if (decision === 'rejected') return outcome('rejected', `be rejected by the other signers: ${reason}`);
+  return mode === 'auto'
+    ? outcome('approved', 'be approved automatically')
+    : outcome('waiting', 'wait for the approval hooks of the other signers, which a dry run does not start');
+}
+
+async function tryDraft(
+  { context: { self, store, cluster, policyApprovals } }: ServiceParts,
+  { key: wanted, items }: DryRunParams,
+  { text, from = self, client }: NonNullable<DryRunParams['draft']>,
+): Promise<DryRunAnswer> {
+  const draft = readApprovalPolicy(text, 'the draft');
+  const key = triedKeyIn(store, wanted);
+  const request = await requestUnder({ draft, key, items, from, client, cluster });
+  const outcome = outcomeOf(policyApprovals.verdictOn(request, draft), draft, request);
+  return answerOf(request, outcome, { party: self, keyName: key.name, assumptions: [] });
+}
