@@ -2,14 +2,12 @@
  * The approvers of a throw-away cluster. They decide as people do: at a party's console, with a passkey. The
  * daemons treat them like any other approvers.
  */
-import { once } from 'node:events';
-import { type IncomingMessage, request } from 'node:http';
-import { json } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
-import { asMpcError, type ErrorDescription, MpcError } from '../core/errors.js';
+import { asMpcError, MpcError } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { quoted } from '../core/untrusted.js';
 import type { Challenge } from '../endpoints/console/challenge.js';
+import { callLocalConsole } from '../endpoints/console/local-client.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { checkArgument, checkId, checkOptions, checkText, signalOf } from '../library/arguments.js';
 import type { CommandResult } from '../service/schemas.js';
@@ -82,12 +80,25 @@ export class Approvers {
     const party = this.#consoleFor(id, person, options.console);
     await this.#untilShown(id, party);
     const link = new URL((await runCommand({ socket: socketIn(this.#folder, party) }, 'console', {})).link);
-    const { session } = await post<{ session: string }>(link, '/session', { link: link.hash.slice(1) });
+    const { session } = await callLocalConsole<{ session: string }>(link, '/session', {
+      link: link.hash.slice(1),
+    });
     const asked = { id, decision: wanted, reason: options.reason };
-    const { challenge, rpId, ...signed } = await post<Challenge>(link, '/challenge', asked, session);
+    const { challenge, rpId, ...signed } = await callLocalConsole<Challenge>(
+      link,
+      '/challenge',
+      asked,
+      session,
+    );
     const approval = { person, ...signed, ...passkey.sign(challenge, rpId, link.origin) };
-    return (await post<CommandResult<'give-approval'>>(link, '/give-approval', { id, approval }, session))
-      .decision;
+    return (
+      await callLocalConsole<CommandResult<'give-approval'>>(
+        link,
+        '/give-approval',
+        { id, approval },
+        session,
+      )
+    ).decision;
   }
 
   /** Rules need approvals at different consoles, so each approver gets the console that was used least. */
@@ -102,8 +113,8 @@ export class Approvers {
   }
 
   /**
-   * Waits until the console of `party` shows the request, with all approvals that any party has. The answer of
-   * that console then does not depend on timing. Throws `USAGE` if the request is open at no party.
+   * Waits until the console of `party` shows the request, with all approvals that any party has. The answer
+   * of that console then does not depend on timing. Throws `USAGE` if the request is open at no party.
    */
   async #untilShown(id: string, party: string): Promise<void> {
     await poll(`the request has not reached ${party}`, undefined, async () => {
@@ -148,20 +159,4 @@ async function poll<T>(
       throw new MpcError('TIMEOUT', `${failure} after ${PATIENCE_SECONDS} seconds`);
     await setTimeout(POLL_MILLIS);
   }
-}
-
-/**
- * Calls a route of the console, and throws the console's error. It does not use `fetch`, which an
- * application's tests often replace.
- */
-async function post<T>({ host, port }: URL, path: string, body: object, session?: string): Promise<T> {
-  const headers = { host, ...(session !== undefined && { authorization: `Bearer ${session}` }) };
-  const call = request({ host: '127.0.0.1', port, path, method: 'POST', headers, agent: false });
-  const [response] = (await once(call.end(JSON.stringify(body)), 'response').catch((cause) => {
-    throw new MpcError('UNREACHABLE', `the console at ${host} does not answer`, { cause });
-  })) as [IncomingMessage];
-  const answer = await json(response);
-  if (response.statusCode === 200) return answer as T;
-  const { code, message, hint } = answer as ErrorDescription;
-  throw new MpcError(code, message, { hint });
 }

@@ -1,6 +1,6 @@
 /**
- * Puts the verdict of a dry run into words. `sign --dry-run` and `approvals check` both get their answer here,
- * so that they say the same about the same policy.
+ * Puts the verdict of a dry run into words. `sign --dry-run` and `approvals check` both get their answer
+ * here, so that they say the same about the same policy.
  */
 
 import type { ApprovalPolicy } from '../approvals/policy.js';

@@ -33,8 +33,8 @@ export const DRY_RUN_COMMANDS = {
       /** The decision as a sentence. */
       summary: z.string(),
       /**
-       * The rules that allow the request. If there are none, the rules that would wait for approvals, and then
-       * the closest rules that refuse it.
+       * The rules that allow the request. If there are none, the rules that would wait for approvals, and
+       * then the closest rules that refuse it.
        */
       rules: z.array(
         z.strictObject({

@@ -36,7 +36,7 @@ export async function dryRunCommand(
   const { context, daemon } = parts;
   const { self, store, policyApprovals } = context;
   const content = sign.requestOf(params, requesterContextOf(parts, undefined));
-  // `validate` would count a message that cannot be decoded, which raises an alert. So find such a message first.
+  // `validate` would count a message that cannot be decoded, which raises an alert. So decode first.
   const { sharing } = inForce(store.key(content.key)!);
   await decodeItems(content.items, sharing, context.cluster, { isDryRun: true });
   const request = approvalRequest(await daemon.validate(content));

@@ -7,7 +7,10 @@ import type { Settings } from '#src/config/settings.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { decoderRefusals } from '#src/party/signing/refusals.js';
+import { answerCommand } from '#src/service/clients/permissions.js';
+import { ClientView } from '#src/service/clients/view.js';
 import type { DryRunAnswer } from '#src/service/dry-run-answer.js';
+import { Service } from '#src/service/service.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';
 import { COINS } from '../support/daemons/coins.js';
@@ -112,6 +115,24 @@ test("a draft decodes with its own tokens, and judges the named party's client",
     assert.equal((await tried(items, { draft: { text, ...other } })).decision, 'rejected');
   await assert.rejects(tried(items, { draft: { text, from: 'bobb' } }), { code: 'USAGE', hint: /bob/ });
   await assert.rejects(tried(items, { draft: { text: '{}' } }), { code: 'CONFIG' });
+});
+
+test('names the approver whom a rule must include', async () => {
+  const text = policyWith({ ...LARGE, of: '@treasury', including: 'cleo' });
+  const { decision, rules } = await tried([ether('2')], { draft: { text } });
+  assert.equal(decision, 'waiting');
+  assert.match(rules[0]!.description, /including cleo/);
+});
+
+test('a client cannot make a dry run, which would show it the rules of other clients', async () => {
+  const alice = daemons.at('alice');
+  const client = alice.clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail() });
+  const asked = { key: 'treasury', items: [ether('1')] };
+  const answer = answerCommand(new ClientView(service, client), 'dry-run', asked, (name, params) =>
+    service.run(name, params, nobody()),
+  );
+  await assert.rejects(answer, { code: 'FORBIDDEN' });
 });
 
 test('says that a request would wait for a suspended approver', async () => {

@@ -1,6 +1,6 @@
 /**
- * `ecdsa-mpc approvals check`: validates an approval policy file, and summarises what it allows, or says what it
- * would do with given messages. The command needs no daemon.
+ * `ecdsa-mpc approvals check`: validates an approval policy file, and summarises what it allows, or says
+ * what it would do with given messages. The command needs no daemon.
  */
 
 import { readApprovalPolicy } from '../../approvals/flaws.js';
@@ -38,7 +38,7 @@ export async function checkFile(file: string, options: TryOptions, context: Comm
   if (answer !== undefined) reportDryRun(answer, options);
 }
 
-/** Throws `USAGE` for an option that describes a request without a message, because it would have no effect. */
+/** Throws `USAGE` for an option that would have no effect without a message. */
 function hasMessages(options: TryOptions): boolean {
   if ((options.message ?? options.messageFile ?? options.digest) !== undefined) return true;
   const given = (['key', 'kind', 'derive', 'from', 'client'] as const).find((name) => name in options);

@@ -82,7 +82,7 @@ async function answerFor(trial: DraftTrial, assumptions: string[]): Promise<DryR
   return answerOf(request, outcome, { keyName: trial.key.name, assumptions });
 }
 
-/** Tries a stand-in on each curve that signs the message type, because a JWT, for example, names its curve. */
+/** Tries a stand-in on each curve that signs the message type, because a JWT names its curve. */
 async function withStandIn(
   trial: Omit<DraftTrial, 'key'>,
   wanted: string | undefined,

@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'a dry run shows a client the rules of others',
+    file: 'service/clients/permissions',
+    edits: [["'dry-run': NEVER", "'dry-run': { needs: 'sign', answer: (_view, asked, run) => run(asked) }"]],
+    test: 'service/dry-run',
+    named: 'a client cannot make a dry run',
+  },
+  {
     name: 'a refusal names a rule for another key',
     file: 'approvals/refusals',
     edits: [[" || field === 'key'", '']],
