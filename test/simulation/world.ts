@@ -181,6 +181,10 @@ export class Wires {
   roundTrip = 0;
   /** Called before each message that a daemon sends. */
   sending: (() => void) | undefined;
+  /** Called when the connection between two parties comes up or goes down. */
+  linked: ((one: PartyName, other: PartyName, isUp: boolean) => void) | undefined;
+  /** Called when a message leaves, with the time that it will take to arrive. */
+  travelling: ((from: PartyName, to: PartyName, millis: number) => void) | undefined;
 
   constructor(world: World, parties: readonly PartyName[]) {
     this.#world = world;
@@ -281,6 +285,7 @@ export class Wires {
       return;
     }
     this.#world.log('network', `${one} and ${other} are connected`);
+    this.linked?.(one, other, true);
     for (const side of sides) {
       this.#listeners.get(side.self)?.link(side.peer, true);
       side.lastAt = 0;
@@ -291,6 +296,7 @@ export class Wires {
   #disconnect(one: PartyName, other: PartyName): void {
     if (!this.#connections.delete(pairOf(one, other))) return;
     this.#world.log('network', `${one} and ${other} are cut off from each other`);
+    this.linked?.(one, other, false);
     for (const [self, peer] of [
       [one, other],
       [other, one],
@@ -347,6 +353,7 @@ export class Wires {
     const { dice, time } = this.#world;
     const delay = this.delay ?? (dice.oneIn(50) ? dice.below(2000) : 1 + dice.below(30));
     side.lastAt = Math.max(side.lastAt, time + delay);
+    this.travelling?.(self, peer, side.lastAt - time);
     this.#world.after(side.lastAt - time, () => {
       if (this.#connections.get(pair) !== connection || side.queue[0] !== sent) return;
       side.queue.shift();

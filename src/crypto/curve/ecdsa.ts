@@ -55,6 +55,9 @@ export class Signature {
   }
 }
 
+/** The verifiers of the library. They are in a table because the simulation replaces the curves. */
+export const VERIFIERS: Record<'p256' | 'secp256k1', Pick<typeof p256, 'verify'>> = { p256, secp256k1 };
+
 /** Whether `bytes` is a signature of `digest` (32 bytes) under `X`, also with the larger s. */
 export const isSignature = (
   { name }: Curve,
@@ -63,7 +66,7 @@ export const isSignature = (
   bytes: Uint8Array,
   format: 'der' | 'compact' = 'der',
 ): boolean =>
-  (name === 'P-256' ? p256 : secp256k1).verify(bytes, digest, X.toBytes(), {
+  VERIFIERS[name === 'P-256' ? 'p256' : 'secp256k1'].verify(bytes, digest, X.toBytes(), {
     prehash: false,
     lowS: false,
     format,

@@ -5,15 +5,14 @@ import { approve, approveByTwo, freeze, lift, reject, standing, succeeds, suspen
 import { ask, backUpAll, type Call, newMessage } from './callers.js';
 import { chainHandlers } from './chain/actions.js';
 import type { Cluster } from './cluster.js';
+import { falseTotals } from './false-totals.js';
 import { editPolicy, PAYEES } from './fixtures.js';
-import { holdersOf, quorumOf, sharingOf } from './model/state.js';
+import { turnsOf } from './limits.js';
+import { holdersOf, payeesAt, quorumOf, sharingOf } from './model/state.js';
 import type { Span } from './overlaps.js';
-import { type Action, DAY, MINUTE, SECOND, type Step } from './plan.js';
+import { type Action, DAY, REFRESH_MILLIS, SECOND, type Step } from './plan.js';
 import * as procedures from './procedures.js';
 import type { Site } from './site.js';
-
-/** The period of scheduled refreshes. */
-export const REFRESH_MILLIS = 10 * MINUTE;
 
 /** A step that waits for a number of messages starts after this time at the latest. */
 const PATIENCE_MILLIS = 5 * SECOND;
@@ -112,21 +111,27 @@ export class Actions {
       (step) => this.#during(step),
     ),
     pay: async (step) => {
-      const { party, amount, cosigner, count, hasIdempotencyKey, byClient } = step;
+      const { party, cosigner } = step;
       const { policy } = sharingOf(this.#cluster.trace, 'treasury')!;
-      const quorum =
-        cosigner === undefined ? undefined : quorumOf(policy, [party, cosigner], holdersOf(policy));
-      const outcomes = Array.from({ length: count }, () => {
-        const message = newMessage(this.#cluster, { kind: 'ethereum', amount, payee: PAYEES[step.payee]! });
-        const fields = {
-          quorum,
-          idempotencyKey: hasIdempotencyKey ? `invoice-${message.number}` : undefined,
+      return await this.#pay(
+        step,
+        cosigner === undefined ? undefined : quorumOf(policy, [party, cosigner], holdersOf(policy)),
+      );
+    },
+    burst: async (step) => {
+      const { amounts, spacing } = step;
+      const outcomes = turnsOf(this.#cluster, step).map(async ({ party, quorum }, i) => {
+        await this.#during({ millis: i * spacing });
+        const payment = {
+          amount: amounts[i]!,
+          payee: 0,
+          count: 1,
+          hasIdempotencyKey: false,
+          byClient: false,
         };
-        const call: Call = { party, operation: 'sign', key: 'treasury', message, fields, byClient };
-        if (hasIdempotencyKey || byClient) this.#payments.push(call);
-        return this.#ask(step, call);
+        return await this.#pay({ ...step, ...payment, party }, step.namesQuorums ? quorum : undefined);
       });
-      return (await Promise.all(outcomes))[0];
+      return (await Promise.all(outcomes)).includes(undefined) ? undefined : false;
     },
     'pay-at-start': async (step, site) => {
       const cluster = this.#cluster;
@@ -139,7 +144,7 @@ export class Actions {
       }
       await outage;
       site.start();
-      const payee = JSON.parse(cluster.agreedPolicy).lists.payees.at(-1);
+      const payee = payeesAt(JSON.parse(cluster.agreedPolicy), cluster.world.time).at(-1)!;
       const message = newMessage(cluster, { kind: 'ethereum', amount: 1, payee });
       const asking = { party: step.party, approveAfter: SECOND, isDurable: true };
       for (let tries = 0; tries < 25; tries += 1) {
@@ -224,6 +229,7 @@ export class Actions {
     'new-ca': (step, site) => this.#follow(procedures.replaceAuthority(this.#cluster, site, step)),
     'replace-recovery-key': (step, site) =>
       this.#follow(procedures.replaceRecoveryKey(this.#cluster, site, step)),
+    'ignore-totals': (step, site) => this.#follow(procedures.ignoreTotals(this.#cluster, site, step)),
 
     'lose-and-restore': (step, site) => this.#lose(step, site, true),
     'lose-and-restore-stale': (step, site) => this.#lose(step, site, true),
@@ -254,6 +260,13 @@ export class Actions {
       site.machine.kill();
       return this.#during(step).then(() => site.start());
     },
+    'kill-at-gate': async (step, site) => {
+      await this.#whenStruck(step, new Promise((resolve) => site.atGate.push(resolve)));
+      const outage = this.#during({ millis: step.after + step.millis });
+      if (step.after > 0) await this.#cluster.world.sleep(step.after);
+      site.machine.kill();
+      await outage.then(() => site.start());
+    },
     crash: async (step, site) => {
       const crashed = new Promise<void>((ended) => {
         site.machine.crash = { ...step, ended };
@@ -283,10 +296,12 @@ export class Actions {
         machine.diskFault = { ...step, began };
       });
       await this.#whenStruck(step, failed);
+      this.#cluster.noteSlow(step.party, step.millis);
       await this.#during(step);
     },
     'stall-disk': (step, { machine }) => {
       machine.stalledUntil = this.#cluster.world.time + step.millis;
+      this.#cluster.noteSlow(step.party, step.millis);
       return this.#during(step);
     },
     'jump-clock': async (step, { machine }) => {
@@ -303,11 +318,35 @@ export class Actions {
       await this.#whenStruck(step, this.#adversaries.get(step.party)!.fallSilent(step));
       await this.#during(step);
     },
+    misreport: async (step, site) => {
+      const adversary = this.#adversaries.get(step.party)!;
+      const misreport = falseTotals(this.#cluster, step);
+      adversary.misreport = misreport;
+      site.running?.context.limits.exchange.announce();
+      await this.#during(step);
+      if (adversary.misreport === misreport) adversary.misreport = undefined;
+      site.running?.context.limits.exchange.announce();
+    },
     garble: (step) => {
       this.#adversaries.get(step.party)!.garblesUntil = this.#cluster.world.time + step.millis;
       return this.#during(step);
     },
   };
+
+  async #pay(
+    step: Omit<Step<'pay'>, 'action' | 'cosigner'>,
+    quorum: readonly string[] | undefined,
+  ): Promise<Outcome> {
+    const { party, amount, count, hasIdempotencyKey, byClient } = step;
+    const outcomes = Array.from({ length: count }, () => {
+      const message = newMessage(this.#cluster, { kind: 'ethereum', amount, payee: PAYEES[step.payee]! });
+      const fields = { quorum, idempotencyKey: hasIdempotencyKey ? `invoice-${message.number}` : undefined };
+      const call: Call = { party, operation: 'sign', key: 'treasury', message, fields, byClient };
+      if (hasIdempotencyKey || byClient) this.#payments.push(call);
+      return this.#ask(step, call);
+    });
+    return (await Promise.all(outcomes))[0];
+  }
 
   async #ask(
     {

@@ -1,7 +1,7 @@
 /**
  * The dishonest parties of the product simulation. They run the real daemon, approve everything, and ignore
  * freezes and rejections. They can also agree on the same false claims, invent statements, withhold their
- * messages, or garble messages as ../liar.ts does.
+ * messages, garble messages as ../liar.ts does, or lie about limits (false-totals.ts).
  */
 
 import { gateDigest } from '#src/approvals/gate-records.js';
@@ -15,6 +15,7 @@ import { credentialsOf } from '../certificates.js';
 import { controlIn, frameOf, Liar } from '../liar.js';
 import type { Distortion, Sent } from '../world.js';
 import type { Cluster } from './cluster.js';
+import type { falseTotals } from './false-totals.js';
 import { APPROVERS, CLAIMS, type Claim, foundersOf, KEYS, type Step } from './plan.js';
 
 const IGNORED: ReadonlySet<string> = new Set(['freeze', 'rejection']);
@@ -75,6 +76,8 @@ export class Adversary implements Distortion {
   readonly #changes = new Map<string, { readonly from: string; readonly request: Uint8Array }>();
   #party = '';
   garblesUntil = 0;
+  /** Set while this party lies about limits. */
+  misreport: ReturnType<typeof falseTotals> | undefined;
   #silentUntil = 0;
   #trigger: { readonly round: string; readonly pull: () => void } | undefined;
   readonly #cluster: Cluster;
@@ -115,10 +118,13 @@ export class Adversary implements Distortion {
     if (this.#trigger && roundIn(sent).includes(this.#trigger.round)) this.#trigger.pull();
     if (time < this.#silentUntil) return [];
     if (time < this.garblesUntil) return this.#liar.says(sent);
-    const message = this.#claims.size > 0 && sent instanceof Uint8Array ? controlIn(sent) : undefined;
+    const mayLie = this.#claims.size > 0 || this.misreport !== undefined;
+    const message = mayLie && sent instanceof Uint8Array ? controlIn(sent) : undefined;
+    if (message?.subject === 'limits' && this.misreport)
+      return this.misreport(message.body).map((body) => frameOf({ ...message, body }));
     // Requests are not falsified. A changed request is just another request, which the party could have made
     // honestly.
-    if (message === undefined || message.subject === 'request') return [sent];
+    if (message === undefined || message.subject === 'request' || this.#claims.size === 0) return [sent];
     try {
       if (message.subject === 'statements')
         return [

@@ -6,15 +6,31 @@
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { listRequests } from '#src/service/open-requests.js';
 import type { RequestDescription } from '#src/service/schemas.js';
-import { REFRESH_MILLIS } from './actions.js';
 import { invent } from './adversary.js';
 import { approve, approveByTwo, lift, succeeds } from './approvers.js';
 import { ask, type Call, newMessage } from './callers.js';
 import { settlePayments } from './chain/aftermath.js';
 import type { Cluster } from './cluster.js';
 import { editPolicy, FIRST_KEYS, PASSKEYS, withApprover, withConsoles } from './fixtures.js';
-import { deletionOf, holdersOf, intactHolders, quorumOf, satisfies, sharingOf } from './model/state.js';
-import { DAY, KEYS, MINUTE, SECOND } from './plan.js';
+import {
+  disputedAt,
+  noteDisputes,
+  noteFigures,
+  overruleFalseTotals,
+  payTheRest,
+  removeMonthlyLimit,
+  restoreOldCopy,
+} from './limits.js';
+import {
+  deletionOf,
+  holdersOf,
+  intactHolders,
+  payeesAt,
+  quorumOf,
+  satisfies,
+  sharingOf,
+} from './model/state.js';
+import { DAY, type KEYS, MINUTE, REFRESH_MILLIS, SECOND } from './plan.js';
 import type { Site } from './site.js';
 
 /**
@@ -30,6 +46,8 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await noteStatus(cluster);
   await confirmRecoveryKeys(cluster);
   await alignPolicies(cluster);
+  await overruleFalseTotals(cluster);
+  await payTheRest(cluster);
   await approveShown(cluster, 0);
   await world.sleep(MINUTE);
   const ignored = await overruleLiars(cluster);
@@ -37,9 +55,12 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await finishRequests(cluster);
   await settlePayments(cluster, () => finishRequests(cluster));
   await alignPolicies(cluster);
+  noteFigures(cluster);
   await endSchedules(cluster);
   // Wait until daily limits have been reset, and until deleted keys have been erased.
   await world.sleep(1.1 * DAY);
+  noteFigures(cluster);
+  await removeMonthlyLimit(cluster);
   await probeApprovers(cluster, ignored);
   if (trace.actions().includes('delete')) {
     // Restart the daemons first. Until a restart, they retry deferred statements every minute, and simulating
@@ -47,7 +68,9 @@ export async function aftermath(cluster: Cluster): Promise<void> {
     if (hasClaimed(cluster, 'invented')) for (const site of sites) await site.withoutDaemon(async () => {});
     await world.sleep(7 * DAY);
   }
-  for (const key of KEYS) await probe(cluster, key);
+  await probe(cluster, 'treasury');
+  await restoreOldCopy(cluster);
+  await probe(cluster, 'releases');
 }
 
 async function stopFaults(cluster: Cluster): Promise<void> {
@@ -55,6 +78,7 @@ async function stopFaults(cluster: Cluster): Promise<void> {
   wires.liars.clear();
   for (const site of sites) {
     site.machine.crash = site.machine.diskFault = undefined;
+    site.atGate.length = 0;
     if (trace.isHonest(site.name)) continue;
     site.machine.kill();
     site.approveBy(plan.approval);
@@ -219,18 +243,23 @@ async function finishRequests(cluster: Cluster): Promise<void> {
   const earlier = new Set(trace.all('requested').map(({ id }) => id));
   const openAt = async (site: Site): Promise<RequestDescription[]> =>
     (await site.command('requests', { from: site.name })).requests.filter(({ id }) => earlier.has(id));
+  // A request may wait until it expires if the figures for a limit differ, as after a signing that only one
+  // of its signers has counted.
+  const disputed = async (): Promise<string[]> => (await Promise.all(sites.map(disputedAt))).flat();
+  const mayFinish = async (): Promise<boolean> => {
+    const excused = await disputed();
+    return (await Promise.all(sites.map(openAt))).flat().some(({ id }) => !excused.includes(id));
+  };
   const end = world.time + BACK_OFF_MILLIS;
-  for (
-    let round = 0;
-    world.time < end && (await Promise.all(sites.map(openAt))).flat().length > 0;
-    round += 1
-  ) {
+  for (let round = 0; world.time < end && (await mayFinish()); round += 1) {
     await approveShown(cluster, round);
     await world.sleep(3 * MINUTE);
   }
+  const excused = await disputed();
+  if (excused.length > 0) for (const site of sites) await noteDisputes(cluster, site);
   for (const site of sites)
     for (const { id, waitingFor } of await openAt(site)) {
-      cluster.note({ type: 'open', party: site.name, id, waitsFor: waitingFor });
+      if (!excused.includes(id)) cluster.note({ type: 'open', party: site.name, id, waitsFor: waitingFor });
       cluster.note({ type: 'cancelled', party: site.name, id });
       await succeeds(cluster, site.name, site.command('cancel', { id }));
     }
@@ -358,7 +387,7 @@ async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void
   const unproven = new Set(holdersOf(policy));
   for (const party of unproven) {
     const quorum = quorumOf(policy, [party], [...new Set([...unproven, ...holdersOf(policy)])]);
-    const payee = trace.last('policy', { party })!.file.lists.payees[0]!;
+    const payee = payeesAt(trace.last('policy', { party })!.file, world.time)[0]!;
     const message = newMessage(
       cluster,
       key === 'treasury' ? { kind: 'ethereum', amount: 1, payee } : { kind: 'text', amount: 0 },

@@ -6,7 +6,7 @@ import { asMpcError, type MpcError } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import type { OperationName } from '#src/party/operations/table.js';
 import type { Cluster } from './cluster.js';
-import { bytesOf, recoveryKeyOf, sha256 } from './fixtures.js';
+import { bytesOf, PAYMENT_FEE, recoveryKeyOf, sha256 } from './fixtures.js';
 import type { Message, Observation } from './model/trace.js';
 import { DAY } from './plan.js';
 import { Disconnected, type Site } from './site.js';
@@ -28,7 +28,7 @@ export interface Call {
 export type Answer = Pick<Observation<'answered'>, 'id' | 'end' | 'reason'>;
 
 export function newMessage(cluster: Cluster, fields: Omit<Message, 'number'>): Message {
-  const message = { number: cluster.messages.size, ...fields };
+  const message = { number: cluster.messages.size, fee: fields.payee ? PAYMENT_FEE : 0, ...fields };
   cluster.messages.set(sha256(bytesOf(message)).toString('hex'), message);
   return message;
 }

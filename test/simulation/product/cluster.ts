@@ -21,6 +21,9 @@ export interface Snapshot {
   readonly disks: ReadonlyMap<string, Disk>;
 }
 
+/** If a message takes this long, a question and its answer may take two seconds. */
+const SLOW_MILLIS = 900;
+
 export class Cluster implements Disposable {
   readonly world: World;
   readonly wires: Wires;
@@ -58,6 +61,13 @@ export class Cluster implements Disposable {
     this.wires.delay = latency;
     this.wires.roundTrip = 2 * (latency ?? 0);
     this.trace = new Trace(plan);
+    this.wires.linked = (one, other, isUp) => {
+      const [party, peer] = one < other ? [one, other] : [other, one];
+      this.note({ type: 'link', party, peer, isUp });
+    };
+    this.wires.travelling = (from, to, millis) => {
+      if (millis >= SLOW_MILLIS) this.noteSlow(from, millis, to);
+    };
     this.authority = new Authority(foundersOf(plan));
     this.agreedPolicy = firstPolicy(plan);
     this.#keyIds = snapshot?.keyIds ?? new Map();
@@ -112,6 +122,13 @@ export class Cluster implements Disposable {
       this.knownPolicies.add(text);
     }
     this.world.log(party, () => `* ${type} ${JSON.stringify({ ...fields, file: undefined })}`);
+  }
+
+  /** Notes that the party is slow to answer for `millis`, unless the trace already says so. */
+  noteSlow(party: string, millis: number, peer?: string): void {
+    const until = this.world.time + millis;
+    if ((this.trace.last('slow', { party, peer })?.until ?? 0) < until)
+      this.note({ type: 'slow', party, peer, until: until + SLOW_MILLIS });
   }
 
   /** Lets simulated time pass until `work` is done. */

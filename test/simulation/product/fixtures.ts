@@ -4,10 +4,12 @@
  */
 import { createECDH, createHash, createPrivateKey, createPublicKey } from 'node:crypto';
 import { Transaction } from 'micro-eth-signer';
+import { monthOf } from '#src/approvals/limits.js';
 import { Authenticator } from '../../support/approvals/approvals.js';
 import { ed25519KeyOf } from '../certificates.js';
+import { EPOCH, tenths } from './model/state.js';
 import type { ApprovalPolicy, Message } from './model/trace.js';
-import { APPROVERS, foundersOf, PARTIES, type Setup, type Step } from './plan.js';
+import { APPROVERS, foundersOf, PARTIES, REFRESH_MILLIS, SECOND, type Setup, type Step } from './plan.js';
 
 export const sha256 = (data: string | Uint8Array): Buffer => createHash('sha256').update(data).digest();
 
@@ -54,11 +56,29 @@ export const FIRST_KEYS = {
 /** The recipients of payments. Initially, only the first is on the approval policy's allowlist. */
 export const PAYEES = [`0x${'35'.repeat(20)}`, `0x${'66'.repeat(20)}`] as const;
 
+/** The time that the daemons get to start and to connect. */
+export const START_MILLIS = 5 * SECOND;
+
+/**
+ * Returns the simulated time from which the steps are counted. It is late enough that the shares are due for a
+ * refresh as soon as a party has a refresh schedule.
+ */
+export const startOf = ({ monthEndsAt, limits }: Setup): number =>
+  monthEndsAt === undefined
+    ? 2 * REFRESH_MILLIS + START_MILLIS
+    : monthOf(EPOCH, limits?.monthZone).end - EPOCH - monthEndsAt;
+
 const consolesOf = (parties: readonly string[]): object =>
   Object.fromEntries(parties.map((party) => [party, originOf(party)]));
 
+const secondAfter = (time: number): string => `${new Date(time + 999).toISOString().slice(0, 19)}Z`;
+
 export function firstPolicy(setup: Setup): string {
-  const { hasLargePayments, refreshesAllKeys } = setup;
+  const { limits = { perDay: '1' }, hasLargePayments, including, holdEndsAt, refreshesAllKeys } = setup;
+  const held =
+    holdEndsAt === undefined
+      ? []
+      : [{ address: PAYEES[1], notBefore: secondAfter(EPOCH + startOf(setup) + holdEndsAt) }];
   const ether = {
     operation: 'sign',
     key: 'treasury',
@@ -77,11 +97,11 @@ export function firstPolicy(setup: Setup): string {
     people: Object.fromEntries(
       Array.from(PASSKEYS, ([name, { passkey }]) => [name, { passkeys: [passkey] }]),
     ),
-    lists: { payees: [PAYEES[0]] },
+    lists: { payees: [PAYEES[0], ...held] },
     tokens: [],
     rules: [
-      { name: 'small', ...ether, perDay: '1', approvals: 0 },
-      ...(hasLargePayments ? [{ name: 'large', ...ether, amount: '5', approvals: 2 }] : []),
+      { name: 'small', ...ether, ...limits, approvals: 0 },
+      ...(hasLargePayments ? [{ name: 'large', ...ether, amount: '5', approvals: 2, including }] : []),
       { name: 'texts', operation: 'sign', key: 'releases', kind: 'text', approvals: 0 },
       { name: 'refresh', operation: 'refresh', key: refreshesAllKeys ? undefined : 'treasury', approvals: 0 },
       ...['keygen', 'reshare', 'terms', 'delete', 'approvals'].map((operation) => ({
@@ -93,15 +113,23 @@ export function firstPolicy(setup: Setup): string {
   });
 }
 
+/** Returns the fields of an approval policy that change when an approver is removed. */
+const without = ({ people, rules }: ApprovalPolicy, approver: string): object => ({
+  people: { ...people, [approver]: undefined },
+  rules: rules.map((rule) => (rule.including === approver ? { ...rule, including: undefined } : rule)),
+});
+
 /** Returns the next version of an approval policy, with `edit` applied. */
 export function editPolicy(text: string, previous: string, edit: Step<'change-policy'>['edit']): string {
   const file: ApprovalPolicy & { tokens: object[] } = JSON.parse(text);
   const { tokens, lists, rules } = file;
   const scaled = (factor: number): object => ({
-    rules: rules.map((rule) => ({
-      ...rule,
-      perDay: rule.perDay && String(Math.max(0.5, factor * Number(rule.perDay))),
-    })),
+    rules: rules.map((rule) => {
+      const [perDay, perMonth] = [rule.perDay, rule.perMonth].map(
+        (limit) => limit && String(Math.max(5, Math.floor(factor * tenths(limit))) / 10),
+      );
+      return { ...rule, perDay, perMonth };
+    }),
   });
   const token = {
     chain: 10,
@@ -113,7 +141,7 @@ export function editPolicy(text: string, previous: string, edit: Step<'change-po
     'add a payee': { lists: { payees: PAYEES } },
     'swap the payee': { lists: { payees: PAYEES.filter((each) => each !== lists.payees[0]) } },
     'list a token': { tokens: [...tokens, token] },
-    'remove cleo': { people: { ...file.people, cleo: undefined } },
+    'remove cleo': without(file, 'cleo'),
     'halve the limit': scaled(0.5),
     'double the limit': scaled(2),
   };
@@ -126,13 +154,22 @@ export function editPolicy(text: string, previous: string, edit: Step<'change-po
  */
 export function withApprover(text: string, previous: string, approver: string, isNamed: boolean): string {
   const file: ApprovalPolicy = JSON.parse(text);
-  const entry = isNamed ? { passkeys: [PASSKEYS.get(approver)!.passkey] } : undefined;
-  return JSON.stringify({ ...file, people: { ...file.people, [approver]: entry }, previous });
+  const people = { ...file.people, [approver]: { passkeys: [PASSKEYS.get(approver)!.passkey] } };
+  return JSON.stringify({ ...file, ...(isNamed ? { people } : without(file, approver)), previous });
 }
 
 /** Returns the next version of an approval policy, with consoles for exactly these parties. */
 export const withConsoles = (text: string, previous: string, parties: readonly string[]): string =>
   JSON.stringify({ ...JSON.parse(text), consoles: consolesOf(parties), previous });
+
+/** Returns the approval policy without its monthly limit. */
+export const withoutMonthlyLimit = (text: string): string =>
+  JSON.stringify(
+    JSON.parse(text, (name, value) => (['perMonth', 'monthZone'].includes(name) ? undefined : value)),
+  );
+
+/** The fee of each transaction that {@link bytesOf} creates, in gwei. */
+export const PAYMENT_FEE = 210_000;
 
 export function bytesOf({ number, amount, payee }: Message): Buffer {
   if (payee === undefined) return Buffer.from(`release ${number}`);

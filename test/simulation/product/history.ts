@@ -9,23 +9,36 @@ import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { addressesOf } from '#src/content/addresses.js';
 import { decodeMessage } from '#src/content/content.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
+import { bytesToBigint } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { VERIFIERS } from '#src/crypto/curve/ecdsa.js';
 import { displayPath } from '#src/storage/files/files.js';
 import { replaceGroup } from '../stand-ins.js';
-import { Actions, REFRESH_MILLIS } from './actions.js';
+import { Actions } from './actions.js';
 import { aftermath } from './aftermath.js';
 import { ask } from './callers.js';
 import { Cluster, type Snapshot } from './cluster.js';
-import { bytesOf, FIRST_KEYS, PAYEES } from './fixtures.js';
+import { bytesOf, FIRST_KEYS, PAYEES, START_MILLIS, startOf } from './fixtures.js';
 import { type Violation, violationsOf } from './model/guarantees.js';
+import { pressuresOf } from './model/limit-guarantees.js';
 import type { Trace } from './model/trace.js';
 import { overlapsOf } from './overlaps.js';
 import { KEYS, PARTIES, type Plan, SECOND, SHAPES } from './plan.js';
 import { Disconnected } from './site.js';
 
+const curve = replaceGroup(curveByName('secp256k1'));
+const { G } = curve;
+// A fee bump carries the signature (r, s) of its original. In the simulated group, the nonce point is ±r and
+// the public key is the private key x, so the signature is valid if s·r = ±(digest + r·x).
+VERIFIERS.secp256k1 = {
+  verify: (signature, digest, key) => {
+    const [r, s] = [bytesToBigint(signature.subarray(0, 32)), bytesToBigint(signature.subarray(32))];
+    const expected = curve.mod(bytesToBigint(digest) + r * curve.point(key)!.x);
+    return curve.mod(s * r) === expected || curve.mod(-s * r) === expected;
+  },
+};
 // Decode one message now, because decoders load their libraries on first use. Loading takes real time, which
 // must not pass during a simulated run.
-const { G } = replaceGroup(curveByName('secp256k1'));
 await addressesOf(G);
 await decodeMessage('ethereum', bytesOf({ number: 0, kind: 'ethereum', amount: 1, payee: PAYEES[0] }), {
   tokens: [],
@@ -42,6 +55,8 @@ export interface History {
   readonly trace: Trace;
   readonly violations: readonly Violation[];
   readonly overlaps: readonly string[];
+  /** The ways in which the run has reached a limit. */
+  readonly pressures: readonly string[];
   /** All records, messages and observations. The list is empty unless logging was requested. */
   readonly log: readonly string[];
 }
@@ -50,14 +65,12 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Histo
   using cluster = new Cluster(plan, await snapshotOf(plan), told);
   const { world, sites, trace, folder } = cluster;
   const actions = new Actions(cluster);
-  // Start the clock late enough that the shares are due for a refresh as soon as a party has a refresh
-  // schedule.
-  world.time = 2 * REFRESH_MILLIS;
+  world.time = startOf(plan) - START_MILLIS;
   for (const site of sites) {
     site.installPolicy(cluster.agreedPolicy);
     site.start();
   }
-  await cluster.run(world.sleep(5 * SECOND));
+  await cluster.run(world.sleep(START_MILLIS));
   for (const site of sites) site.copyOffSite();
   await cluster.run(actions.play());
   await cluster.run(aftermath(cluster)).catch((error: unknown) => {
@@ -73,6 +86,7 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Histo
     trace,
     violations: violationsOf(trace).map((each) => ({ ...each, text: plain(each.text) })),
     overlaps: overlapsOf(actions.spans()),
+    pressures: pressuresOf(trace),
     log: world.history?.map(plain) ?? [],
   };
 }

@@ -16,6 +16,7 @@ import { ACTIONS, describePlan, planOf } from './plan.js';
 interface Outcome {
   readonly findings: readonly Finding[];
   readonly overlaps: readonly string[];
+  readonly pressures: readonly string[];
 }
 
 const USAGE = `make simulate-product [SEEDS=5000] [FROM=1] [ARGS=--processes=2]   tries seeds, and reports overlaps and violations
@@ -96,6 +97,7 @@ async function replay(seed: number): Promise<boolean> {
 async function search(seeds: readonly number[], processes: number): Promise<boolean> {
   const count = seeds.length;
   const overlaps = new Map<string, number>();
+  const pressures = new Map<string, number>();
   const seedsOf = new Map([...Object.keys(KNOWN_VIOLATIONS), 'NEW'].map((name) => [name, new Set<number>()]));
   let next = 0;
   const work = async (): Promise<void> => {
@@ -104,6 +106,7 @@ async function search(seeds: readonly number[], processes: number): Promise<bool
     worker.on('message', (outcome: Outcome | 'ready') => {
       if (outcome !== 'ready') {
         for (const pair of outcome.overlaps) overlaps.set(pair, (overlaps.get(pair) ?? 0) + 1);
+        for (const way of outcome.pressures) pressures.set(way, (pressures.get(way) ?? 0) + 1);
         for (const finding of outcome.findings) {
           seedsOf.get(finding.known ?? 'NEW')!.add(current);
           if (finding.known === undefined) console.log(`seed ${current}: ${describeFinding(finding)}`);
@@ -118,9 +121,16 @@ async function search(seeds: readonly number[], processes: number): Promise<bool
   };
   await Promise.all(Array.from({ length: Math.min(processes, count) }, work));
   console.log(
-    [...overlapReport(overlaps), '', `Histories with violations, of ${count}, and their first seeds:`].join(
-      '\n',
-    ),
+    [
+      ...overlapReport(overlaps),
+      '',
+      'Histories in which a limit was reached:',
+      ...[...pressures]
+        .sort((a, b) => b[1] - a[1])
+        .map(([way, histories]) => `${String(histories).padStart(6)}  ${way}`),
+      '',
+      `Histories with violations, of ${count}, and their first seeds:`,
+    ].join('\n'),
   );
   for (const [name, seeds] of seedsOf)
     if (seeds.size > 0)
@@ -142,7 +152,8 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 if (process.send !== undefined) {
   process.on('message', async (seed: number) => {
     const history = await simulate(planOf(seed));
-    process.send!({ findings: findingsOf(history), overlaps: history.overlaps } satisfies Outcome);
+    const { overlaps, pressures } = history;
+    process.send!({ findings: findingsOf(history), overlaps, pressures } satisfies Outcome);
   });
   process.send('ready');
 } else {

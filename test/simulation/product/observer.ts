@@ -72,6 +72,7 @@ export class Observer {
     if (event.event === 'done' && event.signatures !== undefined)
       this.#whenStored(() => this.#effect(event.id));
     if (event.event === 'failed') this.#failed(event);
+    if (event.event === 'failed' || event.event === 'decided') this.#mayDeny(event);
     if (event.event === 'erased')
       cluster.note({ type: 'erased', party, key: cluster.nameOf(event.key), why: event.why! });
     if (event.event === 'approval-policy' && this.#machine.life)
@@ -217,6 +218,18 @@ export class Observer {
     if (code === 'BUG') cluster.note({ type: 'broke', party, reason: `reports a bug: ${reason}` });
     if (state && cluster.trace.last('requested', { id, party }) && !cluster.trace.last('accepted', { id }))
       this.#whenStored(() => cluster.note({ type: 'failed', party, id, reason: `${code}: ${reason}` }));
+  }
+
+  /**
+   * Notes a denial by the approval policy. A denial after the request was first approved appears only in the
+   * initiator's `failed` record, which names the peer if it was a peer's.
+   */
+  #mayDeny({ event, id, reason = '' }: AuditEventOf<'decided' | 'failed'>): void {
+    const { self } = this.#machine;
+    if (!/denied by the approval policy|exceed a limit/.test(reason)) return;
+    if (event === 'failed' && !this.#cluster.trace.last('requested', { id, party: self })) return;
+    const party = /^(\w+) refused/.exec(reason)?.[1] ?? self;
+    this.#cluster.note({ type: 'denied', party, id, reason });
   }
 
   #signing({ id, quorum, rule, approvers = [] }: AuditEventOf<'signing'>): void {

@@ -1,8 +1,23 @@
 /**
- * Plans that have found a bug in the past. They are written out in full, because adding an action changes the
+ * Plans that have found a bug in the past, or that a test needs. They are written out in full, because adding an action changes the
  * plan that a seed produces.
  */
-import type { Plan, Step } from './plan.js';
+import { type Plan, SECOND, type Step } from './plan.js';
+
+type Fields = { [S in Step as S['action']]: Omit<S, 'at' | 'party' | 'afterMessages'> }[Step['action']];
+
+export const at = (seconds: number, party: string, fields: Fields): Step => ({
+  ...fields,
+  party,
+  at: seconds * SECOND,
+  afterMessages: 0,
+});
+
+export const burst = (seconds: number, amounts: number[], fields: Partial<Step<'burst'>> = {}): Step =>
+  at(seconds, 'alice', {
+    ...{ action: 'burst', approver: 'ann', approveAfter: undefined, isDurable: true },
+    ...{ amounts, spacing: 0, namesQuorums: true, first: 0, ...fields },
+  });
 
 const pay = (party: string, at: number, fields: Partial<Step<'pay'>>): Step => ({
   action: 'pay',
@@ -126,7 +141,7 @@ const send = (at: number, fields: Partial<Step<'send'>>): Step => ({
   ...fields,
 });
 
-const TWO_OF_THREE = {
+export const TWO_OF_THREE = {
   ...SETUP,
   seed: 1,
   shape: '2 of 3',
@@ -165,4 +180,14 @@ export const TOOLS_NONCES: Readonly<Record<string, Plan>> = {
       send(0, { amount: 1, fees: 'low', nonce: 'once', tries: 2 }),
     ],
   },
+};
+
+/** A plan in which a payment of more than half the limit is sped up while its cosigner is down. */
+export const FEE_BUMP: Plan = {
+  ...TWO_OF_THREE,
+  hasLargePayments: false,
+  steps: [
+    send(0, { amount: 6, fees: 'low' }),
+    at(5, 'alice', { action: 'speed-up', choice: 0, approveAfter: undefined, hasOtherQuorum: true }),
+  ],
 };

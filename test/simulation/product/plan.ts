@@ -5,6 +5,7 @@
  */
 import { Dice } from '../world.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
+import type { Rule } from './model/trace.js';
 
 export const PARTIES = ['alice', 'bob', 'carol', 'dave', 'erin'] as const;
 export const APPROVERS = ['ann', 'bea', 'cleo'] as const;
@@ -14,12 +15,16 @@ export const SECOND = 1_000;
 export const MINUTE = 60 * SECOND;
 export const DAY = 24 * 60 * MINUTE;
 
+/** The period of scheduled refreshes. */
+export const REFRESH_MILLIS = 10 * MINUTE;
+
 /**
  * The signing policies. `holders` is the number of holders, and `tolerates` is how many of them can be
  * dishonest without forming a quorum.
  */
 export const SHAPES = {
   '2 of 3': { holders: 3, tolerates: 1, policy: { threshold: 2, of: PARTIES.slice(0, 3) } },
+  '2 of 4': { holders: 4, tolerates: 1, policy: { threshold: 2, of: PARTIES.slice(0, 4) } },
   '3 of 3': { holders: 3, tolerates: 2, policy: { threshold: 3, of: PARTIES.slice(0, 3) } },
   '3 of 4': { holders: 4, tolerates: 2, policy: { threshold: 3, of: PARTIES.slice(0, 4) } },
   nested: { holders: 4, tolerates: 1, policy: { and: ['alice', { threshold: 2, of: PARTIES.slice(1, 4) }] } },
@@ -33,8 +38,16 @@ export interface Setup {
   readonly newcomer?: string | undefined;
   readonly dishonest: readonly string[];
   readonly approval: 'policy' | 'auto';
-  /** Whether two approvers can allow a payment beyond the daily limit. */
+  /** The limits of payments without approvers, in a run that presses on them. The default is 1 ETH a day. */
+  readonly limits?: Pick<Rule, 'perDay' | 'feesPerDay' | 'perMonth' | 'monthZone'> | undefined;
+  /** The time in the run at which a month ends in `monthZone`. By default, that is weeks away. */
+  readonly monthEndsAt?: number | undefined;
+  /** Whether two approvers can allow a payment beyond the limits. */
   readonly hasLargePayments: boolean;
+  /** The approver who must be one of those two. */
+  readonly including?: string | undefined;
+  /** If set, the second recipient is on the first allowlist, and its hold ends at this time in the run. */
+  readonly holdEndsAt?: number | undefined;
   /** Whether the rule for refreshes covers all keys, or only the treasury. */
   readonly refreshesAllKeys: boolean;
   readonly presignatures: number;
@@ -68,7 +81,6 @@ export const CLAIMS = {
   'nobody is suspended': {},
   'everybody is suspended': {},
   'nothing is frozen': {},
-  'nothing was spent': { sums: [] },
   // The remaining claims are statements in the names of other parties, with signatures that nobody can
   // verify.
   'invented suspensions': {},
@@ -128,15 +140,33 @@ const pace = (dice: Dice, _: Setup, longest: number): Pace => ({
 
 /** All actions, and how their parameters are drawn. */
 const DRAWS = {
-  pay: (dice, { parties }) => ({
+  pay: (dice, { parties, holdEndsAt }) => ({
     ...request(dice),
     /** The amount in tenths of an ether. The initial daily limit is 10 in these units. */
     amount: dice.pick([1, 1, 4, 6, 6, 6, 10, 30, 30, 90]),
-    payee: dice.oneIn(6) ? 1 : 0,
+    payee: dice.oneIn(holdEndsAt === undefined ? 6 : 2) ? 1 : 0,
     count: dice.pick([1, 1, 1, 1, 1, 3]),
     hasIdempotencyKey: dice.oneIn(2),
     byClient: dice.oneIn(3),
     cosigner: dice.oneIn(3) ? dice.pick(parties) : undefined,
+  }),
+  /** Payments of these `amounts` at several parties, `spacing` milliseconds apart. */
+  burst: (dice) => ({
+    ...request(dice),
+    approveAfter: dice.pick([undefined, undefined, undefined, 4 * SECOND]),
+    amounts: dice.pick([
+      [5, 5, 5],
+      [5, 5, 5],
+      [6, 6],
+      [4, 4, 4],
+      [3, 3, 4, 3],
+      [1, 2, 2],
+      [2, 1],
+    ]),
+    spacing: dice.pick([0, 0, 0, 20, 150, 3 * SECOND]),
+    namesQuorums: !dice.oneIn(3),
+    /** The number of the first payment's quorum. */
+    first: dice.below(6),
   }),
   /**
    * The daemon is down for `millis`, and a peer may propose a different recipient in the meantime. An
@@ -208,6 +238,7 @@ const DRAWS = {
   'renew-certificate': (dice, ...rest) => ({ ...pace(dice, ...rest), hasNewKey: dice.oneIn(2) }),
   'new-ca': pace,
   'replace-recovery-key': pace,
+  'ignore-totals': pace,
   'lose-and-restore': (dice) => ({ ...duration(dice), hasNewCa: dice.oneIn(4) }),
   /**
    * Recovers from stale off-site copies. They date from the start of the run, or from the party's last
@@ -223,6 +254,8 @@ const DRAWS = {
   ...CALLER_DRAWS,
   // All remaining actions are failures.
   kill: duration,
+  /** The daemon is killed `after` this many milliseconds from the next time that it passes its gate. */
+  'kill-at-gate': (dice) => ({ ...duration(dice), after: dice.pick([0, 0, 2, 10, 50]) }),
   crash: (dice) => ({
     ...duration(dice),
     writes: dice.below(dice.pick([4, 12, 30])),
@@ -252,6 +285,11 @@ const DRAWS = {
     round: dice.pick([undefined, undefined, 'confirm', 'confirm', 'stored', 'partial signature']),
   }),
   garble: duration,
+  /** A dishonest party reports too much, too little or nothing about limits, or reserves all of them. */
+  misreport: (dice) => ({
+    millis: dice.pick([40 * SECOND, 150 * SECOND, 10 * MINUTE]),
+    how: dice.pick(['too much', 'too much', 'too little', 'too little', 'nothing', 'reserves'] as const),
+  }),
   ...NODE_DRAWS,
 } satisfies Record<string, Draw>;
 
@@ -275,7 +313,7 @@ export interface Plan extends Setup {
 
 export const FAULTS = ACTIONS.slice(ACTIONS.indexOf('kill'));
 const PROCEDURES = ACTIONS.slice(ACTIONS.indexOf('install-policy'), ACTIONS.indexOf('lose-and-restore'));
-const DISHONEST: readonly Action[] = ['lie', 'withhold', 'garble'];
+const DISHONEST: readonly Action[] = ['lie', 'withhold', 'garble', 'misreport'];
 
 /** Groups of related actions. A seed takes most of its actions from one group, and a few from all actions. */
 const AREAS: Readonly<Record<string, readonly Action[]>> = {
@@ -285,7 +323,19 @@ const AREAS: Readonly<Record<string, readonly Action[]>> = {
   shares: ['refresh', 'refresh-all', 'reshare', 'schedule', 'lose-and-restore', 'unmount-backups', 'crash'],
   holders: ['reshare', 'reshare-all', 'withhold', 'cancel'],
   backups: ['refresh', 'refresh-all', 'reshare', 'unmount-backups', 'lose-and-restore'],
-  limits: ['pay', 'repeat', 'jump-clock', 'stall-disk', 'fail-disk'],
+  limits: ['pay', 'burst', 'repeat', 'jump-clock', 'stall-disk', 'fail-disk'],
+  bursts: ['burst', 'burst', 'kill-at-gate', 'kill', 'partition', 'crash', 'delay', 'change-policy'],
+  totals: [
+    'burst',
+    'burst',
+    'lose-and-restore',
+    'lose-and-reshare',
+    'reshare',
+    'remove-party',
+    'kill-at-gate',
+  ],
+  'false totals': ['misreport', 'misreport', 'ignore-totals', 'withhold', 'lose-and-restore', 'partition'],
+  bumps: ['send', 'speed-up', 'speed-up', 'burst', 'kill-at-gate'],
   lies: ['lie', 'lose-and-restore', 'freeze', 'delete'],
   recovery: [
     'pay',
@@ -319,6 +369,9 @@ const AREAS: Readonly<Record<string, readonly Action[]>> = {
  */
 const NEEDS: Partial<Record<Action, readonly Action[]>> = {
   repeat: ['pay'],
+  'kill-at-gate': ['burst', 'pay'],
+  misreport: ['burst'],
+  'ignore-totals': ['misreport'],
   'jump-clock': ['pay'],
   'stall-disk': ['pay'],
   approve: ['pay', 'change-policy'],
@@ -340,16 +393,40 @@ const NEEDS: Partial<Record<Action, readonly Action[]>> = {
  */
 const GAPS = [0, 0, 0, 0, 300, 2_000, 2_000, 6_000, 20_000, 70_000];
 
+/** Pauses after which the payments so far count for the day, just still count, or count no more. */
+const LONG_GAPS = [DAY / 2, DAY - 5 * MINUTE, DAY + 15 * MINUTE];
+
+/** One payment of a `pay` or `burst` step has a fee of 0.00021 ETH. */
+const LIMITS: readonly NonNullable<Setup['limits']>[] = [
+  { perDay: '1' },
+  { perDay: '1' },
+  { perDay: '0.5' },
+  { perDay: '2', feesPerDay: '0.001' },
+  { perDay: '1', feesPerDay: '0.002' },
+  { perMonth: '1' },
+  { perDay: '1', perMonth: '1.5', monthZone: 'America/New_York' },
+  // In this zone, a month ends in the middle of a ten-minute slot of the spend totals.
+  { perDay: '2', perMonth: '1', monthZone: 'Asia/Kathmandu' },
+];
+
+/** Further bursts would only meet a limit that is used up. */
+const MAX_BURSTS = 4;
+
 function actionsOf(dice: Dice): Action[] {
   const area = dice.pick(Object.values(AREAS));
   const chosen = [
     ...distinct(dice, dice.below(3), ACTIONS),
     ...distinct(dice, dice.pick([1, 2, 3, 3, 4, 4, 5]), area),
   ].flatMap((action) => (NEEDS[action] ? [dice.pick(NEEDS[action]), action] : [action]));
+  // A false report has an effect only on the payments that follow it.
+  if (chosen.includes('misreport')) chosen.push('burst');
   // In half of the plans, do not repeat failures, because little work gets done if they keep occurring.
   const work = chosen.filter((action) => !FAULTS.includes(action));
   const repeated = dice.oneIn(2) && work.length > 0 ? work : chosen;
-  const all = [...chosen, ...Array.from({ length: 2 + dice.below(8) }, () => dice.pick(repeated))];
+  const all = [...chosen, ...Array.from({ length: 2 + dice.below(8) }, () => dice.pick(repeated))].filter(
+    (action, i, drawn) =>
+      action !== 'burst' || drawn.slice(0, i).filter((each) => each === action).length < MAX_BURSTS,
+  );
   if (dice.oneIn(4)) return all;
   // Most plans lose machines only once, and near the end, when there is state to lose. They also run each
   // procedure only once, because a procedure takes as long to simulate as several other steps.
@@ -370,8 +447,11 @@ export function planOf(seed: number): Plan {
   // Simulating a whole day would take too long with scheduled refreshes, or with an outbox that polls its
   // node.
   const mayTakeDays = !actions.includes('schedule') && !actions.includes('send');
+  // A day also takes long while requests wait, for approvers or because of a dishonest party.
+  const isIdleBetweenBursts = !setup.hasLargePayments && setup.dishonest.length === 0;
   const steps = actions.map((action, i) => {
-    const gap = dice.oneIn(200) && mayTakeDays ? DAY : dice.pick(GAPS);
+    const isLong = dice.oneIn(action === 'burst' && isIdleBetweenBursts ? 3 : 200) && mayTakeDays;
+    const gap = dice.pick(isLong ? LONG_GAPS : GAPS);
     at += gap;
     if (!dice.oneIn(3))
       party = dice.pick(actions.slice(0, i).includes('add-party') ? setup.parties : founders);
@@ -383,11 +463,18 @@ export function planOf(seed: number): Plan {
       ...DRAWS[action](dice, setup, mayTakeDays ? 1.5 * DAY : 10 * MINUTE),
     } as Step;
   });
-  return { seed, ...setup, steps };
+  const endsMonth = setup.limits?.perMonth !== undefined && !dice.oneIn(3);
+  const monthEndsAt = endsMonth ? dice.pick(steps).at + dice.pick([-SECOND, 100, 500, SECOND]) : undefined;
+  return { seed, ...setup, monthEndsAt, steps };
 }
 
 function setupOf(dice: Dice, actions: readonly Action[]): Setup {
-  const shape = dice.pick(['2 of 3', '2 of 3', '2 of 3', '3 of 3', '3 of 4', 'nested'] as const);
+  const presses = actions.includes('burst') || actions.includes('speed-up');
+  const shape = dice.pick<Setup['shape']>([
+    ...(['2 of 3', '2 of 3', '2 of 3', '2 of 3', '3 of 4', 'nested', '2 of 4'] as const),
+    // With 3 of 3, every party takes part in every payment, so it knows the cluster's total anyway.
+    presses && !dice.oneIn(4) ? '2 of 4' : '3 of 3',
+  ]);
   const { holders, tolerates } = SHAPES[shape];
   const hasSpare = actions.some((action) => action.startsWith('reshare')) && !dice.oneIn(3);
   const hasNewcomer = actions.includes('add-party');
@@ -402,7 +489,10 @@ function setupOf(dice: Dice, actions: readonly Action[]): Setup {
       ? parties.slice(Math.max(0, last - tolerates), last)
       : [],
     approval: dice.oneIn(12) ? 'auto' : 'policy',
-    hasLargePayments: !dice.oneIn(4),
+    limits: presses ? dice.pick(LIMITS) : undefined,
+    hasLargePayments: !dice.oneIn(presses ? 2 : 4),
+    including: dice.oneIn(3) ? dice.pick(APPROVERS) : undefined,
+    holdEndsAt: dice.oneIn(4) ? dice.pick([3 * SECOND, 30 * SECOND, 2 * MINUTE, DAY]) : undefined,
     refreshesAllKeys: !dice.oneIn(6),
     presignatures: dice.pick([0, 0, 0, 2]),
     hasRealSessions: dice.oneIn(8),

@@ -5,19 +5,11 @@ import { test } from 'node:test';
 import { simulate } from './history.js';
 import { holdersOf, sharingOf } from './model/state.js';
 import type { Trace } from './model/trace.js';
+import { at } from './pinned-plans.js';
 import { DAY, type Plan, SECOND, type Step } from './plan.js';
 
 const AT_ONCE = { pause: 0, interruption: undefined };
 const APPROVED = { approver: 'ann', approveAfter: 500, isDurable: true };
-
-type Fields = { [S in Step as S['action']]: Omit<S, 'at' | 'party' | 'afterMessages'> }[Step['action']];
-
-const at = (seconds: number, party: string, fields: Fields): Step => ({
-  ...fields,
-  party,
-  at: seconds * SECOND,
-  afterMessages: 0,
-});
 
 /**
  * Runs the steps in a 2-of-3 cluster that dave may join, and returns the trace. Asserts that no guarantee is

@@ -6,6 +6,7 @@ import { approveByTwo, enrol, standing, succeeds } from './approvers.js';
 import { ask, type Call } from './callers.js';
 import type { Cluster } from './cluster.js';
 import { editPolicy, withApprover, withConsoles } from './fixtures.js';
+import { ignoreLiars, noteDisputes } from './limits.js';
 import { holdersOf, satisfies, sharingOf } from './model/state.js';
 import { APPROVERS, KEYS, MINUTE, type Pace, SECOND, type Step } from './plan.js';
 import type { Site } from './site.js';
@@ -280,6 +281,16 @@ export const replaceRecoveryKey = procedure<Step<'replace-recovery-key'>>(async 
   await operators.pause();
   if (site.running?.context.store.list().length)
     await operators.request(site, () => ({ operation: 'refresh-all', fields: { again: true } }));
+  return undefined;
+});
+
+/** Each honest operator reads `status`, and then ignores the spend totals of the dishonest parties. */
+export const ignoreTotals = procedure<Step<'ignore-totals'>>(async (operators, cluster, site) => {
+  if (cluster.plan.dishonest.length === 0) return false;
+  await operators.inTurn(site, async (each) => {
+    if (!cluster.trace.isHonest(each.name)) return;
+    await operators.run(each, () => noteDisputes(cluster, each).then(() => ignoreLiars(cluster, each)));
+  });
   return undefined;
 });
 

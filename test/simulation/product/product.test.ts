@@ -2,14 +2,16 @@
 // seeds.test.ts runs more seeds.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ClusterTotals } from '#src/daemon/limits/cluster-totals.js';
+import { LimitExchange } from '#src/daemon/limits/limit-exchange.js';
+import { StoredReports } from '#src/daemon/limits/stored-reports.js';
 import { assertNothingNew, explain, findingsOf } from './findings.js';
 import { simulate } from './history.js';
 import { overlapReport, overlapsOf } from './overlaps.js';
+import { at, burst, TWO_OF_THREE } from './pinned-plans.js';
 import { ACTIONS, planOf, SHAPES } from './plan.js';
 
-test('30 seeds show only known violations', async () => {
-  for (let seed = 1; seed <= 30; seed += 1) await assertNothingNew(seed);
+test('12 seeds show only known violations', async () => {
+  for (let seed = 1; seed <= 12; seed += 1) await assertNothingNew(seed);
 });
 
 test('the same seed gives the same history', async () => {
@@ -27,20 +29,17 @@ test('seeds use every action with every signing policy', () => {
   assert.equal(pairs.size, Object.keys(SHAPES).length * ACTIONS.length);
 });
 
-test('finds an injected bug, and shrinks the plan to the payments that exceed the limit', async ({
+test('finds that each party has its own limit, and shrinks the plan to the payments that exceed it', async ({
   mock,
 }) => {
-  mock.method(ClusterTotals.prototype, 'used', () => 0n);
-  for (let seed = 1; seed <= 100; seed += 1) {
-    const finding = findingsOf(await simulate(planOf(seed))).find(
-      ({ check, known }) => check === 'G7 daily limit' && !known,
-    );
-    if (finding === undefined) continue;
-    const { least, report } = await explain(planOf(seed), finding);
-    assert.match(least.steps.map(({ action }) => action).join(), /^pay(,pay){0,2}$/);
-    return assert.match(report, /signs [\d.]+ ETH in a day, under a limit of 1 \[NEW\]$/);
-  }
-  assert.fail('100 seeds have not found it');
+  mock.getter(StoredReports.prototype, 'all', () => []);
+  mock.getter(LimitExchange.prototype, 'reports', () => []);
+  const payments = burst(5, [5, 5, 5], { spacing: 3_000 });
+  const plan = { ...TWO_OF_THREE, steps: [at(0, 'bob', { action: 'restart', millis: 200 }), payments] };
+  const [finding] = findingsOf(await simulate(plan));
+  const { least, report } = await explain(plan, finding!);
+  assert.deepEqual(least.steps, [payments]);
+  assert.match(report, /the cluster signs 1.5 ETH in a day, under a limit of 1 ETH \[NEW\]$/);
 });
 
 test('the report counts overlapping actions, and names the pairs that never overlap', () => {

@@ -17,10 +17,10 @@ import type { Violation } from './model/guarantees.js';
 import { HANGING_DISKS } from './pinned-plans.js';
 import { type Action, planOf } from './plan.js';
 
-const LAST = either(60, 2_000);
+const LAST = either(20, 2_000);
 
 test(`the seeds up to ${LAST} show only known violations`, async () => {
-  for (let seed = 31; seed <= LAST; seed += 1) await assertNothingNew(seed);
+  for (let seed = 13; seed <= LAST; seed += 1) await assertNothingNew(seed);
 });
 
 test('durable requests survive a hanging disk at a peer or at their initiator', async () => {

@@ -54,6 +54,8 @@ export class Site {
   newestRecoveryKey = 0;
   /** The approval policy in the last off-site copy. */
   offSitePolicy: string;
+  /** Callbacks for the next time that this party passes the gate of a signing. */
+  readonly atGate: (() => void)[] = [];
   /** The fingerprints of the recovery keys that have appeared in the settings, indexed by key number. */
   readonly #recoveryKeys: string[] = [];
   /** The number of running commands that prevent the daemon from starting. */
@@ -110,6 +112,7 @@ export class Site {
           recorded: (_, event) => {
             this.#observer.recorded(event);
             cluster.endpoint.recorded(name, event);
+            if (event.event === 'signing') for (const call of this.atGate.splice(0)) call();
             if (event.event === 'backup')
               cluster.note({
                 type: 'backed-up',
@@ -196,6 +199,8 @@ export class Site {
   /** Reloads the daemon, or restarts it if the new files need that. */
   async reload(): Promise<void> {
     if (!(await this.call(({ reload }) => reload()))) await this.withoutDaemon(async () => {});
+    // A real daemon does its periodic work every second, and so notices a new approval mode.
+    this.running?.clock.after(SECOND, () => this.running?.daemon.checkClock());
   }
 
   /** Stops the daemon, runs a command that locks the state folder, and starts the daemon. */

@@ -52,8 +52,17 @@ export function chainHandlers(
 
   return {
     send: async (step) => (await callersOf(clusterOf()).send(step)) && undefined,
-    'speed-up': ({ choice, approveAfter }) =>
-      withOne(choice, unmined, (id, cluster) => callersOf(cluster).speedUp(id, approveAfter)),
+    'speed-up': ({ choice, approveAfter, hasOtherQuorum, party }) =>
+      withOne(choice, unmined, (id, cluster) => {
+        const cosigner = cluster.trace.last('signing', { id })?.quorum.findLast((each) => each !== party);
+        if (hasOtherQuorum && cosigner !== undefined) {
+          const site = cluster.at(cosigner);
+          cluster.note({ type: 'step', party: cosigner, action: 'kill' });
+          site.machine.kill();
+          void during({ millis: 40 * SECOND }).then(() => site.start());
+        }
+        return callersOf(cluster).speedUp(id, approveAfter);
+      }),
     'cancel-by-nonce': ({ choice }) =>
       withOne(choice, unmined, (id, cluster) => callersOf(cluster).cancel(id)),
     withdraw: ({ choice, party }) =>

@@ -7,6 +7,8 @@ import { sha256 } from '../fixtures.js';
 import type { Step } from '../plan.js';
 
 export const GWEI = 10n ** 9n;
+/** The gas of a plain transfer. */
+export const GAS = 21_000n;
 const BLOCK_MILLIS = 12_000;
 /** A block is final once this many blocks follow it. */
 export const FINAL_DEPTH = 8;

@@ -34,7 +34,7 @@ export const CALLER_DRAWS = {
   send: atEndpoint((dice) => ({
     ...approval(dice),
     /** The amount in tenths of an ether. An amount of 30 needs approvers. */
-    amount: dice.pick([1, 1, 4, 30, 30, 30]),
+    amount: dice.pick([1, 1, 4, 6, 30, 30, 30]),
     payee: dice.oneIn(12) ? 1 : 0,
     /**
      * The tool determines what happens after `timeout`: ethers leaves its connection open, viem closes it,
@@ -60,7 +60,8 @@ export const CALLER_DRAWS = {
     asksAboutHash: dice.oneIn(2),
     reverts: dice.oneIn(10),
   })),
-  'speed-up': atEndpoint((dice) => ({ ...choice(dice), ...approval(dice) })),
+  /** With `hasOtherQuorum`, a cosigner of the original is down, so that another quorum must sign. */
+  'speed-up': atEndpoint((dice) => ({ ...choice(dice), ...approval(dice), hasOtherQuorum: dice.oneIn(2) })),
   /** Sends 0 ETH to the account itself, with the nonce of an unmined payment. */
   'cancel-by-nonce': atEndpoint(choice),
   /** Runs `requests cancel` for a request that is open, or whose transaction is in the outbox. */

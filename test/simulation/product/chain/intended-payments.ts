@@ -8,6 +8,7 @@ import { Transaction } from 'micro-eth-signer';
 import type { Cluster } from '../cluster.js';
 import { sha256 } from '../fixtures.js';
 import { OWN } from '../model/payment-trace.js';
+import { GAS, GWEI } from './chain.js';
 
 export interface Payment {
   readonly number: number;
@@ -87,6 +88,7 @@ export class IntendedPayments {
       number,
       kind: 'ethereum',
       amount: payment.amount,
+      fee: Number((maxFeePerGas * GAS) / GWEI),
       payee: payment.to === this.account ? OWN : payment.to,
       transaction: {
         payment: payment.number,

@@ -6,7 +6,7 @@
 import { Transaction } from 'micro-eth-signer';
 import type { Cluster } from '../cluster.js';
 import { SECOND, type Step } from '../plan.js';
-import { type Chain, type ChainTransaction, FINAL_DEPTH, GWEI, type MinedTransaction } from './chain.js';
+import { type Chain, type ChainTransaction, FINAL_DEPTH, GAS, GWEI, type MinedTransaction } from './chain.js';
 import type { Reply, Server } from './http.js';
 import type { IntendedPayments, RawFields } from './intended-payments.js';
 
@@ -116,7 +116,7 @@ export class Node {
       case 'eth_blockNumber':
         return hexOf(head);
       case 'eth_estimateGas':
-        return hexOf(21_000);
+        return hexOf(GAS);
       case 'eth_maxPriorityFeePerGas':
         return hexOf(USUAL_TIP);
       case 'eth_sendRawTransaction':

@@ -2,6 +2,8 @@
  * Checks a trace against the guarantees G1 to G9 of docs/security/guarantees.md. Each check yields the
  * observations that violate its guarantee, each with a description.
  */
+import { LIMIT_CHECKS } from './limit-guarantees.js';
+import { limitsOf } from './limit-state.js';
 import { PAYMENT_CHECKS } from './payment-guarantees.js';
 import {
   allowingAt,
@@ -21,7 +23,6 @@ import {
   rulesFor,
   satisfies,
   sharingOf,
-  tenths,
 } from './state.js';
 import type { Attributes, Fact, Rule, Trace } from './trace.js';
 
@@ -59,7 +60,17 @@ const signaturesOf = (trace: Trace, number: number): Fact<'effect'>[] =>
     );
 
 /** The actions that are no reason for a payment to fail or to wait for long. */
-const CALM = ['pay', 'repeat', 'sign-text', 'approve', 'keygen', 'back-up', 'unmount-backups', 'stall-disk'];
+const CALM = [
+  'pay',
+  'burst',
+  'repeat',
+  'sign-text',
+  'approve',
+  'keygen',
+  'back-up',
+  'unmount-backups',
+  'stall-disk',
+];
 /**
  * The actions that may delay a durable payment or use up a limit, but are no reason for the payment to fail.
  */
@@ -71,6 +82,7 @@ const HARMLESS = [
   'reinstate',
   'change-policy',
   'kill',
+  'kill-at-gate',
   'crash',
   'restart',
   'delay',
@@ -81,7 +93,7 @@ const HARMLESS = [
 ];
 
 /** The actions that are no reason for a procedure to fail. */
-const UNOBTRUSIVE = ['pay', 'repeat', 'sign-text', 'approve', 'back-up', 'reinstate'];
+const UNOBTRUSIVE = ['pay', 'burst', 'repeat', 'sign-text', 'approve', 'back-up', 'reinstate'];
 
 /**
  * Yields the payments that nobody has cancelled or rejected, and that have not expired. Yields nothing unless
@@ -100,11 +112,15 @@ function* unopposedPayments(
   }
 }
 
-const totalOf = (requests: readonly Fact<'requested'>[]): number =>
-  requests.reduce((sum, { message }) => sum + message!.amount, 0);
+/** Whether all these requests together are within the limits of the rule. */
+const areWithin = (rule: Rule, requests: readonly Fact<'requested'>[]): boolean =>
+  limitsOf(rule).every(
+    ({ sum, max }) => requests.reduce((total, { message }) => total + (message![sum] ?? 0), 0) <= max,
+  );
 
 export const CHECKS = {
   ...PAYMENT_CHECKS,
+  ...LIMIT_CHECKS,
 
   *'G1 quorum'(trace) {
     for (const signing of trace.honest('signing')) {
@@ -349,36 +365,6 @@ export const CHECKS = {
   },
 
   /**
-   * A party must not sign more in a day than its limit allows. A signed payment counts towards the limit only
-   * if every rule that allowed it has a daily limit. After the loss of a machine, it still counts if an
-   * honest cosigner survives.
-   */
-  *'G7 daily limit'(trace) {
-    const counted: (Fact<'signing'> & { amount: number; nonce: number | undefined })[] = [];
-    for (const signing of trace.cast.approval === 'policy' ? trace.honest('signing') : []) {
-      const { party, id, time, n } = signing;
-      const request = requestOf(trace, signing);
-      const limit = Math.max(...allowingAt(trace, signing, request).map(({ perDay }) => tenths(perDay)));
-      const signed = trace.last('effect', { id });
-      if (!Number.isFinite(limit) || !signed || trace.last('signing', { party, id }, signed.n) !== signing)
-        continue;
-      const { amount, transaction } = request.message!;
-      counted.push({ ...signing, amount, nonce: transaction?.nonce });
-      const total = counted
-        .filter((each) => each.party === party && each.time > time - DAY)
-        .filter((each) => counted.some((other) => other.id === each.id && trace.survives(other, n)))
-        // Transactions with the same nonce count only once, with the largest of their amounts.
-        .toSorted((a, b) => b.amount - a.amount)
-        .filter(
-          ({ nonce }, at, all) => nonce === undefined || all.findIndex((each) => each.nonce === nonce) === at,
-        )
-        .reduce((sum, each) => sum + each.amount, 0);
-      if (total > limit)
-        yield [signing, `${party} signs ${total / 10} ETH in a day, under a limit of ${limit / 10}`];
-    }
-  },
-
-  /**
    * A durable payment may fail before it expires only if the initiator's approval policy, or a later policy,
    * forbids it.
    */
@@ -392,15 +378,13 @@ export const CHECKS = {
       // A payment may count against the limit while it is open, and once it is signed. If a failure has
       // occurred, it may also count as soon as a party has released a partial signature.
       const mayCount = actions.every((action) => CALM.includes(action)) ? 'effect' : 'signing';
-      const used = totalOf(
-        trace
-          .all('requested', { operation: 'sign' }, answer.n)
-          .filter(({ id }) => trace.last(mayCount, { id }) || !trace.last('answered', { id }, called.n)),
-      );
+      const used = trace
+        .all('requested', { operation: 'sign' }, answer.n)
+        .filter(({ id }) => trace.last(mayCount, { id }) || !trace.last('answered', { id }, called.n));
       const isAllowed = files
         .slice(files.findIndex(([each]) => each === hash))
         .every(([, file]) =>
-          rulesFor(file, request, 'treasury').some(({ perDay }) => used <= tenths(perDay)),
+          rulesFor(file, request, 'treasury', request.time).some((rule) => areWithin(rule, used)),
         );
       if (isAllowed) yield [answer, `the rules allow ${titleOf(request)}, and it ends with ${answer.reason}`];
     }
@@ -427,8 +411,12 @@ export const CHECKS = {
       const [, ...later] = refuser ? trace.all('policy', { party: refuser }, answer.n) : [];
       if (later.length > 0 && later.at(-1)!.id === undefined) continue;
       const isAllowedBy = ({ file }: Fact<'policy'>): boolean =>
-        rulesFor(file, request, trace.last('key', { party, key: 'treasury' }, answer.n)?.attributes?.name)
-          .length > 0;
+        rulesFor(
+          file,
+          request,
+          trace.last('key', { party, key: 'treasury' }, answer.n)?.attributes?.name,
+          request.time,
+        ).length > 0;
       if (missed.every(isAllowedBy) && !isAllowedBy(own))
         yield [
           answer,
@@ -485,13 +473,11 @@ export const CHECKS = {
       const others = trace.cast.parties.filter(
         (party) => !trace.last('step', { party, action: 'stall-disk' }, late),
       );
-      const used = totalOf(
-        trace
-          .all('requested')
-          .filter((each) => each === request || trace.last('signing', { id: each.id }, late)),
-      );
+      const used = trace
+        .all('requested')
+        .filter((each) => each === request || trace.last('signing', { id: each.id }, late));
       const isUnattended = rulesAt(trace, called, request).some(
-        ({ approvals, perDay }) => approvals === 0 && used <= tenths(perDay),
+        (rule) => rule.approvals === 0 && areWithin(rule, used),
       );
       if (
         isUnattended &&
@@ -536,6 +522,7 @@ export const CHECKS = {
           trace.last('policy', { party }, n)!.file,
           { operation: 'refresh' },
           attributes?.name,
+          overdue.time,
         );
         return (
           !trace.last('lost') && share === 'complete' && attributes?.state === 'enabled' && rules.length > 0

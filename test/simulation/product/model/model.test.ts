@@ -4,11 +4,13 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type Violation, violationsOf } from './guarantees.js';
+import { pressuresOf } from './limit-guarantees.js';
 import type { PAYMENT_CHECKS } from './payment-guarantees.js';
-import { DAY, intactHolders, quorumOf, satisfies } from './state.js';
-import { type ApprovalPolicy, type Message, type Observation, Trace } from './trace.js';
+import { DAY, EPOCH, intactHolders, quorumOf, satisfies } from './state.js';
+import { type ApprovalPolicy, type Message, type Observation, type Rule, Trace } from './trace.js';
 
 const PARTIES = ['alice', 'bob', 'carol'];
+const EVERYBODY = [...PARTIES, 'dave', 'mallory'];
 const POLICY = 'Threshold(2, Leaf(alice), Leaf(bob), Leaf(carol))';
 const WITHOUT_BOB = 'And(Leaf(alice), Leaf(carol))';
 const ENABLED = { name: 'treasury', kinds: ['ethereum'], state: 'enabled' };
@@ -89,8 +91,61 @@ const byTwo = [approved(), approved({ party: 'bob', approver: 'bea' })];
 const suspended = [prohibited({ what: 'suspension', subject: 'ann' }), heard()];
 const paid = (id: string): Entry[] => [requested({ id }), signing({ id }), effect({ id })];
 
+const link = make('link', { peer: 'bob', isUp: true });
+const denied = make('denied', { id: 'one', reason: '' });
+const obstacles = make('obstacles', {
+  disputed: ['one'],
+  problems: ['mallory reports 4, and bob reports 0'],
+});
+const figure = make('figure', { rule: 'small', sum: 'amount', period: 'day', used: 6 });
+
+/** Gives all parties an approval policy in which one rule has other fields. */
+const withRule = (name: string, fields: Partial<Rule>): Entry[] =>
+  EVERYBODY.map((party) =>
+    policy({
+      party,
+      file: {
+        ...FILE,
+        rules: FILE.rules.map((rule) => (rule.name === name ? { ...rule, ...fields } : rule)),
+      },
+    }),
+  );
+/** A payment that the `quorum` signs. Its id also determines the number of its message. */
+const paidBy = (id: string, quorum: readonly string[], message: Partial<Message> = {}): Entry[] => [
+  requested({ id, message: { ...PAYMENT, number: Number.parseInt(id, 36), ...message } }),
+  ...quorum.map((party) => signing({ party, id, quorum })),
+  effect({ id }),
+];
+const [AB, BC, AC, CD, AM, BM] = [
+  'alice bob',
+  'bob carol',
+  'alice carol',
+  'carol dave',
+  'alice mallory',
+  'bob mallory',
+].map((names) => names.split(' ')) as [string[], string[], string[], string[], string[], string[]];
+/** Makes the treasury's signing policy 2 of 5, and connects all parties. */
+const TWO_OF_FIVE: Entry[] = [
+  ...EVERYBODY.flatMap((party, i) => [
+    policy({ party }),
+    key({
+      party,
+      id: 'change',
+      epoch: 1,
+      policy: `Threshold(2, ${EVERYBODY.map((each) => `Leaf(${each})`).join(', ')})`,
+    }),
+    ...EVERYBODY.slice(i + 1).map((peer) => link({ party, peer })),
+  ]),
+  10_000,
+];
+const UNTIL_FEBRUARY = Date.UTC(2027, 1) - EPOCH;
+
+/** Builds a trace. If mallory signs in it, she is a dishonest party. */
 function traceOf(entries: readonly Entry[]): Trace {
-  const trace = new Trace({ parties: PARTIES, dishonest: [], approval: 'policy' });
+  const dishonest = entries.some(
+    (each) => Object(each).type === 'signing' && Object(each).party === 'mallory',
+  );
+  const trace = new Trace({ parties: PARTIES, dishonest: dishonest ? ['mallory'] : [], approval: 'policy' });
   let time = 0;
   for (const entry of [
     ...PARTIES.flatMap((party) => [started({ party }), policy({ party }), key({ party })]),
@@ -158,6 +213,26 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     'an unlisted recipient': (wrong) => [
       requested({ message: { ...PAYMENT, payee: wrong ? 'thief' : 'shop' } }),
       signing(),
+    ],
+    'a recipient on hold': (wrong) => [
+      policy({
+        file: { ...FILE, lists: { payees: [{ address: 'shop', notBefore: '2027-02-01T00:00:00Z' }] } },
+      }),
+      UNTIL_FEBRUARY - Number(wrong),
+      ...paid('one'),
+    ],
+    'two approvers without the one whom the rule includes': (wrong) => [
+      policy({
+        file: {
+          ...FILE,
+          people: { ann: {}, bea: {}, cleo: {} },
+          rules: [{ ...FILE.rules[3]!, including: 'cleo' }],
+        },
+      }),
+      proposed,
+      ...byTwo,
+      !wrong && approved({ approver: 'cleo' }),
+      ...changed,
     ],
     'a missed policy change that is applied without approvals': (wrong) => [
       proposed,
@@ -300,21 +375,120 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       ...paid('one'),
     ],
   },
-  'G7 daily limit': {
-    'transactions with different nonces': (wrong) =>
-      ['one', 'two'].flatMap((id, at) => [
-        requested({ id, message: { ...PAYMENT, transaction: { payment: 0, nonce: wrong ? at : 0 } } }),
-        signing({ id }),
-        effect({ id }),
-      ]),
-    'two payments in a day': (wrong) => [...paid('one'), wrong ? DAY / 2 : DAY, ...paid('two')],
+  'G7 limit of the cluster': {
+    'three quorums of which each party has signed only 1 ETH': (wrong) => [
+      ...paidBy('a', AB, { amount: 5 }),
+      ...paidBy('b', BC, { amount: 5 }),
+      ...(wrong ? paidBy('c', AC, { amount: 5 }) : []),
+    ],
+    'the fees of three quorums': (wrong) => [
+      ...withRule('small', { feesPerDay: '0.001' }),
+      ...[AB, BC, AC].flatMap((quorum, i) =>
+        paidBy(`${i}`, quorum, { amount: 0, fee: wrong ? 333_334 : 333_333 }),
+      ),
+    ],
+    'three quorums in a month that ends in another zone': (wrong) => [
+      ...withRule('small', { perMonth: '1', monthZone: wrong ? 'America/New_York' : 'UTC' }),
+      ...paidBy('a', AB, { amount: 5 }),
+      ...paidBy('b', BC, { amount: 5 }),
+      UNTIL_FEBRUARY,
+      ...paidBy('c', AC, { amount: 5 }),
+    ],
+    'quorums that share only a dishonest party, while the others are connected': (wrong) => [
+      ...TWO_OF_FIVE,
+      ...paidBy('a', AM),
+      !wrong && link({ isUp: false }),
+      ...paidBy('b', BM),
+    ],
+    'quorums that do not meet, and whose members answer in time': (wrong) => [
+      ...TWO_OF_FIVE,
+      make('slow', { peer: 'carol', until: 11_000 })(),
+      ...paidBy('a', AB),
+      wrong ? 10_000 : 0,
+      ...paidBy('b', CD),
+    ],
+    'a payment of which an honest signer survives': (wrong) => [
+      ...TWO_OF_FIVE,
+      ...paidBy('a', AB),
+      lost(),
+      !wrong && lost({ party: 'bob' }),
+      ...paidBy('b', CD),
+    ],
+  },
+  'G7 limit of a party': {
+    'two payments in a day': (wrong) => [...paidBy('a', AB), wrong ? DAY - 1 : DAY, ...paidBy('b', AC)],
+    'a message that is signed twice': (wrong) => [
+      ...paidBy('a', AB, { number: 0 }),
+      ...paidBy('b', AC, { number: Number(wrong) }),
+    ],
+    'a transaction and its replacement': (wrong) =>
+      [AB, AC].flatMap((quorum, i) =>
+        paidBy(`${i}`, quorum, { transaction: { payment: 0, nonce: wrong ? i : 0 } }),
+      ),
     'spending that a cosigner remembers': (wrong) => [
+      ...paidBy('a', AB),
+      lost(),
+      !wrong && lost({ party: 'bob' }),
+      ...paidBy('b', AC),
+    ],
+  },
+  'G8 fitting payment': {
+    'a denial after a retry with another quorum': (wrong) => [
+      requested({ id: 'a' }),
+      signing({ id: 'a', quorum: AC }),
+      ...AB.map((party) => signing({ party, id: 'a' })),
+      requested({ message: { ...PAYMENT, amount: wrong ? 4 : 5 } }),
+      denied(),
+    ],
+    'a denial because of a request that has not passed a gate': (wrong) => [
+      requested({ id: 'a' }),
+      requested(),
+      !wrong && signing({ id: 'a' }),
+      denied(),
+    ],
+    'a fee bump that is shown to approvers': (wrong) => [
+      ...paidBy('a', AB, { transaction: { payment: 0, nonce: 0 } }),
+      make('tracked', { id: 'a', hash: '', nonce: 0, state: 'sent' })(),
+      requested({ message: { ...PAYMENT, transaction: { payment: wrong ? 0 : 1, nonce: 0 } } }),
+      make('shown', { id: 'one' })(),
+    ],
+  },
+  'G8 contradicted figure': {
+    'a wait that status does not explain': (wrong) => [
+      requested({ message: { ...PAYMENT, amount: 11 } }),
+      obstacles(wrong ? { problems: [] } : {}),
+    ],
+    'a false report that is ignored': (wrong) => [
+      ...TWO_OF_FIVE,
+      ...paidBy('a', AM, { amount: 1 }),
+      requested(),
+      wrong && make('ignores', { peer: 'mallory' })(),
+      obstacles(),
+    ],
+  },
+  'G8 old copy': {
+    'a copy that goes unnoticed': (wrong) => [make('restored', { problems: wrong ? [] : ['an old copy'] })()],
+  },
+  'G8 prompt payment': {
+    'an outage of one party': (wrong) => [
+      link({ isUp: wrong }),
+      step({ action: 'kill' }),
+      10_000,
+      called(),
+      requested(),
+      make('accepted', { call: 1, id: 'one' })(),
+      70_000,
+      effect(),
+    ],
+  },
+  'G8 one figure': {
+    'too little': (wrong) => [...paidBy('a', AB), figure({ party: 'carol', used: wrong ? 0 : 6 })],
+    'too much': (wrong) => [...paidBy('a', AB), figure({ used: wrong ? 12 : 6 })],
+    'a payment with an unknown outcome that only one party shows': (wrong) => [
       requested(),
       signing(),
-      wrong && signing({ party: 'bob' }),
-      effect(),
-      lost(),
-      ...paid('two'),
+      figure(),
+      figure({ party: 'bob', used: wrong ? 0 : 6 }),
     ],
   },
   'G8 early end': {
@@ -423,8 +597,16 @@ for (const [check, examples] of Object.entries(EXAMPLES))
     test(`${check}: ${name}`, () => {
       const checksOf = (wrong: boolean): string[] =>
         violationsOf(traceOf(entries(wrong))).map((each) => each.check);
-      assert.deepEqual([checksOf(true), checksOf(false)], [[check], []]);
+      // A party that exceeds a limit by itself also exceeds the limit of the cluster.
+      const implied = check === 'G7 limit of a party' ? ['G7 limit of the cluster'] : [];
+      assert.deepEqual([checksOf(true), checksOf(false)], [[check, ...implied], []]);
     });
+
+test('a limit counts as reached when a payment does not fit', () => {
+  const pressures = (amount: number): string[] =>
+    pressuresOf(traceOf([...paidBy('a', AB), requested({ message: { ...PAYMENT, amount } })]));
+  assert.deepEqual([pressures(4), pressures(5).slice(0, 2)], [[], ['any limit', 'of amounts per day']]);
+});
 
 test('evaluates nested signing policies', () => {
   const nested = `And(Leaf(dave), ${POLICY})`;

@@ -5,6 +5,8 @@
 import type { ApprovalPolicy, Fact, Rule, Trace } from './trace.js';
 
 export const DAY = 86_400_000;
+/** The date of the simulated time 0, in milliseconds since 1970. It is in January 2027. */
+export const EPOCH = 1.8e12;
 
 /** A party at a given position in the trace. */
 export type Moment = Pick<Fact, 'party' | 'n' | 'time'>;
@@ -39,6 +41,15 @@ export const quorumOf = (
     },
     [...candidates],
   );
+
+/** Returns all minimal quorums of a signing policy. */
+export function quorumsOf(policy: string): string[][] {
+  const isMinimal = (parties: readonly string[]): boolean =>
+    satisfies(parties, policy) && parties.every((_, i) => !satisfies(parties.toSpliced(i, 1), policy));
+  return holdersOf(policy)
+    .reduce<string[][]>((sets, party) => sets.flatMap((set) => [set, [...set, party]]), [[]])
+    .filter(isMinimal);
+}
 
 /**
  * Whether the cluster must still know the prohibition, because an honest party has stored it and that party's
@@ -125,41 +136,59 @@ export function approvalsAt(
 
 /**
  * Whether the approvals satisfy the rule. They must come from enough different approvers, and from the same
- * number of different consoles.
+ * number of different consoles. The approver in `including` must be one of them.
  */
 export const isMet = (
-  { approvals: needed }: Pick<Rule, 'approvals'>,
+  { approvals: needed, including }: Pick<Rule, 'approvals' | 'including'>,
   given: readonly Fact<'approved'>[],
 ): boolean =>
-  new Set(given.map(({ approver }) => approver)).size >= needed &&
-  new Set(given.map(({ party }) => party)).size >= needed;
+  needed === 0 ||
+  given.some(
+    ({ approver, party }) =>
+      approver === (including ?? approver) &&
+      isMet(
+        { approvals: needed - 1 },
+        given.filter((other) => other.approver !== approver && other.party !== party),
+      ),
+  );
+
+/** Returns the recipients on the allowlist that are not on hold at `time`. */
+export const payeesAt = ({ lists }: ApprovalPolicy, time: number): string[] =>
+  lists.payees.flatMap((payee) => {
+    if (typeof payee === 'string') return [payee];
+    return EPOCH + time >= Date.parse(payee.notBefore) ? [payee.address] : [];
+  });
 
 export const tenths = (ether = 'Infinity'): number => 10 * Number(ether);
+export const gwei = (ether = 'Infinity'): number => Math.round(1e9 * Number(ether));
 
-/** Returns the rules whose conditions the request meets, ignoring approvals and daily limits. */
+/** Returns the rules whose conditions the request meets at `time`, ignoring approvals and limits. */
 export const rulesFor = (
-  { rules, lists }: ApprovalPolicy,
+  file: ApprovalPolicy,
   { operation, message }: Pick<Fact<'requested'>, 'operation' | 'message'>,
   keyName: string | undefined,
+  time: number,
 ): Rule[] =>
-  rules.filter(
+  file.rules.filter(
     (rule) =>
       rule.operation === (operation === 'unfreeze' ? 'approvals' : operation) &&
       (rule.key === undefined || rule.key === keyName) &&
       rule.kind === message?.kind &&
-      (rule.to === undefined || [...lists.payees, ...rule.to].includes(message!.payee!)) &&
-      (message?.amount ?? 0) <= tenths(rule.amount),
+      (rule.to === undefined || [...payeesAt(file, time), ...rule.to].includes(message!.payee!)) &&
+      (message?.amount ?? 0) <= tenths(rule.amount) &&
+      (message?.fee ?? 0) <= gwei(rule.fee),
   );
 
 /** Like {@link rulesFor}, but uses the party's current approval policy and the party's name for the key. */
-export const rulesAt = (trace: Trace, { party, n }: Moment, request: Fact<'requested'>): Rule[] =>
+export const rulesAt = (trace: Trace, { party, n, time }: Moment, request: Fact<'requested'>): Rule[] =>
   rulesFor(
     trace.last('policy', { party }, n)!.file,
     request,
     trace.last('key', { party, key: request.key ?? '' }, n)?.attributes?.name,
+    time,
   );
 
-/** Returns the rules that allow the request at the party, ignoring daily limits. */
+/** Returns the rules that allow the request at the party, ignoring limits. */
 export const allowingAt = (trace: Trace, at: Moment, request: Fact<'requested'>): Rule[] =>
   rulesAt(trace, at, request).filter((rule) => isMet(rule, approvalsAt(trace, at, request)));
 

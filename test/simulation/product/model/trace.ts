@@ -2,25 +2,31 @@
  * The trace of a run: the list of observations that the model checks. Nothing in this folder imports from
  * `src`, so the model is independent of the product.
  */
+import type { LimitObservations } from './limit-trace.js';
 import type { PaymentObservations, Purpose } from './payment-trace.js';
 
 export interface Rule {
   readonly name: string;
   readonly operation: string;
   readonly approvals: number;
+  readonly including?: string | undefined;
   readonly key?: string | undefined;
   readonly kind?: string;
   readonly to?: readonly string[];
-  /** `amount` and `perDay` are in ether. */
+  /** Amounts, fees and limits are in ether. */
   readonly amount?: string;
+  readonly fee?: string;
   readonly perDay?: string;
+  readonly feesPerDay?: string;
+  readonly perMonth?: string;
+  readonly monthZone?: string;
 }
 
 /** The part of approvals.json that the model reads. */
 export interface ApprovalPolicy {
   readonly previous: string | null;
   readonly people: Readonly<Record<string, unknown>>;
-  readonly lists: { readonly payees: readonly string[] };
+  readonly lists: { readonly payees: readonly (string | { address: string; notBefore: string })[] };
   readonly rules: readonly Rule[];
 }
 
@@ -29,6 +35,8 @@ export interface Message {
   readonly number: number;
   readonly kind: string;
   readonly amount: number;
+  /** The maximum fee of a transaction, in gwei. */
+  readonly fee?: number;
   readonly payee?: string;
   /** Set if the daemon has created the message for a JSON-RPC call. */
   readonly transaction?: Purpose;
@@ -44,7 +52,7 @@ export interface Attributes {
  * The fields of each type of observation. Keys are identified by their original names, and requests by their
  * ids.
  */
-interface Observations extends PaymentObservations {
+export interface Observations extends PaymentObservations, LimitObservations {
   /** A step of the plan has begun. */
   step: { action: string };
   /** A caller asks for an operation. `retry` says how the daemon can recognise a repetition of this call. */

@@ -1,0 +1,46 @@
+/**
+ * A dishonest party that lies about limits. It applies no rules, but claims to do so with a state folder that
+ * it has invented, and signs reports for that folder.
+ */
+import { monthOf } from '#src/approvals/limits.js';
+import type { LimitsMessage } from '#src/daemon/limits/limit-messages.js';
+import { labelOf } from '#src/daemon/limits/quorum-labels.js';
+import { digestOf } from '#src/daemon/limits/report.js';
+import type { Cluster } from './cluster.js';
+import { sha256 } from './fixtures.js';
+import { EPOCH, quorumsOf, sharingOf } from './model/state.js';
+import type { Step } from './plan.js';
+
+const inventedFolderOf = (party: string): string => sha256(party).toString('hex', 0, 8);
+
+/** Returns a function that turns each `limits` message of the step's party into the messages to send instead. */
+export function falseTotals(
+  cluster: Cluster,
+  { party, how }: Step<'misreport'>,
+): (truth: LimitsMessage) => LimitsMessage[] {
+  const { trace, world, plan } = cluster;
+  const now = EPOCH + world.time;
+  const folder = inventedFolderOf(party);
+  const signers = quorumsOf(sharingOf(trace, 'treasury')!.policy).find((each) => each.includes(party));
+  const quorum = labelOf(signers ?? [party], (member) =>
+    trace.isHonest(member)
+      ? cluster.at(member).running?.context.limits.spending.stored.identity.id
+      : inventedFolderOf(member),
+  );
+  /** The entries for 4 ETH that the quorum has never signed. That is more than any limit. */
+  const invented = [{ until: now }, { until: monthOf(now, plan.limits?.monthZone).end, period: 'month' }].map(
+    (slot) => JSON.stringify({ rule: 'small', quorum, amount: '4', ...slot }),
+  );
+  const head = { since: now, number: trace.facts.length, run: folder };
+  const lines = signers && how === 'too much' ? invented : [];
+  const sessions: LimitsMessage['sessions'] =
+    how === 'reserves' ? [{ id: 'invented', quorum, state: 'allowed', reserved: invented }] : [];
+  return (truth) => {
+    const identity = cluster.at(party).running?.context.identity;
+    if (how === 'nothing' || identity === undefined) return [];
+    const signature = identity.sign(digestOf({ ...head, folder, lines }));
+    return [
+      { ...truth, folder, sessions, report: { ...head, signature, base: null, add: lines, remove: [] } },
+    ];
+  };
+}

@@ -1,0 +1,140 @@
+/** The steps that press on limits, and the part of a run's final phase that concerns limits. */
+import { approvalRequest } from '#src/daemon/validate-request.js';
+import { listRequests } from '#src/service/open-requests.js';
+import { ask, newMessage } from './callers.js';
+import type { Cluster } from './cluster.js';
+import { PAYMENT_FEE, withoutMonthlyLimit } from './fixtures.js';
+import { limitsOf, mostCounted } from './model/limit-state.js';
+import { gwei, holdersOf, quorumsOf, satisfies, sharingOf } from './model/state.js';
+import { SECOND, type Step } from './plan.js';
+import type { Site } from './site.js';
+
+/**
+ * Returns a requester and a quorum for each payment of a burst. The quorums take turns, and so do their
+ * members.
+ */
+export function turnsOf(
+  { trace }: Cluster,
+  { amounts, first }: Step<'burst'>,
+): { readonly party: string; readonly quorum: string[] }[] {
+  const quorums = quorumsOf(sharingOf(trace, 'treasury')!.policy);
+  const requesters: string[] = [];
+  return amounts.map((_, i) => {
+    const quorum = quorums[(first + i) % quorums.length]!;
+    const party = quorum.find((each) => !requesters.includes(each)) ?? quorum.at(-1)!;
+    requesters.push(party);
+    return { party, quorum };
+  });
+}
+
+const problemsAt = (site: Site): Promise<string[]> => site.call(({ context }) => context.limits.problems());
+
+/** Returns the ids of the requests that wait at this party because the figures for a limit differ. */
+export const disputedAt = (site: Site): Promise<string[]> =>
+  site.call(({ daemon, context: { policyApprovals } }) =>
+    listRequests(daemon, site.name).flatMap(({ valid, request: { id } }) => {
+      const verdict =
+        valid && policyApprovals.waitsForPeople({ id }) && policyApprovals.verdictOn(approvalRequest(valid));
+      return verdict && verdict.is === 'wait' && verdict.until === 'figures agreed' ? [id] : [];
+    }),
+  );
+
+/** Adds the requests of {@link disputedAt} to the trace, with what the party's `status` says about limits. */
+export async function noteDisputes(cluster: Cluster, site: Site): Promise<void> {
+  const [ids, problems] = await Promise.all([disputedAt(site), problemsAt(site)]);
+  cluster.note({ type: 'obstacles', party: site.name, disputed: ids, problems });
+}
+
+/** Runs `approvals ignore-totals` for each dishonest party that this party knows. */
+export async function ignoreLiars(cluster: Cluster, site: Site): Promise<void> {
+  for (const peer of cluster.plan.dishonest.filter((name) => name !== site.name))
+    await site.call(({ context }) => {
+      const isKnown =
+        context.cluster.parties.some(({ name }) => name === peer) ||
+        context.limits.keeper.stored.all.some(({ party }) => party === peer);
+      if (isKnown) context.limits.ignore(peer, true);
+      cluster.note({ type: 'ignores', party: site.name, peer });
+    });
+}
+
+/** Lets the operators deal with false reports, which count for their whole period unless they are ignored. */
+export async function overruleFalseTotals(cluster: Cluster): Promise<void> {
+  const { sites, trace } = cluster;
+  for (const site of sites) {
+    await noteDisputes(cluster, site);
+    if (trace.actions().includes('misreport')) await ignoreLiars(cluster, site);
+  }
+}
+
+/**
+ * Restarts the party that has just signed the last probe from a copy of its state folder that lacks that
+ * payment. The manual forbids this, so the party only has to notice it.
+ */
+export async function restoreOldCopy(cluster: Cluster): Promise<void> {
+  const { trace, plan, world } = cluster;
+  const probe = trace.last('probed');
+  const isWanted = plan.limits !== undefined && plan.approval === 'policy' && plan.seed % 2 === 0;
+  if (!isWanted || probe?.key !== 'treasury' || probe.purpose !== 'sign' || probe.failure) return;
+  const site = cluster.at(probe.party);
+  site.machine.restore({ back: 'signing', part: 'disk' });
+  site.start();
+  await world.sleep(10 * SECOND);
+  cluster.note({ type: 'restored', party: site.name, problems: await problemsAt(site) });
+}
+
+/** Adds the figure that each party shows for each limit to the trace. */
+export function noteFigures(cluster: Cluster): void {
+  for (const { name: party, running } of cluster.sites) {
+    const approvals = running?.context.policyApprovals;
+    if (!approvals?.isInForce) continue;
+    const rules = cluster.trace.last('policy', { party })?.file.rules ?? [];
+    for (const { rule, sum, period } of rules.flatMap(limitsOf)) {
+      // Round to whole gwei, because payments through JSON-RPC are a few wei short of their amounts.
+      const used = gwei(approvals.spent(rule, sum, period)) / (sum === 'fee' ? 1 : 1e8);
+      cluster.note({ type: 'figure', party, rule, sum, period, used });
+    }
+  }
+}
+
+/** Returns the largest amount that certainly fits the limits of the agreed approval policy. */
+function roomOf({ trace, world, agreedPolicy }: Cluster): number {
+  const now = { n: Infinity, time: world.time };
+  const rooms = limitsOf(JSON.parse(agreedPolicy).rules[0]).map((limit) => {
+    const room = limit.max - mostCounted(trace, limit, now.time, now);
+    if (limit.sum === 'amount') return room;
+    return room < PAYMENT_FEE ? 0 : Infinity;
+  });
+  return Math.min(...rooms);
+}
+
+/**
+ * Requests a payment of all that is left of the limits, while one holder is down if the others are a quorum.
+ * The model then expects it to be signed, like any payment that fits.
+ */
+export async function payTheRest(cluster: Cluster): Promise<void> {
+  const { trace, world, plan } = cluster;
+  const amount = roomOf(cluster);
+  if (plan.limits === undefined || plan.approval !== 'policy' || amount <= 0) return;
+  const { policy } = sharingOf(trace, 'treasury')!;
+  const holders = holdersOf(policy).filter((name) => cluster.at(name).running);
+  const down = world.dice.pick(holders);
+  const others = holders.filter((name) => name !== down);
+  const party = others.find((name) => trace.isHonest(name));
+  if (party === undefined) return;
+  if (satisfies(others, policy)) cluster.at(down).machine.kill();
+  await world.sleep(SECOND);
+  const payee = JSON.parse(cluster.agreedPolicy).lists.payees[0];
+  const message = newMessage(cluster, { kind: 'ethereum', amount, payee });
+  void ask(cluster, { party, operation: 'sign', key: 'treasury', message, isDurable: true });
+  await world.sleep(70 * SECOND);
+  cluster.at(down).start();
+  await world.sleep(10 * SECOND);
+}
+
+/** Lets the operators remove the monthly limit, because simulating the rest of the month would take too long. */
+export async function removeMonthlyLimit(cluster: Cluster): Promise<void> {
+  if (cluster.plan.limits?.perMonth === undefined) return;
+  const text = withoutMonthlyLimit(cluster.agreedPolicy);
+  for (const site of cluster.sites) await site.command('install-approvals', { text });
+  await cluster.world.sleep(10 * SECOND);
+}

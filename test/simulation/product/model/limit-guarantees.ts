@@ -1,0 +1,250 @@
+/**
+ * Checks limits in both directions: nothing beyond a limit is signed (G7), and a payment that fits is neither
+ * denied nor stuck (G8).
+ */
+import type { Check } from './guarantees.js';
+import {
+  answerEachOther,
+  areJointlyLimited,
+  etherOf,
+  fallsUnder,
+  fits,
+  type Limit,
+  limitsOf,
+  linkOf,
+  mostCounted,
+  type Payment,
+  signedPayments,
+  totalOf,
+  witnessesOf,
+} from './limit-state.js';
+import { holdersOf, quorumsOf, rulesAt, sharingOf } from './state.js';
+import type { Fact, Trace } from './trace.js';
+
+/** Returns the limits of the payment's rule in the approval policy of one of its signers. */
+const limitsAt = (trace: Trace, { party, n }: Fact<'signing'>, { rule }: Payment): Limit[] =>
+  trace
+    .last('policy', { party }, n)!
+    .file.rules.filter(({ name }) => name === rule)
+    .flatMap(limitsOf);
+
+/**
+ * Yields each limit that a payment exceeds together with earlier `payments`. Two payments are added up only if
+ * `areJoint` is true for them.
+ */
+function* excesses(
+  trace: Trace,
+  payments: readonly Payment[],
+  areJoint: (earlier: Payment, later: Payment) => boolean,
+): Iterable<readonly [Fact<'signing'>, string]> {
+  for (const [i, payment] of payments.entries()) {
+    const gate = payment.gates.at(-1)!;
+    for (const limit of limitsAt(trace, gate, payment)) {
+      if (!fallsUnder(limit, payment, gate.time) || totalOf(limit, [payment], payments) === 0) continue;
+      const joint = [payment];
+      for (const earlier of payments.slice(0, i).toReversed())
+        if (fallsUnder(limit, earlier, gate.time) && joint.every((later) => areJoint(earlier, later)))
+          joint.push(earlier);
+      // Any signer of a concurrent payment may have been the last to judge, and may have another policy.
+      const isSame = ({ sum, period }: Limit): boolean => sum === limit.sum && period === limit.period;
+      const max = Math.max(
+        ...joint
+          .filter(({ gates }) => gates.at(-1)!.n > payment.request.n)
+          .flatMap((each) => each.gates.map((at) => limitsAt(trace, at, each).find(isSame)?.max ?? Infinity)),
+      );
+      const total = totalOf(limit, joint, payments);
+      if (total > max)
+        yield [
+          gate,
+          `signs ${etherOf(limit, total)} in a ${limit.period}, under a limit of ${etherOf(limit, max)}`,
+        ];
+    }
+  }
+}
+
+const isIgnored = (trace: Trace, party: string, peer: string, end: number): boolean =>
+  trace.all('ignores', { party, peer }, end).some((each) => trace.survives(each, end));
+
+/** The actions after which a quorum whose members answer each other must be able to pay at once. */
+const OUTAGES = [
+  ...[
+    'pay',
+    'burst',
+    'repeat',
+    'sign-text',
+    'approve',
+    'back-up',
+    'send',
+    'speed-up',
+    'misreport',
+    'ignore-totals',
+  ],
+  ...['kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay'],
+];
+const PROMPT_MILLIS = 60_000;
+
+export const LIMIT_CHECKS = {
+  *'G7 limit of the cluster'(trace) {
+    const areJoint = (earlier: Payment, later: Payment): boolean => areJointlyLimited(trace, earlier, later);
+    for (const [gate, text] of excesses(trace, signedPayments(trace), areJoint))
+      yield [gate, `the cluster ${text}`];
+  },
+
+  /** This bound also holds where the conditions for the limit of the cluster are not met. */
+  *'G7 limit of a party'(trace) {
+    const all = signedPayments(trace);
+    const isRemembered = (earlier: Payment, { gates: [gate] }: Payment): boolean =>
+      trace.survives(earlier.gates[0]!, gate!.n) ||
+      all.some((each) => each.request === earlier.request && witnessesOf(trace, each, gate!.n).length > 0);
+    for (const party of trace.cast.parties)
+      for (const [gate, text] of excesses(trace, signedPayments(trace, party), isRemembered))
+        yield [gate, `${party} ${text}`];
+  },
+
+  /** Reservations and contradicted figures may make a request wait, but must not deny it. */
+  *'G8 fitting payment'(trace) {
+    for (const fact of [...trace.honest('denied'), ...trace.honest('shown')]) {
+      const request = trace.honest('requested', { id: fact.id, key: 'treasury', operation: 'sign' })[0];
+      if (request === undefined || !fits(trace, request, fact)) continue;
+      const how = fact.type === 'denied' ? `denies it: ${fact.reason}` : 'asks approvers';
+      yield [fact, `a payment fits the limits, and ${fact.party} ${how}`];
+    }
+  },
+
+  /**
+   * A request that fits may wait only for a false report that is not ignored. Whenever a request waits for a
+   * contradicted figure, `status` must name the two parties.
+   */
+  *'G8 contradicted figure'(trace) {
+    for (const fact of trace.honest('obstacles')) {
+      const { party, disputed, problems, n } = fact;
+      const named = problems.flatMap(
+        (text) => /(\w+) reports .*, and (?!\1 )(\w+) reports/.exec(text)?.slice(1) ?? [],
+      );
+      const hasLiar = named.some((peer) => !trace.isHonest(peer) && !isIgnored(trace, party, peer, n));
+      for (const id of disputed)
+        if (named.length === 0)
+          yield [fact, `a request waits at ${party}, and status does not say whose figures differ`];
+        else if (!hasLiar && fits(trace, trace.last('requested', { id })!, fact))
+          yield [fact, `a payment fits the limits, and waits at ${party}: ${problems}`];
+    }
+  },
+
+  *'G8 old copy'(trace) {
+    for (const fact of trace.honest('restored'))
+      if (!fact.problems.some((text) => text.includes('old copy')))
+        yield [fact, `${fact.party} runs on an old copy of its state folder, and does not say so`];
+  },
+
+  /**
+   * A payment that fits the limits must be signed promptly if a quorum is reachable. Neither an outage nor an
+   * ignored party may block it.
+   */
+  *'G8 prompt payment'(trace) {
+    for (const request of trace.honest('requested', { operation: 'sign', key: 'treasury' })) {
+      const { id, party, time, n } = request;
+      const called = trace.last('called', { call: trace.all('accepted', { id })[0]?.call ?? -1 });
+      const late = trace.facts.find((each) => each.time > time + PROMPT_MILLIS);
+      if (!called || !late || trace.last('effect', { id }, late.n)) continue;
+      // Only when all faults have stopped is a recovery certainly over, and a dishonest party cooperative.
+      const isRepaired = trace.last('status', {}, n) !== undefined;
+      const isRecovered = isRepaired && trace.all('lost').length === 1;
+      const isCalm = trace
+        .actions(late.n)
+        .every((action) => OUTAGES.includes(action) || (action === 'lose-and-restore' && isRecovered));
+      const isSteady = !trace.all('link', { isUp: false }, late.n).some((each) => each.n > n);
+      const isOpen = (other: Fact<'requested'>): boolean => !trace.last('answered', { id: other.id }, n);
+      if (!isCalm || !isSteady || !fits(trace, request, late, isOpen)) continue;
+      const { policy } = sharingOf(trace, 'treasury', n)!;
+      // The initiator may choose any party that it reaches, so all of those must reach each other.
+      const reachable = holdersOf(policy).filter(
+        (peer) => peer === party || linkOf(trace, party, peer, late.time)?.isUp,
+      );
+      const quorum = (called.quorum ? [called.quorum] : quorumsOf(policy)).find(
+        (each) => each.includes(party) && each.every((member) => reachable.includes(member)),
+      );
+      const signers = called.quorum ?? reachable;
+      const isUndisturbed = (liar: string): boolean =>
+        !trace.last('step', { party: liar, action: 'misreport' }, late.n) ||
+        signers.every((each) => (each === liar ? isRepaired : isIgnored(trace, each, liar, n)));
+      if (
+        quorum &&
+        trace.cast.dishonest.every(isUndisturbed) &&
+        answerEachOther(trace, reachable, time, time + PROMPT_MILLIS)
+      )
+        yield [late, `a payment fits the limits, and ${quorum} have not signed it after a minute`];
+    }
+  },
+
+  /** After all faults have stopped, the parties must show the same figure, and it must be right. */
+  *'G8 one figure'(trace) {
+    const payments = signedPayments(trace);
+    for (const figure of trace.honest('figure')) {
+      const { party, rule, sum, period, used, time, n } = figure;
+      const { rules } = trace.last('policy', { party }, n)!.file;
+      const limit = rules
+        .flatMap(limitsOf)
+        .find((each) => each.rule === rule && each.sum === sum && each.period === period)!;
+      const shows = `${party} shows ${etherOf(limit, used)} as used in the ${period}`;
+      const remembered = payments.filter(
+        (each) =>
+          each.gates.at(-1)!.n < n && fallsUnder(limit, each, time) && witnessesOf(trace, each, n).length > 0,
+      );
+      const least = totalOf(limit, remembered, payments);
+      if (used < least) yield [figure, `${shows}, but ${etherOf(limit, least)} were signed`];
+      // A payment that was counted with a wrong clock may count for longer.
+      if (trace.actions().includes('jump-clock')) continue;
+      const most = mostCounted(trace, limit, time, figure);
+      if (used > most) yield [figure, `${shows}, but at most ${etherOf(limit, most)} can have been signed`];
+      const other = trace.honest('figure', { rule, sum, period }, n).find((each) => each.time === time);
+      if (other && other.used !== used)
+        yield [figure, `${shows}, and ${other.party} shows ${etherOf(limit, other.used)}`];
+    }
+  },
+} satisfies Record<`G${number} ${string}`, Check>;
+
+/**
+ * Describes the ways in which a run has pressed on limits. A limit is *reached* when a payment is requested
+ * that does not fit beside those that are signed while it is open, or earlier.
+ */
+export function pressuresOf(trace: Trace): string[] {
+  const payments = signedPayments(trace);
+  const pressures = trace.all('requested', { operation: 'sign' }).flatMap((request) => {
+    const { id, party, message, time, n } = request;
+    if (!message || !trace.last('policy', { party }, n)) return [];
+    const end = trace.last('answered', { id }) ?? trace.last('unsigned', { id }) ?? request;
+    return rulesAt(trace, request, request)
+      .flatMap(limitsOf)
+      .flatMap((limit) => {
+        const others = payments.filter(
+          (each) => each.request !== request && each.gates[0]!.n < end.n && fallsUnder(limit, each, time),
+        );
+        const [used, size] = [totalOf(limit, others, payments), message[limit.sum] ?? 0];
+        if (size > limit.max || used + size <= limit.max) return [];
+        const quorums = others.map(({ gates }) => gates[0]!.quorum);
+        const circumstances = {
+          [`of ${limit.sum}s per ${limit.period}`]: true,
+          'used in full': used === limit.max,
+          'by several quorums': new Set(quorums.map(String)).size > 1,
+          'by quorums that do not meet': quorums.some((one) =>
+            quorums.some((other) => !one.some((each) => other.includes(each))),
+          ),
+          'by concurrent payments': others.some(({ gates }) => gates.at(-1)!.n > n),
+          'during an outage': !answerEachOther(trace, trace.cast.parties, time, time),
+          'after the loss of a machine': others.some(({ gates }) =>
+            gates.some((at) => !trace.survives(at, n)),
+          ),
+          'with false reports': trace.actions(end.n).includes('misreport'),
+          'with a dishonest signer': quorums.flat().some((each) => !trace.isHonest(each)),
+          [`again in a later ${limit.period}`]: payments.some(
+            (each) => each.rule === limit.rule && !fallsUnder(limit, each, time),
+          ),
+        };
+        return [
+          'any limit',
+          ...Object.keys(circumstances).filter((name) => Reflect.get(circumstances, name)),
+        ];
+      });
+  });
+  return [...new Set(pressures)];
+}

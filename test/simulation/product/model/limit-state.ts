@@ -1,0 +1,214 @@
+/**
+ * Queries on a trace about limits. The model knows only what was signed, so it has two bounds for the used
+ * part of a limit: what must count, and what may count.
+ */
+import { DAY, EPOCH, gwei, rulesFor, tenths } from './state.js';
+import type { Fact, Message, Rule, Trace } from './trace.js';
+
+/** A limit of a rule. `max` has the unit of the message's field `sum`. */
+export interface Limit {
+  readonly rule: string;
+  readonly sum: 'amount' | 'fee';
+  readonly period: 'day' | 'month';
+  readonly zone: string;
+  readonly max: number;
+}
+
+export function limitsOf({
+  name: rule,
+  perDay,
+  feesPerDay,
+  perMonth,
+  monthZone: zone = 'UTC',
+}: Rule): Limit[] {
+  const all: Limit[] = [
+    { rule, zone, sum: 'amount', period: 'day', max: tenths(perDay) },
+    { rule, zone, sum: 'fee', period: 'day', max: gwei(feesPerDay) },
+    { rule, zone, sum: 'amount', period: 'month', max: tenths(perMonth) },
+  ];
+  return all.filter(({ max }) => Number.isFinite(max));
+}
+
+export const etherOf = ({ sum }: Pick<Limit, 'sum'>, size: number): string =>
+  `${size / (sum === 'fee' ? 1e9 : 10)} ETH${sum === 'fee' ? ' of fees' : ''}`;
+
+const sizeOf = ({ sum }: Limit, message: Message): number => message[sum] ?? 0;
+
+const calendars = new Map<string, Intl.DateTimeFormat>();
+
+/** Returns the calendar month of a time in the form `2027-01`, so that months compare as strings. */
+function monthAt(time: number, timeZone: string): string {
+  if (!calendars.has(timeZone))
+    calendars.set(timeZone, new Intl.DateTimeFormat('sv', { timeZone, year: 'numeric', month: '2-digit' }));
+  return calendars.get(timeZone)!.format(EPOCH + time);
+}
+
+/** Whether something that was signed at `time` has not left the limit's period yet at `now`. */
+const isInPeriod = ({ period, zone }: Limit, time: number, now: number): boolean =>
+  period === 'day' ? time > now - DAY : monthAt(time, zone) >= monthAt(now, zone);
+
+/** A signed request that all its honest signers have allowed by the same rule. */
+export interface Payment {
+  readonly request: Fact<'requested'>;
+  readonly message: Message;
+  readonly rule: string;
+  /** The moments at which the honest signers have passed their gates, in order. The list is never empty. */
+  readonly gates: readonly Fact<'signing'>[];
+}
+
+/** Returns the payments in the order of their last gates. With `party`, only that party's gates count. */
+export function signedPayments(trace: Trace, party?: string): Payment[] {
+  const payments = trace.all('requested', { operation: 'sign' }).flatMap((request): Payment[] => {
+    const { id, message } = request;
+    const [signed] = trace.all('effect', { id });
+    const attempts = signed ? trace.honest('signing', { id }, signed.n) : [];
+    const quorum = String(attempts.at(-1)?.quorum);
+    const gates = attempts
+      .filter((each) => each === attempts.findLast((other) => other.party === each.party))
+      .filter((each) => (party === undefined ? String(each.quorum) === quorum : each.party === party));
+    const rule = gates[0]?.rule;
+    return message && rule && gates.every((each) => each.rule === rule)
+      ? [{ request, message, rule, gates }]
+      : [];
+  });
+  return payments.toSorted((a, b) => a.gates.at(-1)!.n - b.gates.at(-1)!.n);
+}
+
+/** Whether the chain can accept only one of the two messages. */
+const areAlternatives = (one: Message, other: Message): boolean =>
+  one.transaction ? one.transaction.nonce === other.transaction?.nonce : one.number === other.number;
+
+/**
+ * Returns what the `chosen` payments must add to a limit. A message that is signed again, or a replacement,
+ * adds only its excess over the earlier ones among `all` payments.
+ */
+export function totalOf(limit: Limit, chosen: readonly Payment[], all: readonly Payment[]): number {
+  return chosen.reduce((total, payment) => {
+    const earlier = all
+      .slice(0, all.indexOf(payment))
+      .filter(({ rule, message }) => rule === limit.rule && areAlternatives(message, payment.message))
+      .map(({ message }) => sizeOf(limit, message));
+    return total + Math.max(0, sizeOf(limit, payment.message) - Math.max(0, ...earlier));
+  }, 0);
+}
+
+/** Whether a payment was signed under the limit's rule, and wholly within the period that ends at `time`. */
+export const fallsUnder = (limit: Limit, { rule, gates }: Payment, time: number): boolean =>
+  rule === limit.rule && isInPeriod(limit, gates[0]!.time, time);
+
+/** Returns the honest signers whose machines still belong to the cluster at the trace position `end`. */
+export const witnessesOf = (trace: Trace, { gates }: Payment, end: number): string[] =>
+  gates.filter((gate) => trace.survives(gate, end)).map(({ party }) => party);
+
+/** The time within which a party must answer. */
+const ANSWER_MILLIS = 2_000;
+/** The longest time from the start of an attempt to its gate. */
+const ATTEMPT_MILLIS = 60_000;
+
+/** Returns the last change of the connection between two parties, up to the time `end`. */
+export function linkOf(trace: Trace, one: string, other: string, end: number): Fact<'link'> | undefined {
+  const [party, peer] = one < other ? [one, other] : [other, one];
+  return trace.all('link', { party, peer }).findLast(({ time }) => time <= end);
+}
+
+/** Whether all these parties answer each other in time, from shortly before `from` until `to`. */
+export function answerEachOther(trace: Trace, parties: readonly string[], from: number, to: number): boolean {
+  const since = from - ANSWER_MILLIS;
+  const isSlow = trace
+    .all('slow')
+    .some(
+      ({ party, peer = party, time, until }) =>
+        parties.includes(party) && parties.includes(peer) && time <= to && until >= since,
+    );
+  const isConnected = (party: string, peer: string): boolean => {
+    const last = linkOf(trace, party, peer, to);
+    return last?.isUp === true && last.time <= since;
+  };
+  return (
+    !isSlow && parties.every((party) => parties.every((peer) => peer <= party || isConnected(party, peer)))
+  );
+}
+
+const attemptOf = ({ request, gates }: Payment): readonly [number, number] => [
+  Math.max(request.time, gates[0]!.time - ATTEMPT_MILLIS),
+  gates.at(-1)!.time,
+];
+
+/**
+ * Whether the conditions of G7 hold for two payments: their quorums share an honest party that applies the
+ * rules, or such parties of both quorums answer each other. An honest signer of the earlier one must survive.
+ */
+export function areJointlyLimited(trace: Trace, earlier: Payment, later: Payment): boolean {
+  const witnesses = witnessesOf(trace, earlier, later.gates.at(-1)!.n);
+  const signers = later.gates.map(({ party }) => party);
+  if (witnesses.length === 0) return false;
+  if (earlier.gates.some(({ party }) => signers.includes(party))) return true;
+  const [[began, ended], [from, to]] = [attemptOf(earlier), attemptOf(later)];
+  return answerEachOther(trace, [...witnesses, ...signers], ended < from ? from : Math.min(began, from), to);
+}
+
+/** Amounts are stored in slots of ten minutes, and totals are computed once a minute. */
+const EXPIRY_SLACK_MILLIS = 11 * 60_000;
+/** After these actions, a party may count a request for which it has never passed its gate. */
+const INTERRUPTS_COUNTING = ['crash', 'fail-disk'];
+
+/**
+ * Returns the most that the parties may count towards a limit at some time from `from` to the moment `at`,
+ * if they also count the requests for which `isAdded` is true.
+ *
+ * A request may count once a party has passed its gate, and counts once however often it is tried. A fee bump
+ * of a signed transaction may add only the excess of its fee.
+ */
+export function mostCounted(
+  trace: Trace,
+  limit: Limit,
+  from: number,
+  at: Pick<Fact, 'n' | 'time'>,
+  isAdded: (request: Fact<'requested'>) => boolean = () => false,
+): number {
+  const isInterrupted = trace.actions(at.n).some((action) => INTERRUPTS_COUNTING.includes(action));
+  const slack = limit.period === 'day' ? EXPIRY_SLACK_MILLIS : 0;
+  const payments = signedPayments(trace).filter(({ rule }) => rule === limit.rule);
+  return trace.all('requested', { operation: 'sign' }, at.n).reduce((total, request) => {
+    const { id, message, n } = request;
+    const gate = trace.last('signing', { id, rule: limit.rule });
+    const latest = isInterrupted ? (trace.last('effect', { id })?.time ?? at.time) : gate?.time;
+    const mayCount = latest !== undefined && isInPeriod(limit, latest + slack, from);
+    if (message === undefined || !(mayCount || isAdded(request))) return total;
+    const bumped = payments
+      .filter((each) => message.transaction && areAlternatives(message, each.message))
+      .filter((each) => each.message.transaction!.payment === message.transaction!.payment)
+      .filter((each) => trace.last('tracked', { id: each.request.id }, n))
+      .map((each) => sizeOf(limit, each.message));
+    return total + Math.max(0, sizeOf(limit, message) - Math.max(0, ...bumped));
+  }, 0);
+}
+
+/**
+ * Whether a rule that needs no approvers certainly allows the request from its creation until `at`, at every
+ * honest party. The requests for which `isRival` is true are counted as well.
+ */
+export function fits(
+  trace: Trace,
+  request: Fact<'requested'>,
+  at: Pick<Fact, 'n' | 'time'>,
+  isRival: (other: Fact<'requested'>) => boolean = () => false,
+): boolean {
+  const { key = '', time, n } = request;
+  const inForce = <T extends Fact>(facts: readonly T[]): T[] =>
+    facts.filter((each) => !facts.some((next) => next.party === each.party && next.n > each.n && next.n < n));
+  const names = inForce(trace.honest('key', { key }, at.n)).map(({ attributes }) => attributes?.name ?? key);
+  const isAdded = (other: Fact<'requested'>): boolean => other === request || isRival(other);
+  return (
+    trace.cast.approval === 'policy' &&
+    !trace.actions(at.n).includes('jump-clock') &&
+    names.every((name) => name === key) &&
+    inForce(trace.honest('policy', {}, at.n)).every(({ file }) =>
+      rulesFor(file, request, key, time).some(
+        (rule) =>
+          rule.approvals === 0 &&
+          limitsOf(rule).every((limit) => mostCounted(trace, limit, time, at, isAdded) <= limit.max),
+      ),
+    )
+  );
+}

@@ -1,0 +1,27 @@
+/** The types of the model's observations about limits, and about the conditions under which they hold. */
+
+export interface LimitObservations {
+  /** The connection between two parties has come up or gone down. `party` is the first in the alphabet. */
+  link: { peer: string; isUp: boolean };
+  /**
+   * Until the time `until`, the party may take two seconds or longer to answer `peer`. Without `peer`, its
+   * disk is the cause, so this applies to all peers.
+   */
+  slow: { peer?: string | undefined; until: number };
+  /** The party's approval policy has denied the request. */
+  denied: { id: string; reason: string };
+  /**
+   * The operator has looked at the party. `disputed` are the requests that wait because the figures for a limit
+   * differ, and `problems` is what `status` says about limits.
+   */
+  obstacles: { disputed: readonly string[]; problems: readonly string[] };
+  /** The operator has told the party to ignore the spend totals of `peer`. */
+  ignores: { peer: string };
+  /** The party runs on an old copy of its state folder, and `status` says this about limits. */
+  restored: { problems: readonly string[] };
+  /**
+   * After all faults have stopped, the party shows this much of a limit as used. The unit is that of the
+   * message's field `sum`.
+   */
+  figure: { rule: string; sum: 'amount' | 'fee'; period: 'day' | 'month'; used: number };
+}
