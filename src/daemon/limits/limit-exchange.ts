@@ -216,14 +216,14 @@ export class LimitExchange {
     const toTell = new Set(askers);
     for (const session of this.#sessions.values()) {
       if (session.listed.state !== 'asking') continue;
-      const { id, signers, question } = session;
+      const { signers, question } = session;
       const cosigners = signers.filter((party) => party !== self);
       const heeded = connectedPeers().filter((peer) => !isIgnored(peer) && !this.#peer(peer).isSilent);
       if (![...cosigners, ...heeded].every((peer) => this.#hasAnswered(peer, question))) continue;
       const reserving = [...this.#peers.keys()].filter(
         (peer) => !isIgnored(peer) && this.#hasAnswered(peer, question),
       );
-      session.refusal = session.judge(new Map(reserving.map((peer) => [peer, this.#reservedBy(peer, id)])));
+      session.refusal = session.judge(new Map(reserving.map((peer) => [peer, this.#reservedBy(peer, session)])));
       session.listed = session.refusal
         ? { ...session.listed, state: 'refused', reserved: [] }
         : { ...session.listed, state: 'allowed' };
@@ -234,11 +234,14 @@ export class LimitExchange {
     this.#condition.changed();
   }
 
-  /** Returns a peer's reservations. The session `except` is left out, because it is added to the own figure. */
-  #reservedBy(peer: PartyName, except: string): SpendEntry[] {
+  /**
+   * Returns a peer's reservations, without that for the session `own`, which is added to this party's figure.
+   * The id alone does not identify it: a dishonest initiator can use one id with two quorums.
+   */
+  #reservedBy(peer: PartyName, own: LimitedSession): SpendEntry[] {
     const { sessions = [] } = this.#peer(peer).latest ?? {};
     return sessions
-      .filter(({ id }) => id !== except)
+      .filter(({ id, quorum }) => id !== own.id || quorum !== own.quorum)
       .flatMap(({ reserved }) => reserved.flatMap((line) => entryIn(line) ?? []));
   }
 
