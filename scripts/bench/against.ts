@@ -12,7 +12,7 @@ import type { CurveName } from '#src/crypto/curve/curve.js';
 import { COMMANDS, costOf, nameOf } from './commands.js';
 import type { Answer, Question, Step } from './costs.js';
 import { Daemons, type Setting } from './daemons.js';
-import { WORKLOADS } from './everyday.js';
+import { LIMITED, prepareLimited, WORKLOADS } from './everyday.js';
 import { duration, middle, printTable, QUICK, ROOT, rounded } from './measure.js';
 import { FAR, loadAt, policyOf, SINGLES, STEADY_MILLIS, TURNS, WALLET, warmUp } from './service.js';
 import { COUNTS, fillTo, prepare, SETTING } from './waiting.js';
@@ -252,6 +252,27 @@ async function compareEveryday(roots: Both<string>): Promise<void> {
   cpus.print('CPU of a signature: a ratio below 1 is a gain');
 }
 
+/** Compares the CPU time of payments under a daily limit, and the time of one with a network delay. */
+async function compareLimited(roots: Both<string>): Promise<void> {
+  const [cpus, times] = [new Samples(), new Samples()];
+  for (const delay of [undefined, FAR]) {
+    const setting = delay === undefined ? LIMITED : { ...LIMITED, delay };
+    await using earlier = await Daemons.start(setting, roots[0]);
+    await using present = await Daemons.start(setting, roots[1]);
+    const atOnce: AtOnce = (act) => Promise.all([act(earlier), act(present)]);
+    await atOnce(prepareLimited);
+    for (let turn = 0; turn < TURNS; turn += 1)
+      if (delay !== undefined) times.add('one payment', await atOnce((daemons) => daemons.lone(SINGLES)));
+      else
+        for (const atATime of [loadAt(), 1]) {
+          const loads = await atOnce((daemons) => daemons.steady(STEADY_MILLIS, atATime));
+          cpus.add(`${atATime} at a time`, figureOf(loads, 'cpu'));
+        }
+  }
+  cpus.print('CPU of a payment under a daily limit: a ratio below 1 is a gain');
+  times.print(`Time with round trips of ${FAR} ms: a ratio below 1 is a gain`);
+}
+
 async function compareServices(roots: Both<string>): Promise<void> {
   for (const compare of [compareWallet, compareDelayed, compareNist]) await compare(roots);
 }
@@ -264,8 +285,8 @@ const WHOLE: Comparisons = {
   service: compareServices,
 };
 /**
- * All comparisons that can be named, including the individual parts of `service`. `waiting` and `everyday`
- * need version 0.3 or later.
+ * All comparisons that can be named, including the individual parts of `service`. `waiting`, `everyday` and
+ * `limits` need version 0.3 or later.
  */
 const COMPARISONS: Comparisons = {
   ...WHOLE,
@@ -274,6 +295,7 @@ const COMPARISONS: Comparisons = {
   nist: compareNist,
   waiting: compareWaiting,
   everyday: compareEveryday,
+  limits: compareLimited,
 };
 
 const [ref, ...named] = process.argv.slice(2);

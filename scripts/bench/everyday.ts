@@ -16,6 +16,38 @@ const payment = (index: number): Uint8Array =>
     'hex',
   );
 
+/** A cluster whose rules allow payments within a daily limit. */
+export const LIMITED: Setting = {
+  ...WALLET,
+  https: true,
+  policy: policyWith(
+    { name: 'keys', operation: 'keygen', approvals: 0 },
+    {
+      name: 'payments',
+      operation: 'sign',
+      kind: 'ethereum',
+      chain: 1,
+      asset: 'ETH',
+      function: 'transfer',
+      to: `0x${PAYEE}`,
+      amount: '2',
+      perDay: '1000000',
+      fee: '0.01',
+      feesPerDay: '10000',
+      approvals: 0,
+    },
+  ),
+};
+
+/** Creates the key, lets `daemons` send durable payments over HTTPS, and warms them up. */
+export async function prepareLimited(daemons: Daemons): Promise<void> {
+  await daemons.keygen(WALLET.curve, ['ethereum']);
+  const key = await daemons.keyOverHttps();
+  let count = 0;
+  daemons.send = () => key.sign({ message: payment(count++) }, { idempotencyKey: randomUUID() });
+  await daemons.signFor(2 * STEADY_MILLIS, loadAt());
+}
+
 interface Workload {
   readonly name: string;
   readonly setting: Setting;
@@ -37,34 +69,8 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     name: `durable payments over HTTPS under a daily limit, ${loadAt()} at a time`,
-    setting: {
-      ...WALLET,
-      https: true,
-      policy: policyWith(
-        { name: 'keys', operation: 'keygen', approvals: 0 },
-        {
-          name: 'payments',
-          operation: 'sign',
-          kind: 'ethereum',
-          chain: 1,
-          asset: 'ETH',
-          function: 'transfer',
-          to: `0x${PAYEE}`,
-          amount: '2',
-          perDay: '1000000',
-          fee: '0.01',
-          feesPerDay: '10000',
-          approvals: 0,
-        },
-      ),
-    },
-    async prepare(daemons) {
-      await daemons.keygen(WALLET.curve, ['ethereum']);
-      const key = await daemons.keyOverHttps();
-      let count = 0;
-      daemons.send = () => key.sign({ message: payment(count++) }, { idempotencyKey: randomUUID() });
-      await daemons.signFor(2 * STEADY_MILLIS, loadAt());
-    },
+    setting: LIMITED,
+    prepare: prepareLimited,
     measure: (daemons) => daemons.steady(2 * STEADY_MILLIS, loadAt()),
   },
 ];
