@@ -27,7 +27,12 @@ import { DAY_MILLIS, entrySchema, isSameAccount, type SpendEntry } from './spend
  */
 const MAX_MEMBERS = 64;
 
-const memberSchema = z.strictObject({ name: z.string(), entries: z.array(entrySchema) });
+const memberSchema = z.strictObject({
+  name: z.string(),
+  entries: z.array(entrySchema),
+  /** The digest of the member's request, if the transaction has several inputs. See `Spending.unname`. */
+  digest: z.string().optional(),
+});
 type ReplacementMember = z.output<typeof memberSchema>;
 
 export const groupSchema = z.strictObject({

@@ -29,9 +29,11 @@ export interface SpendPlan extends SpendChanges {
   readonly additions: readonly SpendAddition[];
   readonly groups: readonly ReplacementGroup[];
   /**
-   * By how much each request raises each total, as named parts with the ids of their requests. Only the
-   * largest amount in a group of replacements counts. So a payment of 5 that replaces a payment of 3 has a
-   * part of 2.
+   * By how much each request raises each total, with the id of the request. Only the largest amount in a group
+   * of replacements counts. So a payment of 5 that replaces a payment of 3 has a part of 2.
+   *
+   * A part has a `digest` unless a transaction of the request has more inputs than its group has in common.
+   * Two quorums could then each sign a replacement that uses other inputs, and the chain would accept both.
    */
   readonly parts: ReadonlyMap<SpendEntry, string>;
 }
@@ -67,8 +69,9 @@ export function planOf(
   const added: SpendEntry[] = [];
   const additions: SpendAddition[] = [];
   const raises = new Map<string, SpendEntry[]>();
+  const unnamed = new Set<string>();
   for (const [at, [name, own]] of [...messages].entries()) {
-    const [{ id, digest }] = own as [RequestSpendCount];
+    const [{ id, digest, consumes = [] }] = own as [RequestSpendCount];
     const group = found[at];
     const before = group === undefined ? [] : countedOf(group);
     const entries = own.flatMap((count) =>
@@ -80,7 +83,8 @@ export function planOf(
       added.push(...entries);
       additions.push(...entries.map((entry) => ({ id, digest, ...entry })));
     } else {
-      join(group, { name, entries });
+      join(group, consumes.length > 1 ? { name, entries, digest } : { name, entries });
+      if (consumes.length > group.common.length) unnamed.add(id);
       group.until = slotEnd;
       additions.push({ id, digest, group: group.key, member: name });
     }
@@ -91,7 +95,9 @@ export function planOf(
   }
   added.push(...groups.flatMap(countedOf));
   const parts = new Map(
-    [...raises].flatMap(([id, raised]) => merged(raised).map((part) => [part, id] as const)),
+    [...raises].flatMap(([id, raised]) =>
+      merged(raised).map((part) => [unnamed.has(id) ? { ...part, digest: undefined } : part, id] as const),
+    ),
   );
   return { added, removed, additions, groups, parts };
 }

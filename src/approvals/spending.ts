@@ -160,6 +160,16 @@ export class Spending {
   }
 
   /**
+   * Call this before a plan is judged. A replacement may use only some inputs of its group. The group's earlier
+   * transactions then must not count once with those of another quorum any more, because that quorum could sign
+   * a replacement with the other inputs. So they lose their named parts. Throws `FILE` if that cannot be stored.
+   */
+  unname(plan: SpendPlan): void {
+    const digests = this.#dropPartsNarrowedBy(plan);
+    if (this.#stored.parts.some(({ digest }) => digests.has(digest))) this.renumber();
+  }
+
+  /**
    * Carries out a plan that was made just before, and syncs the totals to disk. Throws `FILE` if the file
    * cannot be written. The caller must then not sign.
    *
@@ -174,7 +184,8 @@ export class Spending {
     const forgetParts = (isGone: (id: string) => boolean): void => {
       for (const [part, id] of parts) if (isGone(id)) this.#runningParts.delete(part);
     };
-    for (const [part, id] of parts) this.#runningParts.set(part, id);
+    this.#dropPartsNarrowedBy(plan);
+    for (const [part, id] of parts) if (part.digest !== undefined) this.#runningParts.set(part, id);
     let synced: () => void;
     try {
       synced = this.#write(changed(this.#stored.entries.filter(isKept), plan), plan.groups, additions);
@@ -227,6 +238,20 @@ export class Spending {
       kept.map((each) => (isNewlyInFuture(each) ? { ...each, noticed: time } : each)),
       [],
     );
+  }
+
+  /** Drops the named parts of each group in which `plan` leaves fewer common inputs. Returns their digests. */
+  #dropPartsNarrowedBy({ groups }: SpendPlan): ReadonlySet<string | undefined> {
+    const narrowed = groups.filter(
+      ({ key, common, members }) =>
+        members.length > 1 && (this.replacements.get(key)?.common.length ?? 0) > common.length,
+    );
+    const digests = new Set(narrowed.flatMap(({ members }) => members.map(({ digest }) => digest)));
+    if (digests.size === 0) return digests;
+    this.#keptParts = this.#keptParts.filter(({ digest }) => !digests.has(digest));
+    for (const part of this.#runningParts.keys())
+      if (digests.has(part.digest)) this.#runningParts.delete(part);
+    return digests;
   }
 
   #groupsOf(transactions: readonly Replacing[], time: number): (ReplacementGroup | undefined)[] {

@@ -100,6 +100,10 @@ export class ClusterLimits implements Disposable {
       own: () => this.spending.stored,
       reports: () => this.#reports(),
       folderOf: (party) => this.#folderOf(party),
+      isWitness: (party) =>
+        party === self
+          ? this.#appliesRules
+          : this.exchange.folderOf(party) !== null && !this.ignored.includes(party),
       unknownUntil: (policy, key) => this.#unknownUntil(policy, key),
     });
     this.exchange = new LimitExchange({
@@ -226,7 +230,9 @@ export class ClusterLimits implements Disposable {
     const quorum = this.#labelOf(signers);
     const planAt = (current: readonly RequestSpendCount[]): SpendPlan =>
       this.spending.plan(policy, current, quorum, boundsOf(clock).latest);
-    const entries = entriesOf(planAt(counts));
+    const planned = planAt(counts);
+    this.spending.unname(planned);
+    const entries = entriesOf(planned);
     const keys = keysOf(policy, counts);
     const exceeded = (reserved: ReadonlyMap<PartyName, readonly SpendEntry[]>): TotalKey | undefined =>
       keys.find(

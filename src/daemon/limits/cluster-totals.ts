@@ -9,7 +9,6 @@ import {
   endOf,
   entriesFor,
   PERIOD_MILLIS,
-  SLOT_MILLIS,
   type SpendEntry,
   type TotalKey,
 } from '../../approvals/spend-entries.js';
@@ -23,6 +22,7 @@ import {
   figuresOf,
   type QuorumFigure,
   totalOf,
+  type Witnesses,
   without,
 } from './figures.js';
 import type { Report } from './report.js';
@@ -38,6 +38,7 @@ export interface TotalsSources {
   readonly reports: () => readonly Report[];
   /** The id of a party's current state folder. Undefined if the party applies no rules, or is unknown. */
   readonly folderOf: (party: PartyName) => string | undefined;
+  readonly isWitness: Witnesses['isWitness'];
   /** Returns the time until which this total may lack payments that only an absent peer knows of. */
   readonly unknownUntil: (policy: ApprovalPolicy, key: TotalKey) => number;
 }
@@ -149,19 +150,12 @@ export class ClusterTotals {
     time: number,
     options: TotalOptions,
   ): ReturnType<typeof breakdownOf> {
-    const { self, own, reports, folderOf } = this.#sources;
-    const { id, since } = own().identity;
-    const known = [{ party: self, folder: id, since }, ...reports()];
-    const knows = (party: PartyName, folder: string | undefined): boolean =>
-      folderOf(party) !== undefined &&
-      known.some(
-        (each) =>
-          each.party === party &&
-          (each.folder === folder ||
-            // A folder that is older than the period has seen every payment of its party that still counts.
-            (each.folder === folderOf(party) && each.since < time - PERIOD_MILLIS[key.period] - SLOT_MILLIS)),
-      );
-    return breakdownOf(this.#folders(policy, key, time, options), { self, folder: folderOf(self), knows });
+    const { self, folderOf, isWitness } = this.#sources;
+    return breakdownOf(this.#folders(policy, key, time, options), {
+      self,
+      folder: folderOf(self),
+      isWitness,
+    });
   }
 
   #folders(

@@ -103,11 +103,8 @@ export interface Witnesses {
   readonly self: PartyName;
   /** The id of this party's state folder, if it applies rules. */
   readonly folder: string | undefined;
-  /**
-   * Whether `party` would know of all payments in which it took part with the state folder `folder`. That is
-   * not so if it applies no rules, is ignored, or has lost that folder's totals.
-   */
-  readonly knows: (party: PartyName, folder: string | undefined) => boolean;
+  /** Whether `party` can contradict a figure. It cannot if it applies no rules, or is ignored. */
+  readonly isWitness: (party: PartyName) => boolean;
 }
 
 /** One quorum's share of the cluster's total. */
@@ -127,10 +124,14 @@ const byUnits = (a: Figure, b: Figure): number => Number(b.units > a.units) - Nu
  * Returns the figure of a quorum that is beyond dispute. `claims` are sorted, largest first.
  *
  * - A party believes itself.
- * - Otherwise the lowest figure of a member counts, among the members that would know.
+ * - Otherwise the lowest figure of a member counts, among the members that are witnesses.
  * - Totals of version 0.4 name no signers. But every payment had two, so the second largest figure counts.
  */
-function undisputedOf(label: string, claims: readonly Claim[], { self, folder, knows }: Witnesses): Claim {
+function undisputedOf(
+  label: string,
+  claims: readonly Claim[],
+  { self, folder, isWitness }: Witnesses,
+): Claim {
   const of = (party: PartyName): Claim =>
     claims.find((claim) => claim.party === party) ?? { ...NOTHING, party, folder: '' };
   if (label === NO_QUORUM) {
@@ -139,7 +140,7 @@ function undisputedOf(label: string, claims: readonly Claim[], { self, folder, k
   }
   const members = membersOf(label);
   if (folder !== undefined && members.get(self) === folder) return of(self);
-  const witnesses = [...members].filter(([party, id]) => knows(party, id)).map(([party]) => of(party));
+  const witnesses = [...members.keys()].filter(isWitness).map(of);
   return witnesses.sort(byUnits).at(-1) ?? claims[0]!;
 }
 

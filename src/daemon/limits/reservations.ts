@@ -12,8 +12,11 @@ import type { RequestSpendCount, SpendPlan } from '../../approvals/spend-plan.js
 
 /** Returns the entries by which a plan raises the totals, followed by their named parts. */
 export function entriesOf({ parts }: SpendPlan): SpendEntry[] {
-  const named = [...parts.keys()];
-  return [...merged(named.map(({ digest: _, ...entry }) => entry)), ...named];
+  const all = [...parts.keys()];
+  return [
+    ...merged(all.map(({ digest: _, ...entry }) => entry)),
+    ...all.filter(({ digest }) => digest !== undefined),
+  ];
 }
 
 /** Whether `reserved` has at least as much in each account as `needed`. Time slots do not matter. */

@@ -30,6 +30,7 @@ export class OwnTotals {
       own: () => this.spending.stored,
       reports: () => [],
       folderOf: () => this.spending.stored.identity.id,
+      isWitness: () => true,
       unknownUntil: () => 0,
     });
   }
