@@ -121,7 +121,7 @@ export class ClusterLimits implements Disposable {
       },
     });
     this.spending.changed = () => {
-      if (this.#appliesRules) this.exchange.announce();
+      if (this.#appliesRules) this.exchange.reportChanged();
     };
   }
 
@@ -170,6 +170,7 @@ export class ClusterLimits implements Disposable {
     if (outcome === 'ignored') return;
     if (outcome === 'old copy') {
       this.#context.warn(oldCopyProblem(this.#context.self, this.spending.stored.identity));
+      this.exchange.announce();
       this.#awaited = undefined;
       for (const name of partiesOf(this.#context.cluster)) this.#noteWitness(name);
     }
@@ -266,7 +267,11 @@ export class ClusterLimits implements Disposable {
         return () => {
           const { latest, settled } = boundsOf(clock);
           this.exchange.release(id);
-          return this.spending.count(plan, latest, settled);
+          const counted = this.spending.count(plan, latest, settled);
+          // One report is enough for the parties that do not sign to show the new total, before the caller
+          // has its result.
+          if (initiator !== self) this.exchange.announce(signers);
+          return counted;
         };
       },
       [Symbol.dispose]: () => {

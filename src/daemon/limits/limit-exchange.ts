@@ -25,6 +25,9 @@ export const SILENT_MILLIS = 2_000;
 /** How long a signer waits at its gate for the answers and verdicts of the other signers. */
 const SIGNER_MILLIS = 30_000;
 
+/** How long a changed report may wait for a question or an answer that carries it along. */
+const REPORT_MILLIS = 100;
+
 export interface ExchangeOptions {
   readonly self: PartyName;
   readonly clock: Pick<Clock, 'after'>;
@@ -77,6 +80,7 @@ export class LimitExchange {
   readonly #sessions = new Map<string, OpenSession>();
   readonly #condition = new Condition();
   #asked: number;
+  #reportTimer: Disposable | undefined;
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
@@ -109,9 +113,21 @@ export class LimitExchange {
     this.#judge();
   }
 
-  /** Tells all peers that this party's report or folder has changed. */
-  announce(): void {
-    this.#send(this.#options.connectedPeers());
+  /** Sends this party's state to all peers, other than those in `except`. */
+  announce(except: readonly PartyName[] = []): void {
+    this.#send(this.#options.connectedPeers().filter((peer) => !except.includes(peer)));
+  }
+
+  /**
+   * Called when this party's report has changed. No limit depends on sending it soon, because every answer
+   * carries the latest report. So while payments follow each other, a report needs no message of its own.
+   */
+  reportChanged(): void {
+    const { clock, connectedPeers, own } = this.#options;
+    this.#reportTimer ??= clock.after(REPORT_MILLIS, () => {
+      this.#reportTimer = undefined;
+      this.#send(connectedPeers().filter((peer) => this.#peer(peer).sent !== own().report));
+    });
   }
 
   /** Handles a peer's message. An invalid one is dropped, as if the peer were silent. */
@@ -223,7 +239,9 @@ export class LimitExchange {
       const reserving = [...this.#peers.keys()].filter(
         (peer) => !isIgnored(peer) && this.#hasAnswered(peer, question),
       );
-      session.refusal = session.judge(new Map(reserving.map((peer) => [peer, this.#reservedBy(peer, session)])));
+      session.refusal = session.judge(
+        new Map(reserving.map((peer) => [peer, this.#reservedBy(peer, session)])),
+      );
       session.listed = session.refusal
         ? { ...session.listed, state: 'refused', reserved: [] }
         : { ...session.listed, state: 'allowed' };
