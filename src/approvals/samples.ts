@@ -106,12 +106,17 @@ function gapOf(test: PolicyTest, policy: ApprovalPolicy): string | undefined {
   return undefined;
 }
 
+const UNNAMED_KEY = '0'.repeat(32);
+
 /** Returns the omitted fields whose values follow from the rest of the sample. */
 function impliedBy(sample: Sample, policy: ApprovalPolicy): ReadonlyMap<keyof Sample, unknown> {
   const { kind, chain, asset, amount, grave = [] } = sample;
   const implied = new Map<keyof Sample, unknown>();
   const flags = riskFlagsOf(grave, impliedRiskFlags(sample));
   if (flags.some((flag) => !grave.includes(flag))) implied.set('grave', flags);
+  // A sample without a key renames nothing, and so escapes the approvals that a new name can need.
+  if (sample.operation === 'terms' && sample.name !== undefined && sample.key === undefined)
+    implied.set('key', UNNAMED_KEY);
   if (kind !== 'ethereum' || sortOf(sample) !== 'payment' || !chain || !asset) return implied;
   const token = policy.tokens.find((each) => each.chain === chain && each.symbol === asset);
   const value = asset === coinOf(chain, policy) ? amount : '0';
@@ -187,12 +192,13 @@ const DECODED_FIELDS = {
  * not left out: the test says that the request has none.
  */
 function omittedIn({ request, at }: PolicyTest): ReadonlySet<SampleField> {
-  const { operation, kind, name, days, minutes } = request;
+  const { operation, kind, key, name, days, minutes } = request;
   const fields = new Set<SampleField>(at === undefined ? ['at'] : []);
   const real: SampleField[] =
     kind === undefined ? [] : ['path', ...DECODED_FIELDS[kind as MessageTypeName](request)];
   // An imported key is known by its new name.
-  if (!(operation === 'import' && name !== undefined)) real.push('key');
+  if (!(operation === 'import' && name !== undefined) && (key ?? UNNAMED_KEY) === UNNAMED_KEY)
+    fields.add('key');
   // The sample may state only some of its arguments. See `isAboutOmission`.
   for (const field of real)
     if (request[field as keyof Sample] === undefined || (field === 'arguments' && request.arguments))

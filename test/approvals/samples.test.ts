@@ -96,6 +96,18 @@ test('warns about a missing time, expiry, argument or key, also in other operati
   assert.throws(() => policyOf(jwt, jwt), /minutes requires at/);
 });
 
+test('warns if a sample without a time is refused only because its payee is on hold', () => {
+  const file = JSON.parse(policyOf(ETHER, ETHER, { expect: 'approved' }).text);
+  file.lists.payees = [{ address: PAYEE, notBefore: AT }];
+  file.rules[0].to = '@payees';
+  const warnedAt = (at?: string): string => {
+    Object.assign(file.tests[0], { at, expect: 'rejected' });
+    return sampleWarningsOf(readApprovalPolicy(JSON.stringify(file), 'approvals.json')).join();
+  };
+  assert.match(warnedAt(), /leaves out at:/);
+  assert.equal(warnedAt('2026-03-01T00:00:00Z'), '');
+});
+
 test('a test can say what is spent in the month', () => {
   const rule = { ...ETHER, perDay: '2', perMonth: '5' };
   policyOf(rule, ETHER, { spent: '1', expect: 'approved' });
@@ -125,6 +137,10 @@ test('warns if a field that follows from the others would change the decision', 
   const expect = { expect: 'approved' };
   assert.equal(lackOf({ ...CALL, allow: [] }, CALL, expect), 'grave');
   assert.equal(lackOf({ ...CALL, allow: 'calls' }, CALL, expect), undefined);
+  const renaming = { operation: 'terms', name: 'hot' };
+  assert.equal(lackOf({ operation: 'terms', key: 'hot' }, renaming, expect), 'key');
+  assert.equal(lackOf({ operation: 'terms' }, renaming, expect), undefined);
+  assert.equal(lackOf({ operation: 'terms', key: 'cold' }, renaming), 'key');
   const token = { ...ETHER, asset: 'USDC' };
   assert.equal(lackOf({ allow: [], contract: USDC }, token), 'value and contract');
   assert.equal(lackOf({ allow: [], contract: PAYEE }, token), undefined);
