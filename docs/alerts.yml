@@ -79,6 +79,11 @@ groups:
       - alert: TransactionsStuck
         expr: ecdsa_mpc_outbox_problems > 0
         for: 5m
+      # Parties report different spend totals, some are missing after a recovery, or this party runs on an old copy of
+      # its state folder. `ecdsa-mpc status` names the parties and the remedy.
+      - alert: LimitProblems
+        expr: ecdsa_mpc_limit_problems > 0
+        for: 5m
       # A share of some party, not only of this one, has no verified backup.
       - alert: SharesWithoutBackup
         expr: sum without (state) (ecdsa_mpc_keys) > ecdsa_mpc_keys_backed_up

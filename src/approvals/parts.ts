@@ -3,7 +3,7 @@
  * part is a message, or one contract call inside a message.
  *
  * A transaction *replaces* an earlier one if both use the same nonce or the same Bitcoin input. The chain
- * accepts only one of them. So a group of such transactions counts only once towards a daily limit, with its
+ * accepts only one of them. So a group of such transactions counts only once towards a limit, with its
  * largest amount and its largest fee.
  */
 import { larger, unitsOf } from '../content/amount.js';
@@ -107,7 +107,7 @@ export const isForCoin = ({ chain, asset }: RuleViewFields, catalog: Pick<Catalo
 
 export const hasCoin = ({ value = '0' }: DecodedFields): boolean => /[1-9]/.test(value);
 
-/** The two totals for which a rule can have a daily limit. */
+/** The two totals for which a rule can have a limit. */
 export type TotalName = 'amount' | 'fee';
 export type SummedField = TotalName | 'value';
 type DailyAmounts = Readonly<Record<TotalName, bigint>>;
@@ -120,7 +120,7 @@ const ZERO = daily(() => 0n);
  */
 export interface PartTotals extends Readonly<Record<SummedField, bigint | undefined>> {
   /**
-   * How much of each total the daily limit has already counted, for earlier transactions that these parts
+   * How much of each total the limit has already counted, for earlier transactions that these parts
    * replace. That portion must not count again.
    */
   readonly counted: DailyAmounts;
@@ -198,7 +198,7 @@ export class PartTally {
         ? (earlier ?? ZERO)
         : (this.#largest.get(group) ?? daily((sum) => group(this.rule.name ?? '', sum)));
     const largest = daily((sum) => larger(top[sum], message[sum]));
-    // The part adds `more` to the totals. But the daily limit counts only the largest message of a group, so
+    // The part adds `more` to the totals. But the limit counts only the largest message of a group, so
     // only `largest - top` is new. The rest of `more` is already counted. For example, if a payment of 7
     // replaces one of 5, then 2 is new and 5 is already counted.
     const counted = daily((sum) => this.#totals.counted[sum] + more[sum] - (largest[sum] - top[sum]));

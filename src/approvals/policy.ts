@@ -9,7 +9,7 @@
  * - Parsing and validation: parse.ts, checks.ts, flaws.ts and warnings.ts.
  * - Evaluation of a request: rules.ts, with the table of conditions in conditions.ts. parts.ts and
  *   call-assignment.ts handle contract calls inside a message. including.ts handles required approvers.
- * - Daily limits: spending.ts, spend-entries.ts and replacements.ts.
+ * - Spend totals: spending.ts, spend-entries.ts and replacements.ts.
  * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and enrolments.ts tracks new
  *   passkeys.
  * - Policy changes: draft.ts, edits.ts and move.ts create them. changes.ts and sentences.ts describe them in

@@ -60,6 +60,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   'approvals explain': OF_DAEMON,
   'approvals install': OF_DAEMON,
   'approvals suspend': OF_DAEMON,
+  'approvals ignore-totals': OF_DAEMON,
   contracts: ALWAYS,
   console: OF_DAEMON,
   notifications: OF_DAEMON,

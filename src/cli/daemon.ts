@@ -90,6 +90,16 @@ export async function fullRequestId(
   return digits.length === 64 ? digits : (await askDaemon('request-id', { digits }, options, context)).id;
 }
 
+/**
+ * Runs `ask` with the parameter that asks for the fields about limits. A daemon of version 0.4, which may
+ * still run during an upgrade, refuses that parameter. It is then asked again without it.
+ */
+export const withLimits = <T>(ask: (param: { readonly limits?: true }) => Promise<T>): Promise<T> =>
+  ask({ limits: true }).catch((error: unknown) => {
+    if (error instanceof MpcError && /has no field .limits.$/.test(error.message)) return ask({});
+    throw error;
+  });
+
 /** Sends an API call to the daemon of `--self`. Throws `UNREACHABLE` if no daemon is running. */
 export async function askDaemon<N extends CommandName>(
   name: N,

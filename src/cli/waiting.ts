@@ -5,6 +5,7 @@ import { folded, terminalSafe, WIDTH } from '../core/untrusted.js';
 import { runCommand } from '../endpoints/control/client.js';
 import type { CommandResult } from '../service/schemas.js';
 import { shortId } from './brief.js';
+import { withLimits } from './daemon.js';
 import type { SharedOptions } from './options.js';
 import type { PartyAccess } from './party-keys.js';
 import { progressStreamOf, type SignatureOutputOptions } from './signature-output.js';
@@ -20,10 +21,11 @@ const PAUSE_MILLIS = 500;
  */
 const LISTED_RULES = 3;
 
-type WaitingState = Pick<CommandResult<'waits-for'>, 'rules' | 'parties' | 'keyTakenBy'>;
+type WaitingState = Pick<CommandResult<'waits-for'>, 'rules' | 'parties' | 'keyTakenBy' | 'waitsBecause'>;
 
 /** Describes what the request is waiting for. Returns no lines if it is not waiting for anybody. */
-export function waitingLines({ rules, parties, keyTakenBy }: WaitingState): string[] {
+export function waitingLines({ rules, parties, keyTakenBy, waitsBecause }: WaitingState): string[] {
+  if (waitsBecause !== undefined) return [`Waiting because ${waitsBecause}: see \`ecdsa-mpc status\``];
   if (keyTakenBy !== undefined)
     return [`Waiting until the request ${shortId(keyTakenBy)} is done with the key`];
   const named = (isWanted: (party: WaitingState['parties'][number]) => boolean): PartyName[] =>
@@ -90,9 +92,9 @@ export class WaitingReporter {
     while (await sleep(PAUSE_MILLIS, true, { signal }).catch(() => false)) {
       // Ignore errors here. If the daemon is unreachable or the request has finished, the command that
       // submitted the request reports that.
-      const waits = await runCommand({ socket: this.#socket, signal }, 'waits-for', { id: this.#id! }).catch(
-        () => undefined,
-      );
+      const waits = await withLimits((param) =>
+        runCommand({ socket: this.#socket, signal }, 'waits-for', { id: this.#id!, ...param }),
+      ).catch(() => undefined);
       if (waits === undefined || signal.aborted) continue;
       const text = waitingLines(waits)
         .flatMap((line) => folded(terminalSafe(line), begin, `${begin}  > `, 1.5 * WIDTH))

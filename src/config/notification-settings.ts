@@ -6,7 +6,15 @@ import { z } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { pathField, type SchemaOutput } from './setting-fields.js';
 
-export const EVENTS = ['waiting', 'rejected', 'denied', 'frozen', 'suspended', 'backup-failed'] as const;
+export const EVENTS = [
+  'waiting',
+  'rejected',
+  'denied',
+  'frozen',
+  'suspended',
+  'backup-failed',
+  'limit-problem',
+] as const;
 export type NotificationEvent = (typeof EVENTS)[number];
 
 export const eventsField = z.array(z.enum(EVENTS)).optional();

@@ -104,7 +104,7 @@ export interface PublicContext
       'earlierRejections' | 'policyApprovals' | 'statements' | 'emit' | 'signal' | 'clock' | 'random'
     > {
   readonly store: PublicStore;
-  readonly limits: Pick<ClusterLimits, 'totals' | 'problems' | 'ignored' | 'ignore'>;
+  readonly limits: Pick<ClusterLimits, 'totals' | 'problems' | 'ignored' | 'checkOther' | 'ignore'>;
   readonly journal: {
     readonly table: <S extends z.ZodType>(name: EndpointTable, schema: S) => JournalTable<z.output<S>>;
   };

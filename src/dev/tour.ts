@@ -63,7 +63,7 @@ async function pay(
   const wei = (milliEther * 10n ** 15n).toString(16).padStart(16, '0');
   const message = Buffer.from(`02f0010${nonce}843b9aca008506fc23ac0082520894${to}88${wei}80c0`, 'hex');
   // Include charlie in the quorum. At the end of the tour, the user looks at charlie's console. Its history
-  // and daily limits would not show a payment that was signed without charlie.
+  // would not show a payment that was signed without charlie.
   const params = {
     key: 'treasury',
     quorum: ['bob', 'charlie'],

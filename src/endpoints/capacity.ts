@@ -3,6 +3,7 @@
  * some of the daemon's work stops. `docs/operate/monitoring.md` lists the resources.
  */
 import { totalmem } from 'node:os';
+import { limitsOf } from '../approvals/limits.js';
 import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';
 import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending-file.js';
 import type { ResourceUsage } from '../core/usage.js';
@@ -55,16 +56,12 @@ export async function capacityOf({
       limit: Math.min(process.constrainedMemory() || Infinity, totalmem()),
     },
   };
-  for (const { name, perDay, feesPerDay } of rules)
-    for (const [sum, limit] of [
-      ['amount', perDay],
-      ['fee', feesPerDay],
-    ] as const)
-      if (limit !== undefined)
-        capacity[`daily_${sum}:${name}`] = {
-          used: Number(policyApprovals.spent(name, sum)),
-          limit: Number(limit),
-        };
+  for (const rule of rules)
+    for (const { sum, period, limit } of limitsOf(rule))
+      capacity[`${period === 'day' ? 'daily' : 'monthly'}_${sum}:${rule.name}`] = {
+        used: Number(policyApprovals.spent(rule.name, sum, period)),
+        limit: Number(limit),
+      };
   const [state, backup = {}] = await Promise.all([
     folderUsage(store.folder, FILE_LIMITS),
     backups.auto && folderUsage(backups.auto.folder),

@@ -205,6 +205,9 @@ export class Metrics implements Disposable {
     gauge('outbox_problems', 'Ethereum accounts with a nonce gap or a stuck transaction', [], (status, set) =>
       set(status.outboxProblems?.length ?? 0, {}),
     );
+    gauge('limit_problems', 'Reasons why the limits of the rules do not work normally', [], (status, set) =>
+      set(status.limitProblems?.length ?? 0, {}),
+    );
     gauge('keys_frozen', 'Stored keys that are frozen at this party', [], ({ frozen }, set) =>
       set(frozen, {}),
     );

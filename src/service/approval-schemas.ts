@@ -11,6 +11,7 @@ import { approverField, firstUse, passkeyField } from '../approvals/approver-fie
 import { receivedDecisionSchema } from '../approvals/assertion.js';
 import { requestIdField as id } from './durable-schemas.js';
 import { earlierRejections } from './history-schemas.js';
+import { limitFigure, limitsParam, waitsBecause } from './limit-schemas.js';
 
 const party = z.string();
 const parties = z.array(party);
@@ -34,13 +35,13 @@ const enrolments = z.array(
   }),
 );
 
-/** The peers that are not connected. They may have suspended approvers without this party knowing it. */
+/** The peers that are not connected. They may know of suspensions and payments that this party does not. */
 const unreached = parties.optional();
 
 export const APPROVAL_COMMANDS = {
   /** Returns this party's approval policy, and the policy hash that each peer has reported. */
   'approval-policy': {
-    params: z.strictObject({}),
+    params: z.strictObject(limitsParam),
     result: z.strictObject({
       event: z.literal('approval-policy'),
       party,
@@ -88,6 +89,10 @@ export const APPROVAL_COMMANDS = {
       unreached,
       /** The names of the rules. */
       rules: z.array(z.string()),
+      /** The cluster's figure for each limit. Sent only with `limits`, as is `ignoredTotals`. */
+      limits: z.array(limitFigure).optional(),
+      /** The parties whose spend totals are ignored at this party. */
+      ignoredTotals: parties.optional(),
       /**
        * Warnings about the policy: tests in the policy file that fail, and addresses with a wrong checksum.
        */
@@ -104,7 +109,7 @@ export const APPROVAL_COMMANDS = {
   },
   /** Explains how the approval policy evaluates a request that has not ended yet. */
   explain: {
-    params: z.strictObject({ id }),
+    params: z.strictObject({ id, ...limitsParam }),
     result: z.strictObject({
       event: z.literal('explanation'),
       party,
@@ -141,6 +146,7 @@ export const APPROVAL_COMMANDS = {
       /** The suspended approvers, each with the parties at which the suspension applies. */
       suspensions: z.array(z.strictObject({ person: z.string(), at: parties })).optional(),
       unreached,
+      waitsBecause,
       earlierRejections,
     }),
   },

@@ -10,7 +10,8 @@ import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/validate-request.js';
 import { clampedDate } from '../storage/audit/fields.js';
-import { findRequest, notOpenError } from './open-requests.js';
+import { limitFiguresOf } from './limits.js';
+import { findRequest, notOpenError, waitReasonOf } from './open-requests.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 
 interface ApprovalCommandParts {
@@ -20,10 +21,11 @@ interface ApprovalCommandParts {
 
 const unlessEmpty = <T>(list: T[]): T[] | undefined => (list.length > 0 ? list : undefined);
 
-export function describeApprovalPolicy({
-  context: { self, cluster, policyApprovals, statements },
-  daemon,
-}: ApprovalCommandParts): CommandResult<'approval-policy'> {
+export function describeApprovalPolicy(
+  { context, daemon }: ApprovalCommandParts,
+  { limits }: CommandParams<'approval-policy'> = {},
+): CommandResult<'approval-policy'> {
+  const { self, cluster, policyApprovals, statements } = context;
   const { file, people } = policyApprovals;
   const { policy } = file;
   const enrolmentsFor = (rpId: string | undefined): CommandResult<'approval-policy'>['enrolments'] =>
@@ -56,6 +58,8 @@ export function describeApprovalPolicy({
     unreached: unlessEmpty(statements.reports.unreached),
     warnings: policyApprovals.warnings.all,
     rules: policy?.rules.map(({ name }) => name) ?? [],
+    limits: limits ? policy?.rules.flatMap((rule) => limitFiguresOf(context, policy, rule)) : undefined,
+    ignoredTotals: limits ? unlessEmpty([...context.limits.ignored]) : undefined,
     peers: partiesOf(cluster)
       .filter((name) => name !== self)
       .map((peer) => ({ peer, hash: daemon.exchange.greetingOf(peer)?.policy ?? undefined })),
@@ -87,9 +91,10 @@ function openRequest(daemon: Daemon, self: PartyName, id: string): ApprovalReque
 }
 
 export function explain(
-  { context: { self, policyApprovals, statements, earlierRejections }, daemon }: ApprovalCommandParts,
-  { id }: CommandParams<'explain'>,
+  { context, daemon }: ApprovalCommandParts,
+  { id, limits }: CommandParams<'explain'>,
 ): CommandResult<'explain'> {
+  const { self, policyApprovals, statements, earlierRejections } = context;
   const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, self, id));
   const rejection = statements.decisions.rejectionOf(id);
   const suspensions = [...(policyApprovals.file.policy?.people.keys() ?? [])].flatMap((person) => {
@@ -114,6 +119,7 @@ export function explain(
     otherAt: [...daemon.exchange.peersWithOtherPolicy()],
     suspensions: unlessEmpty(suspensions),
     unreached: unlessEmpty(statements.reports.unreached),
+    waitsBecause: limits ? waitReasonOf(context, { id }) : undefined,
     earlierRejections: earlierRejections.of(id, findRequest(daemon, self, id)!.request.facts),
   };
 }

@@ -32,6 +32,7 @@ import { dryRunCommand } from './dry-run.js';
 import { cancel, listAllDurable, requestState } from './durable.js';
 import { freezeByOperator, giveFreeze } from './freezes.js';
 import { keptRequest, searchHistory } from './history.js';
+import { ignoreTotals } from './limits.js';
 import { findRequest, idBeginningWith, idsBeginningWith, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
 import type { ServiceParts, User } from './parts.js';
@@ -78,19 +79,20 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
   }),
   'public-key': ({ context: { self, store } }, { key, path }) =>
     describePublicKey(self, chooseKey(store, key), path),
-  async status({ daemon, status }) {
+  async status({ daemon, status }, { limits }) {
     await daemon.backups.checkFolder();
-    return await status();
+    const whole = await status();
+    return limits ? whole : { ...whole, limitProblems: undefined };
   },
-  requests: ({ context, daemon }, { from }) => ({
+  requests: ({ context, daemon }, { from, limits }) => ({
     event: 'requests',
     party: context.self,
     requests: describeList(
       listRequests(daemon, context.self).filter(({ request }) => from === undefined || request.from === from),
-      (listed) => describeForApprovers(context, listed),
+      (listed) => describeForApprovers(context, listed, { limits }),
     ),
   }),
-  request: ({ context, daemon }, { id }) => describeWholeRequest(daemon, context, id),
+  request: ({ context, daemon }, params) => describeWholeRequest(daemon, context, params),
   'request-id': ({ context, daemon }, { digits }) => ({
     event: 'request-id',
     party: context.self,
@@ -185,6 +187,7 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
     return { event: 'files-read', party: self, warnings: await reload() };
   },
   suspend,
+  'ignore-totals': ignoreTotals,
   reject({ context: { self }, daemon, approvals }, params, { client }) {
     const ids =
       'id' in params

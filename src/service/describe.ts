@@ -43,8 +43,10 @@ import {
   type ListedRequest,
   listRequests,
   notOpenError,
+  waitReasonOf,
 } from './open-requests.js';
 import {
+  type CommandParams,
   type CommandResult,
   type KeyDescription,
   MAX_DESCRIBED,
@@ -287,10 +289,15 @@ export function describeWithKeyName({ store }: PublicContext, listed: ListedRequ
  * Describes a request for the operator and the approvers of this party. The description includes earlier
  * rejections by approvers. Clients must not see those rejections.
  */
-export const describeForApprovers = (context: PublicContext, listed: ListedRequest): RequestDescription => ({
+export const describeForApprovers = (
+  context: PublicContext,
+  listed: ListedRequest,
+  { limits }: Pick<CommandParams<'request'>, 'limits'> = {},
+): RequestDescription => ({
   ...describeWithKeyName(context, listed),
   earlierRejections: context.earlierRejections.of(listed.request.id, listed.request.facts),
   waitsForPeople: awaitsApprovers(context, listed) || undefined,
+  waitsBecause: limits ? waitReasonOf(context, listed.request) : undefined,
 });
 
 /**
@@ -299,7 +306,7 @@ export const describeForApprovers = (context: PublicContext, listed: ListedReque
 export function describeWholeRequest(
   daemon: Daemon,
   context: PublicContext,
-  id: string,
+  { id, limits }: CommandParams<'request'>,
 ): CommandResult<'request'> {
   const { self } = context;
   const listed = findRequest(daemon, self, id);
@@ -308,7 +315,12 @@ export function describeWholeRequest(
     listed.valid?.messages
       .map((read) => withLateHolds(read, context))
       .map((read) => ({ ...describeMessage(read), marks: read.marks })) ?? [];
-  return { event: 'request-details', party: self, request: describeForApprovers(context, listed), messages };
+  return {
+    event: 'request-details',
+    party: self,
+    request: describeForApprovers(context, listed, { limits }),
+    messages,
+  };
 }
 
 /**
@@ -363,6 +375,7 @@ export function describeStatus({
   const stale = daemon.epochs.stale(Number.POSITIVE_INFINITY);
   const stuck = [...transactionsOf(context).problems.values()];
   const recovery = daemon.recovery.problems();
+  const limitProblems = context.limits.problems();
   return {
     event: 'status',
     party: self,
@@ -404,6 +417,7 @@ export function describeStatus({
     moreStaleShares: stale.length > MAX_LISTED_PROBLEMS ? stale.length - MAX_LISTED_PROBLEMS : undefined,
     recovery: recovery.length > 0 ? recovery : undefined,
     outboxProblems: stuck.length > 0 ? stuck.slice(0, MAX_LISTED_PROBLEMS) : undefined,
+    limitProblems: limitProblems.length > 0 ? limitProblems : undefined,
     refresh: schedule?.status(),
     backups: describeBackupStatus({ context, daemon }, listed),
     presignatures: pool

@@ -76,13 +76,25 @@ export function idBeginningWith(daemon: Daemon, digits: string): string {
  *
  * - This party's rules still need approvals.
  * - Another party still needs approvals, and this party uses the approval policy for this operation.
+ *
+ * It should not while no approval can help (see {@link waitReasonOf}).
  */
 export const awaitsApprovers = (
   { policyApprovals }: Pick<PublicContext, 'policyApprovals'>,
   { request, approvalsWantedBy }: ListedRequest,
 ): boolean =>
-  policyApprovals.waitsForPeople(request) ||
-  (approvalsWantedBy.length > 0 && policyApprovals.decides(request.operation.name));
+  !policyApprovals.waitsForFigures(request) &&
+  (policyApprovals.waitsForPeople(request) ||
+    (approvalsWantedBy.length > 0 && policyApprovals.decides(request.operation.name)));
+
+/** Says why a request waits, if approvers can do nothing about it. */
+export const waitReasonOf = (
+  { policyApprovals }: Pick<PublicContext, 'policyApprovals'>,
+  request: { readonly id: string },
+): string | undefined =>
+  policyApprovals.waitsForFigures(request)
+    ? 'the parties report different spend totals for a limit'
+    : undefined;
 
 export const notOpenError = (): MpcError =>
   new MpcError('USAGE', 'there is no open request of that id', {

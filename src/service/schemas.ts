@@ -16,6 +16,7 @@ import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
 import { DURABLE_COMMANDS, requestIdField as id } from './durable-schemas.js';
 import { FREEZE_COMMANDS } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
+import { LIMIT_COMMANDS, limitsParam, waitsBecause } from './limit-schemas.js';
 import { SETUP_COMMANDS } from './setup-schemas.js';
 import { keyList, network, publicKey, solana, status } from './status-schemas.js';
 import { WAITING_COMMANDS } from './waiting-schemas.js';
@@ -62,6 +63,7 @@ const requestDescription = z.strictObject({
   keyTakenBy: z.string().optional(),
   /** Set if this party's approval policy is waiting for approvers. */
   waitsForPeople: z.literal(true).optional(),
+  waitsBecause,
   operation: z.string(),
   summary: z.string(),
   key: z.string().optional(),
@@ -193,15 +195,15 @@ export const COMMANDS = {
       outputKey: z.string().optional(),
     }),
   },
-  status: { params: nothing, result: status },
+  status: { params: z.strictObject(limitsParam), result: status },
   /** Lists the open requests, optionally only those of the requester `from`. */
   requests: {
-    params: z.strictObject({ from: party.optional() }),
+    params: z.strictObject({ from: party.optional(), ...limitsParam }),
     result: z.strictObject({ event: z.literal('requests'), party, requests: z.array(requestDescription) }),
   },
   /** Returns one open request with the full content of its messages. */
   request: {
-    params: z.strictObject({ id }),
+    params: z.strictObject({ id, ...limitsParam }),
     result: z.strictObject({
       event: z.literal('request-details'),
       party,
@@ -286,6 +288,7 @@ export const COMMANDS = {
   },
   ...APPROVAL_COMMANDS,
   ...DRY_RUN_COMMANDS,
+  ...LIMIT_COMMANDS,
   /**
    * Erases this party's share of a key that is scheduled for deletion. The deletion's waiting period must be
    * over according to this party's clock.

@@ -156,6 +156,11 @@ export const status = z.strictObject({
    */
   outboxProblems: z.array(z.string()).optional(),
   /**
+   * Messages about what keeps the cluster's limits from working normally. Missing if there are none. Sent
+   * only with `limits`, and never to clients.
+   */
+  limitProblems: z.array(z.string()).optional(),
+  /**
    * The state of chat notifications. Missing if no chat webhook is configured, and never shown to clients. If
    * the last post to the webhook failed, `problem` says why.
    */

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { requestIdField as id } from './durable-schemas.js';
+import { limitsParam, waitsBecause } from './limit-schemas.js';
 
 const party = z.string();
 
@@ -21,7 +22,7 @@ export const WAITING_COMMANDS = {
   },
   /** Returns the approvers and parties that an open request waits for, as far as this party knows. */
   'waits-for': {
-    params: z.strictObject({ id }),
+    params: z.strictObject({ id, ...limitsParam }),
     result: z.strictObject({
       event: z.literal('waits-for'),
       party,
@@ -38,6 +39,7 @@ export const WAITING_COMMANDS = {
       parties: z.array(z.strictObject({ name: party, up: z.boolean(), hasPolicy: z.boolean() })),
       /** The id of another request that has reserved or locked the key. */
       keyTakenBy: z.string().optional(),
+      waitsBecause,
     }),
   },
 } as const;

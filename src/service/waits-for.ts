@@ -4,13 +4,13 @@
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/validate-request.js';
-import { findRequest, notOpenError } from './open-requests.js';
+import { findRequest, notOpenError, waitReasonOf } from './open-requests.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 
 /** Throws `USAGE` if no open request has this id. */
 export function waitsFor(
   { context, daemon }: { readonly context: PublicContext; readonly daemon: Daemon },
-  { id }: CommandParams<'waits-for'>,
+  { id, limits }: CommandParams<'waits-for'>,
 ): CommandResult<'waits-for'> {
   const { self, policyApprovals, isUp } = context;
   const listed = findRequest(daemon, self, id);
@@ -31,5 +31,6 @@ export function waitsFor(
       hasPolicy: name === self ? waitsForApprovers : Boolean(daemon.exchange.greetingOf(name)?.policy),
     })),
     keyTakenBy,
+    waitsBecause: limits ? waitReasonOf(context, { id }) : undefined,
   };
 }

@@ -156,6 +156,7 @@ test('measures open requests, clients, daily limits and system resources, and th
       chain: 1,
       asset: 'ETH',
       perDay: '2.5',
+      perMonth: '30',
       approvals: 0,
     },
   ];
@@ -164,6 +165,7 @@ test('measures open requests, clients, daily limits and system resources, and th
     text: JSON.stringify({ version: 1, previous: null, rpId: 'localhost', consoles, people: {}, rules }),
   });
   assert.deepEqual(await usage('daily_amount:ether'), [0, 2.5]);
+  assert.deepEqual(await usage('monthly_amount:ether'), [0, 30]);
   for (const resource of [
     'state:disk',
     'state:clients',

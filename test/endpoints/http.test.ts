@@ -241,6 +241,7 @@ test('a permission error says whether a client can be granted that permission', 
     ['backup', /`ecdsa-mpc clients add`/],
     ['delete', /^only the operator/],
     ['suspend', /^only the operator/],
+    ['ignore-totals', /^only the operator/],
     ['nonsense', /^there is no such command/],
   ] as const) {
     const { status, body: error } = await call(port, `/v1/${name}`, { headers: bearer(shop), body: '{}' });

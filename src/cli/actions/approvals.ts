@@ -1,12 +1,13 @@
 /**
- * `ecdsa-mpc approvals show`, `suspend` and `explain`: the commands that work with the daemon's active
- * approval policy.
+ * `ecdsa-mpc approvals show`, `suspend`, `ignore-totals` and `explain`: the commands that work with the
+ * daemon's active approval policy.
  */
 
 import { terminalSafe } from '../../core/untrusted.js';
-import { askDaemon } from '../daemon.js';
+import { askDaemon, withLimits } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
 import { findRequest, printEnded } from '../find-request.js';
+import { limitLines } from '../limit-lines.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { printFolded, printJson, printLine } from '../ui.js';
 
@@ -16,7 +17,7 @@ interface SuspendOptions extends SharedOptions {
 }
 
 export async function showFile(options: SharedOptions, context: CommandContext): Promise<void> {
-  const found = await askDaemon('approval-policy', {}, options, context);
+  const found = await withLimits((param) => askDaemon('approval-policy', param, options, context));
   if (options.json) return printJson(found);
   const { party, hash, text = '', peers, people } = found;
   // Print the text without escaping it, so that a saved copy of the output has the same hash. This is safe
@@ -46,6 +47,21 @@ export async function showFile(options: SharedOptions, context: CommandContext):
     tell(`suspended, and not in the policy: ${found.unnamedSuspended.join(', ')}`);
   for (const { name, ignored = [] } of people)
     if (ignored.length > 0) tell(`ignored: suspensions of ${name} by ${ignored.join(', ')}`);
+  limitLines(found).forEach(tell);
+}
+
+export async function ignoreTotals(
+  peer: string,
+  options: SharedOptions & { readonly off?: boolean },
+  context: CommandContext,
+): Promise<void> {
+  const told = await askDaemon('ignore-totals', { peer, on: !options.off }, options, context);
+  if (options.json) return printJson(told);
+  const { party, ignored } = told;
+  if (!ignored) return printLine(`the spend totals of ${peer} count at ${party}`);
+  printLine(`${party} ignores the spend totals of ${peer}; each other operator decides for their own party`);
+  printLine(`warning: a limit can be exceeded by what ${peer} signs with parties that are down or dishonest`);
+  printLine(`to undo this: ecdsa-mpc approvals ignore-totals ${peer} --off --self ${party}`);
 }
 
 export async function suspendApprover(
@@ -78,9 +94,10 @@ export async function explainRequest(
 ): Promise<void> {
   const { id, ended } = await findRequest(digits, options, context);
   if (ended !== undefined) return printEnded(ended, options);
-  const found = await askDaemon('explain', { id }, options, context);
+  const found = await withLimits((param) => askDaemon('explain', { id, ...param }, options, context));
   if (options.json) return printJson(found);
   printLine(found.decision);
+  if (found.waitsBecause !== undefined) printLine(`${found.waitsBecause}: see \`ecdsa-mpc status\``);
   earlierRejectionLines(found).forEach(printLine);
   for (const { person, console, decision, until } of found.given)
     printLine(`${person} has ${decision} the request at the console of ${console}, until ${until}`);

@@ -12,7 +12,7 @@ import { asciiJson, folded, quoted } from '../../core/untrusted.js';
 import type { CommandResult, RequestDescription } from '../../service/schemas.js';
 import { Answers } from '../answers.js';
 import { briefSummary } from '../brief.js';
-import { askDaemon } from '../daemon.js';
+import { askDaemon, withLimits } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
 import { findRequest, printEnded } from '../find-request.js';
 import { noteLines, requesterOf } from '../narrator.js';
@@ -28,11 +28,17 @@ interface RejectOptions extends FromOptions {
   readonly reason?: string;
 }
 
+const askRequest = (
+  id: string,
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<CommandResult<'request'>> =>
+  withLimits((param) => askDaemon('request', { id, ...param }, options, context));
+
 export async function list(options: FromOptions, context: CommandContext): Promise<void> {
   const { from } = options;
-  const found = await askDaemon('requests', { from }, options, context);
-  if (options.json)
-    return await printUnshortened(found, (id) => askDaemon('request', { id }, options, context));
+  const found = await withLimits((param) => askDaemon('requests', { from, ...param }, options, context));
+  if (options.json) return await printUnshortened(found, (id) => askRequest(id, options, context));
   if (found.requests.length === 0)
     return printLine(`no requests${from === undefined ? '' : unknownPartyText(from, options)}`);
   const counts = new Map<PartyName, number>();
@@ -90,7 +96,7 @@ async function printUnshortened(
 export async function show(digits: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const { id, ended, isAtDaemon } = await findRequest(digits, options, context);
   if (ended !== undefined && !isAtDaemon) return printEnded(ended, options);
-  const found = await askDaemon('request', { id }, options, context).catch((error) => {
+  const found = await askRequest(id, options, context).catch((error) => {
     if (error instanceof MpcError && error.code === 'USAGE') return undefined;
     throw error;
   });
@@ -207,10 +213,12 @@ function stateText({
   until,
   keyTakenBy,
   waitsForPeople: waitsForApprovers,
+  waitsBecause,
 }: RequestDescription): string {
   if (until !== undefined) return `approved until ${until}`;
   if (keyTakenBy !== undefined) return `approved, waits until the request ${keyTakenBy} is done with the key`;
   if (state !== 'waiting') return state;
+  if (waitsBecause !== undefined) return `waits because ${waitsBecause}`;
   return waitsForApprovers ? 'waits for approvers at the consoles' : `waits for ${names(waitingFor)}`;
 }
 

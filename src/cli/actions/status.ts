@@ -6,7 +6,7 @@ import type { PartyName } from '../../core/errors.js';
 import { runCommand } from '../../endpoints/control/client.js';
 import type { Status } from '../../service/schemas.js';
 import { backupStatusLines } from '../backup-warnings.js';
-import { findDaemon, noDaemon } from '../daemon.js';
+import { findDaemon, noDaemon, withLimits } from '../daemon.js';
 import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
@@ -22,7 +22,7 @@ export async function status(options: SharedOptions, { signal }: CommandContext)
     printOfflineStatus(options, self);
     throw noDaemon(self);
   }
-  const found = await runCommand({ socket, signal }, 'status', {});
+  const found = await withLimits((param) => runCommand({ socket, signal }, 'status', param));
   if (options.json) printJson(found);
   else
     for (const line of options.verbose ? statusLines(found) : briefStatus(found, statusLines(found)))
@@ -57,6 +57,7 @@ function statusLines(event: Status): StatusLine[] {
     field('Certificate', `until ${date(certificateExpires)}`),
     field('Approval', approval),
     ...policyLines(event),
+    ...(event.limitProblems ?? []).map((problem) => field('Limits', problem)),
     ...links.map((link) => field('Link', linkText(link))),
     ...links.flatMap(({ peer, clockAheadSeconds: ahead }) =>
       ahead

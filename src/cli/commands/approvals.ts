@@ -56,10 +56,10 @@ export function approvalsCommand(context: CommandContext): Command {
     );
 
   const show = new Command('show')
-    .summary('print the active approval policy')
+    .summary('print the active approval policy and the use of its limits')
     .description(
-      "Print this party's active approval policy to standard output. Its hash, and whether the other parties " +
-        'have the same policy, go to standard error.',
+      "Print this party's active approval policy to standard output. Its hash, whether the other parties " +
+        'have the same policy, and how much the cluster has used of each limit go to standard error.',
     )
     .action(async (_options, self: Command) => (await actions()).showFile(self.optsWithGlobals(), context));
 
@@ -114,6 +114,20 @@ export function approvalsCommand(context: CommandContext): Command {
       (await actions()).suspendApprover(person, self.optsWithGlobals(), context),
     );
 
+  const ignoreTotals = new Command('ignore-totals')
+    .summary("ignore a party's spend totals")
+    .description(
+      'Ignore the spend totals and reservations that another party reports, at this party only, until --off. Use ' +
+        'this if `status` shows that the party blocks a limit. This weakens every limit: what that party signs then ' +
+        'counts here only if a cosigner reports it, so a limit can be exceeded by what it signs with parties that ' +
+        'are down or dishonest. The audit log records the change.',
+    )
+    .argument('<party>', 'the party to ignore')
+    .option('--off', "count the party's spend totals again")
+    .action(async (party: string, _options, self: Command) =>
+      (await actions()).ignoreTotals(party, self.optsWithGlobals(), context),
+    );
+
   const command = new Command('approvals')
     .summary('manage approvers and approval rules')
     .description(
@@ -130,6 +144,7 @@ export function approvalsCommand(context: CommandContext): Command {
     .addCommand(explain)
     .addCommand(install)
     .addCommand(propose)
-    .addCommand(suspend);
+    .addCommand(suspend)
+    .addCommand(ignoreTotals);
   return addExamples(command, EXAMPLES);
 }

@@ -173,6 +173,11 @@ export class PolicyApprovals {
     return verdict?.is === 'wait' && verdict.until === 'caught up';
   }
 
+  /** Whether the request waits only because the parties' figures for a limit differ. */
+  waitsForFigures({ id }: { readonly id: string }): boolean {
+    return this.#disputed.has(id) && this.#waiting.waitsForPolicy(id);
+  }
+
   /** Returns the ids of the requests that have had to wait for the parties' figures to agree, and forgets them. */
   takeDisputed(): ReadonlySet<string> {
     const ids = this.#disputed;

@@ -134,11 +134,8 @@ export class ClusterLimits implements Disposable {
     return this.keeper.stored.ignored;
   }
 
-  /**
-   * Starts or stops ignoring a party's reports and reservations. Throws `USAGE` unless the party is a peer or
-   * has a report, and `FILE` if the choice cannot be stored.
-   */
-  ignore(party: PartyName, on: boolean): void {
+  /** Throws `USAGE` unless `party` is a peer, has a report, or is ignored. */
+  checkOther(party: PartyName): void {
     const { self, cluster } = this.#context;
     const known = [
       ...partiesOf(cluster),
@@ -150,9 +147,16 @@ export class ClusterLimits implements Disposable {
       throw new MpcError('USAGE', 'that is not the name of another party', {
         hint: `name one of ${others.join(', ')}`,
       });
-    this.keeper.stored.setIgnored(
-      others.filter((name) => (name === party ? on : this.ignored.includes(name))),
-    );
+  }
+
+  /**
+   * Starts or stops ignoring a party's reports and reservations. Throws like {@link checkOther}, and `FILE`
+   * if the choice cannot be stored.
+   */
+  ignore(party: PartyName, on: boolean): void {
+    this.checkOther(party);
+    const rest = this.ignored.filter((name) => name !== party);
+    this.keeper.stored.setIgnored(on ? [...rest, party].toSorted() : rest);
     this.#awaited = undefined;
     this.exchange.peersChanged();
     this.changed();

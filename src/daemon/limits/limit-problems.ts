@@ -1,4 +1,4 @@
-/** Describes for `status` what keeps the cluster's limits from working normally, and what the operator can do. */
+/** Describes what keeps the cluster's limits from working normally, and what the operator can do. */
 import type { TotalKey } from '../../approvals/spend-entries.js';
 import type { FolderIdentity } from '../../approvals/spending-file.js';
 import { decimal, MAX_DECIMALS } from '../../content/amount.js';
@@ -9,10 +9,10 @@ import type { LimitUse } from './cluster-totals.js';
 /** How long an old copy is reported. That is long enough for an operator to see it after a weekend. */
 const OLD_COPY_MILLIS = 3 * 24 * 60 * 60_000;
 
-/** An obstacle is reported for this long after a request has met it. Waiting requests are reviewed every minute. */
+/** How long an obstacle is reported after a request has met it. Requests are reviewed every minute. */
 const RECENT_MILLIS = 150_000;
 
-/** Honest parties reserve amounts only while they sign, so their reservations do not block a limit for this long. */
+/** Honest parties reserve amounts only while they sign, which never blocks a limit for this long. */
 const BLOCKED_MILLIS = 30_000;
 
 const MAX_DISPUTES = 10;
@@ -31,7 +31,7 @@ export interface LimitState {
 
 export class LimitProblems {
   readonly #context: Pick<DaemonContext, 'self' | 'clock'>;
-  /** When a request last had to wait because of a contradicted figure. All times are of the monotonic clock. */
+  /** When a request last waited because of a contradicted figure. All times are of the monotonic clock. */
   #disputedAt = Number.NEGATIVE_INFINITY;
   /** Set while the reservations of peers have made every session fail, from `since` to `latest`. */
   #blocked:

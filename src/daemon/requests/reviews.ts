@@ -26,7 +26,7 @@ import { recordFacts } from './request-records.js';
 
 /**
  * How often all requests are reviewed. Time alone can change a verdict: approvals expire, and rules can
- * depend on the time of day and on the amounts spent in the last 24 hours.
+ * depend on the time of day and on the spend totals.
  */
 const PERIOD_MILLIS = 60_000;
 /**

@@ -14,7 +14,7 @@ import { awaitsApprovers } from '../../service/open-requests.js';
 
 /**
  * The maximum age of a cached result. Time alone can make a result outdated, because approvals expire and the
- * amounts left under daily limits change.
+ * amounts left under limits change.
  */
 const KEEP_MILLIS = 30_000;
 /**

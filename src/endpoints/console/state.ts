@@ -4,6 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { limitsOf } from '../../approvals/limits.js';
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
 import { riskFlagWords } from '../../content/risk-flag-words.js';
@@ -69,6 +70,11 @@ export interface ConsoleState extends RequestListView {
   readonly waitingForMe: number;
   /** The approval policy, without its text. */
   readonly approvals: Omit<CommandResult<'approval-policy'>, 'text'>;
+  /**
+   * The used part of each limit. A payment by other parties changes nothing else in this state, and the page
+   * with the limits loads them again only when the state changes.
+   */
+  readonly spent: readonly string[];
   /** The most recent records of the audit log, in chronological order. */
   readonly records: readonly AuditRecord[];
   /** The description of each operation, by operation name. */
@@ -121,6 +127,9 @@ export class ConsoleSnapshot {
       status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
       waiting: this.#requests.filter(({ state }) => state === 'waiting').length,
       approvals,
+      spent: (context.policyApprovals.file.policy?.rules ?? []).flatMap((rule) =>
+        limitsOf(rule).map(({ sum, period }) => context.policyApprovals.spent(rule.name, sum, period)),
+      ),
       records: context.audit.newest.map(withoutText),
       words: WORDS,
     };
@@ -163,7 +172,7 @@ export class ConsoleSnapshot {
 }
 
 function show(service: Service, listed: ListedRequest): ShownRequest {
-  const described = describeForApprovers(service.context, listed);
+  const described = describeForApprovers(service.context, listed, { limits: true });
   const first = listed.valid?.messages[0];
   const { note, receiver } = listed.request.facts;
   const { policyApprovals } = service.context;

@@ -28,6 +28,7 @@ const PAGES: Readonly<Record<NotificationEvent, string>> = {
   frozen: 'keys',
   suspended: 'people',
   'backup-failed': 'keys',
+  'limit-problem': 'people',
 };
 
 export function notificationOf(

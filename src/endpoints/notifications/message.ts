@@ -65,6 +65,7 @@ const HEADINGS: Readonly<Record<Notification['event'], string>> = {
   frozen: 'Key frozen',
   suspended: 'Approver suspended',
   'backup-failed': 'Backup failed',
+  'limit-problem': 'Problem with a limit',
   test: 'Test notification',
 };
 

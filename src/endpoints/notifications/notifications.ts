@@ -29,8 +29,8 @@ import { GIVE_UP_MILLIS, NotificationQueue, type QueuedNotification } from './qu
 import type { ChatWebhook } from './receiver.js';
 
 /**
- * The interval between checks of the backups. A change between working and failing counts only if two checks
- * in a row see it. A single check on a busy daemon can wrongly find that the backup disk hangs.
+ * The interval between checks of the backups and the limits. A change between working and failing counts only
+ * if two checks in a row see it. A single check on a busy daemon can wrongly find that the backup disk hangs.
  */
 const CHECK_MILLIS = 2_000;
 /**
@@ -43,8 +43,8 @@ const MAX_REJECTED = 10_000;
  * An entry in the journal, the daemon's store for state that must survive a restart. There are two kinds:
  *
  * - An undelivered message, stored under its id.
- * - `null`, which means "already reported". It is stored under the key `backup-failed`, or under a key that
- *   contains the id of a waiting request.
+ * - `null`, which means "already reported". It is stored under the event of a lasting problem, or under a key
+ *   that contains the id of a waiting request.
  */
 export const storedNotification = z
   .strictObject({ event: z.enum(EVENTS), at: z.number(), body: z.string() })
@@ -86,8 +86,16 @@ export class Notifications implements Disposable {
     }
     statements.prohibitions.frozenByPeer = (key, operator) =>
       this.#runAndLogErrors(() => this.#announce({ event: 'frozen', key, operator }));
-    // The promise rejects when the daemon stops, which is not an error.
-    this.#watchBackups().catch(() => {});
+    const { context, daemon } = source;
+    // The promises reject when the daemon stops, which is not an error.
+    void Promise.allSettled([
+      this.#watch('backup-failed', () => {
+        const [reason] = daemon.backups.problems();
+        const [key] = context.backups.auto?.failures.keys() ?? [];
+        return { key, reason };
+      }),
+      this.#watch('limit-problem', () => ({ reason: context.limits.problems().at(-1) })),
+    ]);
   }
 
   /**
@@ -213,21 +221,22 @@ export class Notifications implements Disposable {
   }
 
   /**
-   * Watches the backups. While they are failing, this method reports the failure once a day, no matter how
-   * often the daemon retries them.
+   * Watches for a lasting problem, which `problemOf` describes while it exists. The problem is reported once
+   * a day, no matter how often the daemon meets it.
    */
-  async #watchBackups(): Promise<void> {
-    const { context, daemon } = this.#source;
-    const event = 'backup-failed';
+  async #watch(
+    event: NotificationEvent,
+    problemOf: () => Pick<NotificationDetails, 'key' | 'reason'>,
+  ): Promise<void> {
+    const { context } = this.#source;
     for (let wasFailing: boolean | undefined; ; ) {
       await pause(context.clock, CHECK_MILLIS, context.signal);
       if (!this.#queueOf(event) && !this.#scripts.get(event)!.program) continue;
       this.#runAndLogErrors(() => {
-        const [reason] = daemon.backups.problems();
+        const { key, reason } = problemOf();
         if (reason === undefined && wasFailing === false) this.#forget(event);
         if (reason !== undefined && wasFailing && !this.#stored.has(event)) {
           this.#stored.put(event, null, this.#now + GIVE_UP_MILLIS);
-          const [key] = context.backups.auto?.failures.keys() ?? [];
           this.#announce({ event, key, reason });
         }
         wasFailing = reason !== undefined;

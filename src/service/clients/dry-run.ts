@@ -19,7 +19,16 @@ export async function dryRun(service: Service, client: Client, params: CallParam
   const request = await service.decode(params, client.name);
   checkPaths(client, request.messages);
   if (!policyApprovals.isInForce) return;
-  const { judgement } = currentVerdict(service.context, approvalRequest(request));
+  const verdict = currentVerdict(service.context, approvalRequest(request));
+  const { judgement } = verdict;
+  if (verdict.is === 'wait' && verdict.until === 'figures agreed')
+    throw new MpcError(
+      'UNREACHABLE',
+      'the request would wait, because the parties report different spend totals for a limit',
+      {
+        hint: `ask again later; the operator of ${self} finds the cause with: ecdsa-mpc status`,
+      },
+    );
   if (judgement.decision === 'rejected')
     throw new MpcError('REJECTED', `${self} would reject the request: ${whyNot(judgement)}`);
 }

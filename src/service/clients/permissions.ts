@@ -97,6 +97,7 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> |
   'give-approval': NEVER,
   'give-freeze': NEVER,
   history: NEVER,
+  'ignore-totals': NEVER,
   'install-approvals': NEVER,
   'kept-request': NEVER,
   'offer-approvals': NEVER,

@@ -68,8 +68,9 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
  *   requests, final states, settings, decoded fields, the attributes and holders of keys, and clients.
  * - Format 5 added `committed`, the rule and the approvers that finally allowed a request, commands without a
  *   daemon, the field `predecessors`, and sent transactions.
+ * - Format 6 added `totals-ignored`.
  */
-export const FORMAT_VERSION = 5;
+export const FORMAT_VERSION = 6;
 
 /**
  * The maximum length of a line. The longest possible record is a policy change: it holds an approval policy
@@ -218,6 +219,8 @@ export const recordSchema = z.discriminatedUnion('event', [
     ignored: parties.optional(),
     reason: reason.optional(),
   }),
+  /** The operator is about to ignore the spend totals and reservations of `peer`, or has ceased to. */
+  record('totals-ignored', { peer: party, ignored: z.boolean() }),
   /**
    * This party is about to release (give out) its partial signatures. From this record on, it never creates
    * other partial signatures for this request.

@@ -288,7 +288,7 @@ test('approvers are warned when a hold ends while its proposal waits', async () 
   const text = addPayee(FIRST, { address: `0x${'35'.repeat(20)}`, notBefore });
   const changed = propose(alice, text);
   const id = await waitingAt(bob);
-  const shown = () => describeWholeRequest(bob.daemon, bob.context, id).messages[0]!;
+  const shown = () => describeWholeRequest(bob.daemon, bob.context, { id }).messages[0]!;
   assert.doesNotMatch(JSON.stringify(shown().fields), /warning/);
   ahead = 3 * 3_600_000;
   const { fields, marks } = shown();

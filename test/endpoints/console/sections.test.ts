@@ -6,7 +6,6 @@ import { after, test } from 'node:test';
 import { systemClock } from '#src/core/clock.js';
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
-import type { ApproversView } from '#src/endpoints/console/sections/approvers.js';
 import { chartOf } from '#src/endpoints/console/sections/cluster.js';
 import type { HistorySearchResult } from '#src/endpoints/console/sections/history.js';
 import type { KeysView } from '#src/endpoints/console/sections/keys.js';
@@ -248,18 +247,6 @@ test('the title of a batch operation names the operation and omits the key names
     'the lot in the history',
   );
   assert.ok(title.startsWith(row.title), row.title);
-});
-
-test("a daily limit shows the daemon's spend totals, and never a negative remainder", async () => {
-  const { alice, call } = await start((file) =>
-    Object.assign(file.rules[0]!, { perDay: '1000000', feesPerDay: '0.5' }),
-  );
-  alice.context.policyApprovals.spent = (_, sum) => (sum === 'fee' ? '0.75' : '250000.25');
-  const { policy } = await call<ApproversView>('GET /people');
-  assert.deepEqual(policy!.rules[0]!.limits, [
-    { sum: 'amount', unit: 'USDC', most: '1,000,000', spent: '250,000.25', left: '749,999.75', share: 0.749 },
-    { sum: 'fee', unit: 'ETH', most: '0.5', spent: '0.75', left: '0', share: 0 },
-  ]);
 });
 
 test('with more than a hundred keys, each key appears on a page, can be found and can be frozen', async () => {

@@ -19,7 +19,11 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
     delete: (key: string) => stored.delete(key),
     keys: () => [...stored.keys()],
   };
-  const state = { failure: undefined as string | undefined, problems: [] as string[] };
+  const state = {
+    failure: undefined as string | undefined,
+    problems: [] as string[],
+    limits: [] as string[],
+  };
   const [posts, warnings]: [Notification[], unknown[]] = [[], []];
   const source = {
     settings: { requestTimeoutMillis: 1e9, notifications: { events } },
@@ -34,6 +38,7 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
       store: { list: () => [] },
       audit: { unfinished: () => new Map() },
       statements: { prohibitions: {} },
+      limits: { problems: () => state.limits },
       policyApprovals: { file: {}, decides: () => false, waitsForPeople: () => false },
     },
   };
@@ -130,6 +135,16 @@ test('failing backups are reported once, even across a restart, and again if the
   assert.deepEqual(
     posts.map(({ reason }) => reason),
     ['full'],
+  );
+});
+
+test('a lasting problem with a limit is reported once', async () => {
+  const { state, pass, posts } = start();
+  state.limits = ['the figures differ'];
+  await pass(100);
+  assert.deepEqual(
+    posts.map(({ event, reason }) => [event, reason]),
+    [['limit-problem', 'the figures differ']],
   );
 });
 

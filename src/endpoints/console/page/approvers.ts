@@ -12,6 +12,7 @@ import { address, badge, button, card, empty, head, notice, quiet, rows, section
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
 import { askToConfirm, askToEnrol, enrolments } from './enrolments.js';
+import { limitNotices } from './limits.js';
 import type { ConsolePage, PageContext } from './page.js';
 import { signAsPerson } from './passkeys.js';
 import { addApprover, addContract, addPayee, addToken, review } from './proposals.js';
@@ -59,11 +60,11 @@ export const PEOPLE: ConsolePage<ApproversView> = {
         : element('p', { class: 'quiet small' }, `${capital(noProposals)}.`);
     return [
       head(TITLE, agreement(state)),
-      element('div', { id: 'notices' }, notices(state, isInForce, policy), why),
-      isLarge ? rules(policy, state.status.party) : undefined,
+      element('div', { id: 'notices' }, notices(state, isInForce, policy), limitNotices(state, policy), why),
+      isLarge ? rules(policy) : undefined,
       titled('Approvers', buttons.add('Add an approver', 'add-person'), people(policy, pageContext, buttons)),
       enrolments(state, noProposals === undefined),
-      isLarge ? undefined : rules(policy, state.status.party),
+      isLarge ? undefined : rules(policy),
       lists(policy, buttons, opened),
       tokens(policy, buttons),
       contracts(policy, buttons),

@@ -9,6 +9,7 @@ import { ask } from './client.js';
 import { badge, card, empty, head, notice, quiet, rows, section, table } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { figure, figures } from './figures.js';
+import { limitProblems } from './limits.js';
 import { addressOf, type ConsolePage } from './page.js';
 import { record } from './records.js';
 import { titled } from './rules.js';
@@ -37,6 +38,7 @@ export const CLUSTER: ConsolePage<Chart> = {
     const span = spanOf(query);
     return [
       head('Cluster', [`Seen from ${status.party}, running since `, time(status.since)]),
+      limitProblems(status),
       status.outboxProblems?.map((problem) => notice('caution', problem)),
       figures(
         figure('Parties online', `${up + 1} of ${links.length + 1}`, up < links.length),

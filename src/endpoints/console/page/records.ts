@@ -41,6 +41,10 @@ function sentence(record: AuditRecord, words: OperationWords): string {
       return record.suspended
         ? `${record.by} has suspended ${record.person}${because(record)}`
         : `${record.by} has lifted the suspension of ${record.person}${because(record)}`;
+    case 'totals-ignored':
+      return record.ignored
+        ? `the operator ignores the spend totals of ${record.peer}`
+        : `the spend totals of ${record.peer} count again`;
     case 'freeze':
       return `${record.person ?? 'the operator'} has frozen the key ${record.key.slice(0, 8)}`;
     case 'unfreeze':

@@ -86,7 +86,8 @@ function signers({ quorum, receivers = [], isAnyQuorum }: ConsoleRequest): DomCo
   return fact('signers', isAnyQuorum ? `any quorum that has approved; proposed: ${named}` : named);
 }
 
-function stateText({ state, waitingFor, until, explanation }: ConsoleRequest): DomContent {
+function stateText({ state, waitingFor, until, explanation, waitsBecause }: ConsoleRequest): DomContent {
+  if (waitsBecause !== undefined) return `The request waits because ${waitsBecause}.`;
   if (state === 'running') return 'The request is running.';
   if (state !== 'waiting') return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
   // While this party waits for approvers, omit "Not approved yet by" and its list of parties.
@@ -125,7 +126,7 @@ export function approvalStatus(request: ConsoleRequest): DomContent {
         rest === '' ? '.' : `: ${rest}.`,
       );
     }),
-    verdicts.length > 0 && open.length === 0 && request.waitingFor.length > 0
+    verdicts.length > 0 && open.length === 0 && request.waitingFor.length > 0 && !request.waitsBecause
       ? element('p', { class: 'warning' }, 'No rule allows the request.')
       : undefined,
     explained.length === 0

@@ -153,7 +153,7 @@ const item = (request: ConsoleRequest, state: ConsoleState): HTMLElement =>
   );
 
 function decisions(
-  { id, state, explanation, isCommitted, progress: [nearest] }: ConsoleRequest,
+  { id, state, explanation, isCommitted, waitsBecause, progress: [nearest] }: ConsoleRequest,
   { person, forMe }: ConsoleState,
 ): DomContent {
   if (explanation === undefined) return undefined;
@@ -168,7 +168,7 @@ function decisions(
   return buttons(
     // Offer the Approve button only once the messages are loaded, so that nobody approves a request without
     // seeing its content.
-    state !== 'waiting' || !messageCache.has(id) || (hasApproved && !isWanted)
+    state !== 'waiting' || waitsBecause !== undefined || !messageCache.has(id) || (hasApproved && !isWanted)
       ? undefined
       : button('Approve…', 'approved', id, { class: isWanted && !isLastElsewhere ? 'first' : undefined }),
     isCommitted ? undefined : button('Reject…', 'rejected', id, { class: 'danger' }),

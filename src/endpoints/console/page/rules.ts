@@ -1,11 +1,12 @@
 /**
- * Renders the rules, daily limits, allowlists, tokens and contracts of the approval policy. The approvers are
+ * Renders the rules, allowlists, tokens and contracts of the approval policy. The approvers are
  * rendered in `approvers.ts`.
  */
-import type { DailyLimitView, PolicyView, RuleView } from '../sections/policy-view.js';
+import type { PolicyView, RuleView } from '../sections/policy-view.js';
 import { bullets, grouped } from './changes.js';
 import { address, badge, button, buttons, card, quiet, rows, section } from './components.js';
 import { type DomContent, element } from './elements.js';
+import { limitBar } from './limits.js';
 import { capital, count, time } from './words.js';
 
 /** The number of items that an allowlist shows until the user expands it. */
@@ -22,7 +23,7 @@ export function titled(title: string, action: DomContent, ...parts: readonly Dom
 export const line = (left: DomContent, ...right: readonly DomContent[]): HTMLElement =>
   element('div', { class: 'line' }, element('div', {}, left), buttons(right));
 
-export const rules = ({ rules }: PolicyView, self: string): DomContent =>
+export const rules = ({ rules }: PolicyView): DomContent =>
   section(
     'Rules',
     card(
@@ -32,9 +33,7 @@ export const rules = ({ rules }: PolicyView, self: string): DomContent =>
       'p',
       { class: 'quiet small' },
       'Any one rule can allow a request. Anything that no rule allows is denied.',
-      rules.some(({ limits }) => limits.length > 0)
-        ? ` The bars show what ${self} has co-signed in the last 24 hours. Each party keeps its own spend totals.`
-        : undefined,
+      rules.some(({ limits }) => limits.length > 0) ? ' Limits hold for the whole cluster.' : undefined,
     ),
   );
 
@@ -59,25 +58,9 @@ const rule = ({ name, approvals, sentence, onlyIf, also, limits }: RuleView): HT
       : element(
           'div',
           { class: 'limits' },
-          limits.map((each) => bar(each, name)),
+          limits.map((each) => limitBar(each, name)),
         ),
   );
-
-function bar({ sum, unit, most, spent, left, share }: DailyLimitView, name: string): HTMLElement {
-  const what = sum === 'fee' ? ' for fees' : '';
-  return element(
-    'div',
-    {},
-    element('p', {}, element('strong', {}, `${left} ${unit}`), ` of ${most} left${what}`),
-    element('progress', {
-      max: '1',
-      value: String(share),
-      class: share < 0.15 ? 'low' : undefined,
-      'aria-label': `Left${what} under the rule ${name}`,
-    }),
-    element('p', { class: 'quiet small' }, `${spent} ${unit} used in 24 hours`),
-  );
-}
 
 /**
  * Creates the buttons that propose a change. Both methods return undefined if this session cannot make

@@ -1,38 +1,36 @@
 /** Prepares the approval policy in force for display on the "Approvers and rules" page. */
 import { namedLists } from '../../../approvals/changes.js';
-import type { TotalName } from '../../../approvals/condition.js';
 import { payeeLists } from '../../../approvals/edits.js';
 import { enrolmentId } from '../../../approvals/enrolments.js';
 import type { ApprovalPolicy, Rule } from '../../../approvals/policy.js';
-import { type RuleDescription, unitOf, wordsOfRule } from '../../../approvals/sentences.js';
+import { type RuleDescription, wordsOfRule } from '../../../approvals/sentences.js';
 import { rulesOf } from '../../../approvals/summary.js';
 import { clusterWarningsOf } from '../../../approvals/surroundings.js';
 import { warningsOf } from '../../../approvals/warnings.js';
 import { withThousandsSeparators } from '../../../approvals/wording.js';
 import { partiesOf } from '../../../config/cluster.js';
 import { normalizedAddress } from '../../../content/addresses.js';
-import { decimal, MAX_DECIMALS, unitsOf } from '../../../content/amount.js';
+import { unitsOf } from '../../../content/amount.js';
 import { chainText } from '../../../content/ethereum/assets.js';
 import { memoized } from '../../../core/memoized.js';
 import { visible } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
+import type { LimitFigure } from '../../../service/limit-schemas.js';
+import { limitFiguresOf } from '../../../service/limits.js';
 
 /**
- * A daily limit of a rule, and how much of it this party has counted as spent. The amounts have thousands
- * separators.
+ * The cluster's figure for a limit, for display. All amounts have thousands separators. `most` and `spent`
+ * are the limit and its used part.
  */
-export interface DailyLimitView {
-  readonly sum: TotalName;
-  readonly unit: string;
+export interface LimitView extends Omit<LimitFigure, 'rule' | 'limit' | 'used'> {
   readonly most: string;
   readonly spent: string;
-  readonly left: string;
   /** The fraction of the limit that is left, from 0 to 1. */
   readonly share: number;
 }
 
 export interface RuleView extends RuleDescription, Pick<Rule, 'name' | 'approvals'> {
-  readonly limits: readonly DailyLimitView[];
+  readonly limits: readonly LimitView[];
 }
 
 /** The parts of the view that depend only on the policy file, and can therefore be cached. */
@@ -69,6 +67,8 @@ const partsOf = memoized((policy: ApprovalPolicy) => ({
 export interface PolicyView extends ReturnType<typeof partsOf> {
   readonly rules: readonly RuleView[];
   readonly warnings: readonly string[];
+  /** The parties whose spend totals are ignored at this party. */
+  readonly ignoredTotals: readonly string[];
 }
 
 /** Only the parties are given, so that the result can be cached. The daemon adds what else it knows. */
@@ -89,31 +89,26 @@ export const viewOf = (policy: ApprovalPolicy, context: PublicContext): PolicyVi
     name: rule.name,
     approvals: rule.approvals,
     ...wordsOfRule(rule, policy),
-    limits: (['amount', 'fee'] as const).flatMap((sum) => limitOf(rule, sum, policy, context)),
+    limits: limitFiguresOf(context, policy, rule).map(limitViewOf),
   })),
+  ignoredTotals: context.limits.ignored,
 });
 
-function limitOf(
-  rule: Rule,
-  sum: TotalName,
-  policy: ApprovalPolicy,
-  context: PublicContext,
-): DailyLimitView[] {
-  const most = sum === 'fee' ? rule.feesPerDay : rule.perDay;
-  if (most === undefined) return [];
-  const spent = context.policyApprovals.spent(rule.name, sum);
-  // Clamp at zero, because the limit may have been lowered below the amount that is already spent.
-  const left = unitsOf(most) > unitsOf(spent) ? unitsOf(most) - unitsOf(spent) : 0n;
-  const fractionLeft = left === 0n ? 0 : Number((left * 1000n) / unitsOf(most)) / 1000;
-  const unit = unitOf(rule, policy, sum);
-  return [
-    {
-      sum,
-      unit,
-      most: withThousandsSeparators(most),
-      spent: withThousandsSeparators(spent),
-      left: withThousandsSeparators(decimal(left, MAX_DECIMALS)),
-      share: fractionLeft,
-    },
-  ];
+function limitViewOf({ rule: _, limit, used, left, next, quorums, ...rest }: LimitFigure): LimitView {
+  const grouped = <T extends { readonly used: string }>(figure: T): T => ({
+    ...figure,
+    used: withThousandsSeparators(figure.used),
+  });
+  return {
+    ...rest,
+    most: withThousandsSeparators(limit),
+    spent: withThousandsSeparators(used),
+    left: withThousandsSeparators(left),
+    share: unitsOf(left) === 0n ? 0 : Number((unitsOf(left) * 1000n) / unitsOf(limit)) / 1000,
+    next: next && { at: next.at, left: withThousandsSeparators(next.left) },
+    quorums: quorums.map((each) => ({
+      ...grouped(each),
+      contradiction: each.contradiction && grouped(each.contradiction),
+    })),
+  };
 }

@@ -1,0 +1,36 @@
+/** Builds the lines on the cluster's limits that `approvals show` prints. */
+import { withThousandsSeparators } from '../approvals/wording.js';
+import type { LimitFigure } from '../service/limit-schemas.js';
+import type { CommandResult } from '../service/schemas.js';
+
+export function limitLines({
+  limits = [],
+  ignoredTotals,
+  unreached,
+}: Pick<CommandResult<'approval-policy'>, 'limits' | 'ignoredTotals' | 'unreached'>): string[] {
+  const lines = limits.flatMap(figureLines);
+  if (ignoredTotals !== undefined) lines.push(`ignored: the spend totals of ${ignoredTotals.join(', ')}`);
+  if (limits.length > 0 && unreached !== undefined)
+    lines.push(`warning: not connected to ${unreached.join(', ')}, whose latest payments may be missing`);
+  return lines;
+}
+
+function figureLines(figure: LimitFigure): string[] {
+  const { rule, sum, period, unit, limit, used, left, awaitsReports, next, quorums } = figure;
+  const money = (amount: string): string => `${withThousandsSeparators(amount)} ${unit}`;
+  const title = `"${rule}", ${money(limit)}${sum === 'fee' ? ' of fees' : ''} per ${period}`;
+  const later = next === undefined ? '' : `; ${money(next.left)} left from ${next.at}`;
+  return [
+    `limit ${title}: ${money(used)} used, ${money(left)} left${later}`,
+    ...(awaitsReports
+      ? [
+          '  counts as used up while this party waits for spend totals after a recovery: see `ecdsa-mpc status`',
+        ]
+      : []),
+    ...quorums.map(({ signers, used: share, reportedBy, contradiction: other }) => {
+      const who = signers.length === 0 ? 'before version 0.5' : `by ${signers.join(' + ')}`;
+      const but = other === undefined ? '' : `, but ${other.reportedBy} reports ${money(other.used)}`;
+      return `  ${money(share)} ${who}, as ${reportedBy} reports${but}`;
+    }),
+  ];
+}

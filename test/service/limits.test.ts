@@ -1,0 +1,225 @@
+/** Tests what operators and approvers see of the cluster's limits, and the command `ignore-totals`. */
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { hexToBytes, parseEther, serializeTransaction } from 'viem';
+import { withLimits } from '#src/cli/daemon.js';
+import { limitLines } from '#src/cli/limit-lines.js';
+import { waitingLines } from '#src/cli/waiting.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { labelOf } from '#src/daemon/limits/quorum-labels.js';
+import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
+import { viewOf } from '#src/endpoints/console/sections/policy-view.js';
+import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
+import { printId } from '#src/protocol/key-share.js';
+import type { Client } from '#src/service/clients/clients.js';
+import { dryRun } from '#src/service/clients/dry-run.js';
+import { describeStatus } from '#src/service/describe.js';
+import { parse } from '#src/service/parse.js';
+import { COMMANDS, type CommandName, type CommandResult } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
+import { PAYEE } from '../support/approvals/approvals.js';
+import { policyWith } from '../support/approvals/people.js';
+import { TestClock } from '../support/daemons/clock.js';
+import { DaemonsWithKey, nobody, recordsOf, signContent } from '../support/daemons/daemons.js';
+import { until } from '../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+const LIMITS = { perDay: '1000', feesPerDay: '0.5', perMonth: '5000' };
+const SHOP = { name: 'shop', operation: 'sign', chain: 1, asset: 'ETH', ...LIMITS, approvals: 0 };
+const TRANSACTION = {
+  type: 'eip1559',
+  chainId: 1,
+  to: PAYEE,
+  gas: 21_000n,
+  maxFeePerGas: 10n ** 12n,
+} as const;
+const HOUR = 3_600_000;
+
+async function start() {
+  const { daemons, sharing } = await shared.make();
+  const clock = new TestClock();
+  await daemons.startAll({ policy: policyWith(SHOP), clock });
+  for (const self of PARTIES) {
+    const { keystore } = daemons.at(self);
+    keystore.changeAttributes(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, kinds: ['ethereum'] });
+  }
+  const serviceOf = (self: string): Service => {
+    const parts = daemons.at(self);
+    const party = { certificateExpires: new Date(), peerFacts: () => ({ up: true }) } as never;
+    const status = async () => ({
+      ...describeStatus({ ...parts, party, version: '0', since: new Date(), approval: 'policy' }),
+      address: '',
+    });
+    return new Service({ ...parts, approvals: parts.waiting, status });
+  };
+  /** Returns the result as a caller receives it. */
+  const run = async <N extends CommandName>(self: string, name: N, params: object = { limits: true }) =>
+    COMMANDS[name].result.parse(
+      JSON.parse(JSON.stringify(await serviceOf(self).run(name, params, nobody()))),
+    ) as CommandResult<N>;
+  let nonce = 0;
+  const payment = (eth: string): Uint8Array =>
+    hexToBytes(serializeTransaction({ ...TRANSACTION, nonce: nonce++, value: parseEther(eth) }));
+  const pay = (eth: string, quorum: string[]) => {
+    const items = [{ kind: 'ethereum' as const, path: [], message: payment(eth) }];
+    const content = signContent(sharing, { items, quorum, receivers: [quorum[0]!] });
+    return daemons.at(quorum[0]!).daemon.ask(content, nobody());
+  };
+  const isUsed = (amount: string) =>
+    until(
+      () =>
+        PARTIES.every((self) => daemons.at(self).context.policyApprovals.spent('shop', 'amount') === amount),
+      `${amount} is used at all parties`,
+    );
+  /** Makes charlie count an amount for its quorum with alice, who knows nothing of it. */
+  const invent = (amount: string, time = clock.now().getTime()): void => {
+    const { limits, policyApprovals } = daemons.at('charlie').context;
+    const label = labelOf(
+      ['alice', 'charlie'],
+      (each) => daemons.at(each).context.limits.spending.stored.identity.id,
+    );
+    const counts = [{ rule: 'shop', amount, id: String(time), digest: String(time) }];
+    limits.spending.count(limits.spending.plan(policyApprovals.file.policy!, counts, label, time), time);
+  };
+  const stateOf = async (self: string): Promise<ConsoleState> => {
+    const service = serviceOf(self);
+    const snapshot = await ConsoleSnapshot.of(service, new AwaitedApprovers(service.context));
+    return JSON.parse((await snapshot.stateFor({ person: 'ann', page: 1, find: '' })).json());
+  };
+  return { daemons, sharing, clock, serviceOf, run, payment, pay, isUsed, invent, stateOf };
+}
+
+test('every party shows one figure for each limit, in `approvals show` and on its console', async () => {
+  const { daemons, run, pay, isUsed, stateOf } = await start();
+  await pay('600', ['alice', 'bob']);
+  await isUsed('600');
+  assert.deepEqual((await stateOf('charlie')).spent, ['600', '0.021', '600']);
+  await pay('100', ['bob', 'charlie']);
+  await isUsed('700');
+  for (const self of PARTIES) {
+    const found = await run(self, 'approval-policy');
+    const [day, fees, month] = found.limits!.map(({ next }) => next!.at);
+    assert.match(month!, /-01T00:00:00/);
+    assert.deepEqual(
+      limitLines(found).filter((line) => line.startsWith('limit')),
+      [
+        `limit "shop", 1,000 ETH per day: 700 ETH used, 300 ETH left; 1,000 ETH left from ${day}`,
+        `limit "shop", 0.5 ETH of fees per day: 0.042 ETH used, 0.458 ETH left; 0.5 ETH left from ${fees}`,
+        `limit "shop", 5,000 ETH per month: 700 ETH used, 4,300 ETH left; 5,000 ETH left from ${month}`,
+      ],
+    );
+    assert.match(limitLines(found).join('\n'), /^ {2}100 ETH by bob \+ charlie, as (bob|charlie) reports$/m);
+    const { context } = daemons.at(self);
+    const { limits } = viewOf(context.policyApprovals.file.policy!, context).rules.find(
+      ({ name }) => name === 'shop',
+    )!;
+    assert.deepEqual(
+      limits.map(({ sum, period, most, spent, left, share }) => [sum, period, most, spent, left, share]),
+      [
+        ['amount', 'day', '1,000', '700', '300', 0.3],
+        ['fee', 'day', '0.5', '0.042', '0.458', 0.916],
+        ['amount', 'month', '5,000', '700', '4,300', 0.86],
+      ],
+    );
+  }
+  daemons.kill('charlie');
+  await until(() => !daemons.at('alice').context.isUp('charlie'), 'the loss of charlie');
+  assert.match(limitLines(await run('alice', 'approval-policy')).at(-1)!, /not connected to charlie/);
+});
+
+test('an exceeded limit has nothing left, until enough of it has stopped counting', async () => {
+  const { clock, run, isUsed, invent } = await start();
+  const now = clock.now().getTime();
+  invent('100', now - 5 * HOUR);
+  invent('300', now - 3 * HOUR);
+  invent('900', now);
+  await isUsed('1300');
+  const { left, next } = (await run('bob', 'approval-policy')).limits![0]!;
+  assert.deepEqual([left, next!.left, Math.floor((Date.parse(next!.at) - now) / HOUR)], ['0', '100', 21]);
+});
+
+test('a request that waits for the figures to agree says so everywhere, and is signed once the party is ignored', async () => {
+  const { daemons, sharing, serviceOf, run, payment, pay, isUsed, invent, stateOf } = await start();
+  invent('1000');
+  await isUsed('1000');
+  const paid = pay('1', ['alice', 'bob']);
+  const id = await until(() => daemons.at('alice').context.policyApprovals.waiting[0], 'the waiting request');
+  const [listed] = (await run('alice', 'requests')).requests;
+  const { waitsBecause } = listed!;
+  assert.match(waitsBecause!, /different spend totals/);
+  assert.equal(listed!.waitsForPeople, undefined);
+  const asked = { id, limits: true };
+  assert.equal((await run('alice', 'request', asked)).request.waitsBecause, waitsBecause);
+  assert.equal((await run('alice', 'explain', asked)).waitsBecause, waitsBecause);
+  assert.deepEqual(waitingLines(await run('alice', 'waits-for', asked)), [
+    `Waiting because ${waitsBecause}: see \`ecdsa-mpc status\``,
+  ]);
+  const state = await stateOf('alice');
+  assert.deepEqual([state.requests[0]!.waitsBecause, state.waitingForMe], [waitsBecause, 0]);
+  assert.match(
+    (await run('alice', 'status')).limitProblems![0]!,
+    /charlie reports .* 1000, and alice reports 0/,
+  );
+  assert.equal(
+    limitLines(await run('alice', 'approval-policy'))[1],
+    '  1,000 ETH by alice + charlie, as charlie reports, but alice reports 0 ETH',
+  );
+  const items = [{ kind: 'ethereum', message: Buffer.from(payment('1')).toString('base64') }];
+  await assert.rejects(
+    dryRun(serviceOf('alice'), { name: 'shop', path: null } as Client, {
+      key: printId(sharing.keyId),
+      items,
+    }),
+    { code: 'UNREACHABLE', message: /different spend totals/ },
+  );
+
+  // Released programs refuse a result with a field that they do not know.
+  for (const name of ['status', 'requests', 'approval-policy', 'request', 'explain', 'waits-for'] as const) {
+    const result = await run('alice', name, 'id' in COMMANDS[name].params.shape ? { id } : {});
+    assert.doesNotMatch(JSON.stringify(result), /"(limits|limitProblems|waitsBecause)":/, name);
+  }
+
+  for (const self of ['alice', 'bob']) await run(self, 'ignore-totals', { peer: 'charlie', on: true });
+  await paid;
+  assert.equal((await run('alice', 'status')).limitProblems, undefined);
+  assert.equal(
+    limitLines(await run('alice', 'approval-policy')).at(-1),
+    'ignored: the spend totals of charlie',
+  );
+  assert.equal((await run('alice', 'approval-policy', {})).ignoredTotals, undefined);
+});
+
+test('a party is never ignored without an audit record', async (t) => {
+  const { daemons, run } = await start();
+  const { context } = daemons.at('alice');
+  const recorded = () =>
+    recordsOf(daemons, 'alice', 'totals-ignored').map((line) => {
+      const { peer, ignored } = JSON.parse(line);
+      return `${peer} ${ignored}`;
+    });
+  for (const peer of ['alice', 'dave', 'no name'])
+    await assert.rejects(run('alice', 'ignore-totals', { peer, on: true }), {
+      code: 'USAGE',
+      hint: 'name one of bob, charlie',
+    });
+  const failing = t.mock.method(context, 'record', () => assert.fail('the disk is full'));
+  await assert.rejects(run('alice', 'ignore-totals', { peer: 'bob', on: true }), /the disk is full/);
+  assert.deepEqual([context.limits.ignored, recorded()], [[], []]);
+  failing.mock.restore();
+  await run('alice', 'ignore-totals', { peer: 'bob', on: true });
+  assert.deepEqual([context.limits.ignored, recorded()], [['bob'], ['bob true']]);
+  await run('alice', 'ignore-totals', { peer: 'bob', on: false });
+  assert.deepEqual([context.limits.ignored, recorded()], [[], ['bob true', 'bob false']]);
+});
+
+test('a command asks again without `limits` if the daemon does not know that field', async () => {
+  assert.deepEqual(await withLimits(async (param) => parse(COMMANDS.clients.params, param)), {});
+  await assert.rejects(
+    withLimits(async (param) => parse(COMMANDS.explain.params, param)),
+    /the field id is missing/,
+  );
+});
