@@ -1,6 +1,7 @@
 // Tests which recovery key a recovery records, and how commands without a daemon behave if the settings name
 // a different one.
 import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

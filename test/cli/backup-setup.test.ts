@@ -1,6 +1,7 @@
 // Tests `backup setup` with running and stopped daemons, and the warnings about missing backups. The tests
 // build on each other.
 import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,6 @@
 // Tests the life cycle of an Ed25519 key at three daemons, with OpenSSL, OpenSSH and jose as verifiers.
 import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { createPublicKey, generateKeyPairSync, verify } from 'node:crypto';

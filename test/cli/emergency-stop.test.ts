@@ -2,6 +2,7 @@
  * Tests that commands reach a running daemon, and that a key can be frozen, even if the configuration is
  * damaged or missing.
  */
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { chmodSync, copyFileSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -2,6 +2,7 @@
  * Tests everyday commands against real daemons: the short output, `--verbose`, reports of what a request
  * waits for, and short ids.
  */
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { FEW_KEYS, keysTable } from '#src/cli/keys-table.js';

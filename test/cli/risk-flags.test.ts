@@ -26,7 +26,10 @@ import {
 import type { Message } from '../support/corpus/message.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { until } from '../support/until.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();

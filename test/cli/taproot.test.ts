@@ -1,6 +1,7 @@
 // Tests the life cycle of a BIP-340 key at three daemons, against BIP-86, bitcoinjs-lib, BDK and the script
 // interpreter of Bitcoin Core.
 import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { createPrivateKey, generateKeyPairSync, randomBytes } from 'node:crypto';

@@ -2,16 +2,20 @@
  * Checks backward compatibility. For the same script, the current version must produce everything that each
  * recorded release produced.
  */
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { command, REPOSITORY } from '../support/processes/command.js';
+import { OPEN_TRANSFERS } from '../support/processes/open-transfers-env.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { CORRECTIONS } from './corrections.js';
 import { runScript } from './script.js';
 import { differences, FIXTURES, steady, tokensOf, transcriptOf } from './transcript.js';
 
 reuseProcesses();
+// The parties that the real launcher starts must make the same base transfers as the reused processes.
+Object.assign(process.env, OPEN_TRANSFERS);
 
 test('keeps every command, flag, field, event, error code and exit status of the recorded releases', async () => {
   const today = await runScript(REPOSITORY, command);

@@ -18,7 +18,10 @@ import { IN_TOTO, PROVENANCE, pae, statement } from '../support/input/attestatio
 import { lacks } from '../support/input/content.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { type Ended, LAUNCHER, REPOSITORY, start } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { until } from '../support/until.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob'];
 const KEYS: readonly (ParamsOf<'keygen'> & { readonly name: string })[] = [

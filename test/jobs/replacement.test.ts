@@ -3,6 +3,7 @@
  * The environment variable REPLACED_KEYS sets the number of keys.
  */
 import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +12,10 @@ import { freePort } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command, REPOSITORY, type Running, startCommand, unfolded } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { until } from '../support/until.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const KEYS = Number(process.env.REPLACED_KEYS ?? 2);

@@ -1,4 +1,5 @@
 // Tests that a daemon lists many keys in pages, and that a damaged key does not hide the others.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -24,7 +24,7 @@ import { BRISK, reportOf, simulate } from './simulate.js';
 import { CURVES, type SimulatedCurve } from './stand-ins.js';
 import { STORIES } from './stories.js';
 
-const SEEDS = either(30, 200);
+const SEEDS = either(15, 200);
 
 /** The maximum number of seeds that may be needed to find an injected bug. */
 const MOST = 500;

@@ -1,6 +1,7 @@
 // Tests the commands `refresh --all` and `reshare --all` end to end, both with daemons over TLS and without
 // daemons.
 import '../../support/shortcuts.js';
+import '../../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,8 +10,11 @@ import type { PartyName } from '#src/core/errors.js';
 import { decideAtProcess, policyWith } from '../../support/approvals/people.js';
 import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders, eventsIn } from '../../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { openKeystore } from '../../support/storage/stored-keys.js';
 import { either } from '../../support/torture.js';
+
+reuseProcesses();
 
 const ALL = ['alice', 'bob', 'charlie', 'dave'];
 const WITHOUT_DAVE = ALL.slice(0, 3);

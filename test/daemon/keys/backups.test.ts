@@ -1,5 +1,6 @@
 // Tests that every daemon backs up its refreshed share, regardless of which party requested the refresh.
 import '../../support/shortcuts.js';
+import '../../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
 import {

@@ -1,6 +1,7 @@
 // Tests the Bitcoin network of a key. It is chosen once, through the command line, the control socket or
 // HTTPS, and can never be changed.
 import '../../support/shortcuts.js';
+import '../../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
@@ -15,6 +16,9 @@ import { freePorts } from '#src/network/free-ports.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const PAYEE = 'tb1qw508d6qejxtdg4y5r3zarvary0c5xw7kxpjzsx';

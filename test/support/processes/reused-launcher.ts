@@ -124,7 +124,6 @@ async function run({ args, cwd, env, storedPrimes, input, marker }: CommandInvoc
 
 shareThread();
 noteTimers();
-// This variable is set by ../shortcuts.ts.
-if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined) await import('../shortcuts.js');
+await import('./inherited-shortcuts.js');
 process.on('message', async (invocation: CommandInvocation) => process.send?.(await run(invocation)));
 process.on('disconnect', () => exit());

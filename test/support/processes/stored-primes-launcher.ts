@@ -8,8 +8,7 @@ import { beginOf, STUCK_IN } from './stuck-in.js';
 
 useStoredPrimes(process.argv);
 
-// This variable is set by ../shortcuts.ts.
-if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined) await import('../shortcuts.js');
+await import('./inherited-shortcuts.js');
 
 if (process.argv.includes('serve')) await import('../network/openapi.js');
 

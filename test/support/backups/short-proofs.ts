@@ -1,0 +1,21 @@
+/**
+ * Speeds up a test file that makes many backups, but does not test their proofs. Importing this module gives
+ * each proof 32 instances instead of 256 or more. For tests only, because a cheat can pass such a proof.
+ *
+ * Backups of the two sizes do not verify or open as each other. So the file must not read backups from
+ * fixtures, and its commands must run in reused processes or with stored primes. A torture run keeps the real
+ * size.
+ */
+
+import { cutOf, encryptJob, verifyJob } from '#src/protocol/backup/pve.js';
+import { defineJob } from '#src/protocol/compute/job.js';
+import { TORTURE } from '../torture.js';
+
+if (!TORTURE) {
+  for (const scheme of ['rsa-oaep', 'hpke-p256', 'trustees', 'trustees-rsa'] as const)
+    Object.assign(cutOf(scheme), { instances: 32 });
+  // Under these names, the jobs make a worker thread import this module too.
+  Object.assign(encryptJob, defineJob(import.meta.url, 'test short pve encrypt', encryptJob.run));
+  Object.assign(verifyJob, defineJob(import.meta.url, 'test short pve verify', verifyJob.run));
+  process.env.ECDSA_MPC_TEST_SHORT_PROOFS = '1';
+}
