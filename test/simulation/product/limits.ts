@@ -1,6 +1,4 @@
 /** The steps that press on limits, and the part of a run's final phase that concerns limits. */
-import { approvalRequest } from '#src/daemon/validate-request.js';
-import { listRequests } from '#src/service/open-requests.js';
 import { ask, newMessage } from './callers.js';
 import type { Cluster } from './cluster.js';
 import { PAYMENT_FEE, withoutMonthlyLimit } from './fixtures.js';
@@ -27,17 +25,14 @@ export function turnsOf(
   });
 }
 
-const problemsAt = (site: Site): Promise<string[]> => site.call(({ context }) => context.limits.problems());
+const problemsAt = async (site: Site): Promise<readonly string[]> =>
+  (await site.command('status', { limits: true })).limitProblems ?? [];
 
 /** Returns the ids of the requests that wait at this party because the figures for a limit differ. */
-export const disputedAt = (site: Site): Promise<string[]> =>
-  site.call(({ daemon, context: { policyApprovals } }) =>
-    listRequests(daemon, site.name).flatMap(({ valid, request: { id } }) => {
-      const verdict =
-        valid && policyApprovals.waitsForPeople({ id }) && policyApprovals.verdictOn(approvalRequest(valid));
-      return verdict && verdict.is === 'wait' && verdict.until === 'figures agreed' ? [id] : [];
-    }),
-  );
+export async function disputedAt(site: Site): Promise<string[]> {
+  const { requests } = await site.command('requests', { limits: true });
+  return requests.flatMap(({ id, waitsBecause }) => (waitsBecause === undefined ? [] : [id]));
+}
 
 /** Adds the requests of {@link disputedAt} to the trace, with what the party's `status` says about limits. */
 export async function noteDisputes(cluster: Cluster, site: Site): Promise<void> {
@@ -45,16 +40,15 @@ export async function noteDisputes(cluster: Cluster, site: Site): Promise<void> 
   cluster.note({ type: 'obstacles', party: site.name, disputed: ids, problems });
 }
 
-/** Runs `approvals ignore-totals` for each dishonest party that this party knows. */
+/** Runs `approvals ignore-totals` for each dishonest party. */
 export async function ignoreLiars(cluster: Cluster, site: Site): Promise<void> {
-  for (const peer of cluster.plan.dishonest.filter((name) => name !== site.name))
-    await site.call(({ context }) => {
-      const isKnown =
-        context.cluster.parties.some(({ name }) => name === peer) ||
-        context.limits.keeper.stored.all.some(({ party }) => party === peer);
-      if (isKnown) context.limits.ignore(peer, true);
-      cluster.note({ type: 'ignores', party: site.name, peer });
+  for (const peer of cluster.plan.dishonest.filter((name) => name !== site.name)) {
+    await site.command('ignore-totals', { peer, on: true }).catch((error) => {
+      // A party that has left without a report is unknown, and there is nothing to ignore.
+      if (error.code !== 'USAGE') throw error;
     });
+    cluster.note({ type: 'ignores', party: site.name, peer });
+  }
 }
 
 /** Lets the operators deal with false reports, which count for their whole period unless they are ignored. */
@@ -62,7 +56,11 @@ export async function overruleFalseTotals(cluster: Cluster): Promise<void> {
   const { sites, trace } = cluster;
   for (const site of sites) {
     await noteDisputes(cluster, site);
-    if (trace.actions().includes('misreport')) await ignoreLiars(cluster, site);
+    if (!trace.actions().includes('misreport')) continue;
+    await ignoreLiars(cluster, site);
+    // A former liar must not believe its own false report, which its peers relay to it.
+    const { stored } = site.running!.context.limits.keeper;
+    if (!trace.isHonest(site.name)) stored.setIgnored([...stored.ignored, site.name]);
   }
 }
 

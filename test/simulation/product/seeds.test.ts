@@ -44,7 +44,7 @@ describe('the recorded seed still reproduces the known violation', () => {
  * run, so the search ends immediately. If the generation of plans changes, the search continues from here and
  * takes minutes. In that case, enter the seed that it finds.
  */
-const FIRST_SEED: Partial<Record<Violation['check'], number>> = { 'G1 attributes': 361 };
+const FIRST_SEED: Partial<Record<Violation['check'], number>> = { 'G1 attributes': 420 };
 
 describe('random seeds find an injected bug:', () => {
   /**
