@@ -19,12 +19,7 @@ export function limitFiguresOf(
   return limitsOf(rule).map(({ sum, period }) => {
     const key = { rule: rule.name, sum, period };
     const now = totals.describe(policy, key, clock.now().getTime());
-    const { limit, used } = now;
-    // More than the limit can be used, for example after it was lowered. Then the first amounts that stop
-    // counting free nothing.
-    let then = now;
-    while (then.next !== undefined && then.used - then.next.freed >= limit)
-      then = totals.describe(policy, key, then.next.at);
+    const { limit, used, next } = now;
     return {
       ...key,
       unit: unitOf(rule, policy, sum),
@@ -32,9 +27,9 @@ export function limitFiguresOf(
       used: amountOf(used),
       left: amountOf(larger(0n, limit - used)),
       awaitsReports: now.isUnknown || undefined,
-      next: then.next && {
-        at: new Date(then.next.at).toISOString(),
-        left: amountOf(limit - then.used + then.next.freed),
+      next: next && {
+        at: new Date(next.at).toISOString(),
+        left: amountOf(limit - used + next.freed),
       },
       quorums: now.quorums.map(({ signers, units, party, contradiction }) => ({
         signers: [...signers],

@@ -59,7 +59,7 @@ export interface LimitUse {
   readonly used: bigint;
   /** Whether the limit counts as used up, because this party waits for reports after a loss. */
   readonly isUnknown: boolean;
-  /** The next time at which `used` falls, and by how much. Undefined if nothing is used. */
+  /** The next time at which more is left, and by how much `used` has fallen then. */
   readonly next: { readonly at: number; readonly freed: bigint } | undefined;
   readonly quorums: readonly QuorumFigure[];
 }
@@ -115,12 +115,15 @@ export class ClusterTotals {
     const ends = [...entries.map(endOf), ...exceptions].map(
       (end) => Math.ceil(end / CACHE_MILLIS) * CACHE_MILLIS,
     );
-    const at = [...new Set(ends)]
-      .filter((end) => end > time)
-      .sort((a, b) => a - b)
-      .find((end) => this.used(policy, key, end) < used);
+    const limit = limitOf(policy, key);
+    // More than the limit can be used, for example after it was lowered. Then the first amounts that stop
+    // counting free nothing.
+    const at = firstWhere(
+      [...new Set(ends)].filter((end) => end > time).sort((a, b) => a - b),
+      (end) => this.used(policy, key, end) < (used < limit ? used : limit),
+    );
     return {
-      limit: limitOf(policy, key),
+      limit,
       used,
       isUnknown: time < unknownUntil(policy, key),
       next: at === undefined ? undefined : { at, freed: used - this.used(policy, key, at) },
@@ -226,4 +229,15 @@ function plus(one: ReadonlyMap<string, Figure>, other: ReadonlyMap<string, Figur
     sums.set(label, { units: (before?.units ?? 0n) + units, parts: allParts });
   }
   return sums;
+}
+
+/** Returns the first time at which `isReached` holds. It bisects, because a peer can report thousands of times. */
+function firstWhere(times: readonly number[], isReached: (time: number) => boolean): number | undefined {
+  let [low, high] = [0, times.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (isReached(times[middle]!)) high = middle;
+    else low = middle + 1;
+  }
+  return times[low];
 }
