@@ -22,6 +22,7 @@ import { PAYEE } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { DaemonsWithKey, nobody, recordsOf, signContent } from '../support/daemons/daemons.js';
+import { settled } from '../support/settled.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -84,6 +85,7 @@ async function start() {
     );
     const counts = [{ rule: 'shop', amount, id: String(time), digest: String(time) }];
     limits.spending.count(limits.spending.plan(policyApprovals.file.policy!, counts, label, time), time);
+    limits.exchange.announce();
   };
   const stateOf = async (self: string): Promise<ConsoleState> => {
     const service = serviceOf(self);
@@ -94,12 +96,15 @@ async function start() {
 }
 
 test('every party shows one figure for each limit, in `approvals show` and on its console', async () => {
-  const { daemons, run, pay, isUsed, stateOf } = await start();
+  const { daemons, clock, run, pay, isUsed, stateOf } = await start();
   await pay('600', ['alice', 'bob']);
   await isUsed('600');
   assert.deepEqual((await stateOf('charlie')).spent, ['600', '0.021', '600']);
   await pay('100', ['bob', 'charlie']);
   await isUsed('700');
+  // The initiator sends its report with a delay. Until it arrives, its old figure contradicts the new one.
+  clock.pass(100);
+  await settled();
   for (const self of PARTIES) {
     const found = await run(self, 'approval-policy');
     const [day, fees, month] = found.limits!.map(({ next }) => next!.at);

@@ -85,6 +85,6 @@ function disputesIn([{ rule, sum, period }, { quorums }]: readonly [TotalKey, Li
   return quorums.flatMap(({ signers, party, units, contradiction }) => {
     if (contradiction === undefined) return [];
     const who = signers.length === 0 ? 'it' : signers.join(' and ');
-    return `requests wait because the figures differ for the ${sum} per ${period} of "${rule}": ${party} reports that ${who} signed ${amount(units)}, and ${contradiction.party} reports ${amount(contradiction.units)}. Compare their audit logs. If one reports too much: ${IGNORE} PARTY`;
+    return `requests wait because the figures differ for the ${sum} per ${period} of "${rule}": ${party} reports that ${who} signed ${amount(units)}, and ${contradiction.party} reports ${amount(contradiction.units)}. Compare their audit logs; a recovered party reports too little. If one reports too much: ${IGNORE} PARTY`;
   });
 }
