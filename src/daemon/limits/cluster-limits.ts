@@ -116,6 +116,8 @@ export class ClusterLimits implements Disposable {
       time: () => boundsOf(clock).latest,
       send: (peer, message) => context.post(peer, 'limits', message),
       heard: (peer, report) => {
+        // A peer's question can arrive before this party has greeted anybody. The answer needs the report.
+        this.followMode();
         if (report !== undefined) this.keeper.stored.put(report);
         if (this.#noteWitness(peer) || report !== undefined) this.#reportsChanged();
       },
@@ -232,6 +234,7 @@ export class ClusterLimits implements Disposable {
   ): Reservation {
     const { self, clock } = this.#context;
     const { id, initiator, signers } = session;
+    this.followMode();
     const quorum = this.#labelOf(signers);
     const planAt = (current: readonly RequestSpendCount[]): SpendPlan =>
       this.spending.plan(policy, current, quorum, boundsOf(clock).latest);

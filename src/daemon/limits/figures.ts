@@ -51,12 +51,21 @@ export function without(figure: Figure, digest: string): Figure {
 /** A figure, with the state folder that reports it. */
 interface Claim extends Figure, Pick<FolderFigures, 'party' | 'folder'> {}
 
+/**
+ * Whether `party` can have signed under this label. A quorum has at least two parties, and nobody could
+ * contradict the figure for a quorum of one.
+ */
+function isSignerIn(label: string, party: PartyName): boolean {
+  const members = membersOf(label);
+  return label === NO_QUORUM || (members.has(party) && members.size > 1);
+}
+
 /** Groups the figures by quorum. A party's figure for a quorum without that party is left out. */
 function claimsOf(folders: readonly FolderFigures[]): Map<string, Claim[]> {
   const claims = new Map<string, Claim[]>();
   for (const { party, folder, figures } of folders)
     for (const [label, { units, parts }] of figures)
-      if (label === NO_QUORUM || membersOf(label).has(party))
+      if (isSignerIn(label, party))
         claims.set(label, [...(claims.get(label) ?? []), { party, folder, units, parts }]);
   return claims;
 }
@@ -65,7 +74,8 @@ function claimsOf(folders: readonly FolderFigures[]): Map<string, Claim[]> {
  * Sums the largest figure of each quorum. Messages that several quorums name are taken out of each figure
  * that names them, and then count once, with their largest amount.
  *
- * A party that names messages falsely lowers only its own figure. The figure of an honest member stays.
+ * A party that names messages falsely lowers only its own figure. The figure of an honest member stays. Nor
+ * can it raise the total, because the result is at most the sum that takes no notice of names.
  */
 function sumOf(quorums: readonly (readonly Figure[])[]): bigint {
   const firstNamedIn = new Map<string, readonly Figure[]>();
@@ -76,8 +86,9 @@ function sumOf(quorums: readonly (readonly Figure[])[]): bigint {
         for (const digest of parts.keys())
           if (!firstNamedIn.has(digest)) firstNamedIn.set(digest, figures);
           else if (firstNamedIn.get(digest) !== figures) shared.set(digest, 0n);
-  let total = 0n;
+  let [total, plain] = [0n, 0n];
   for (const figures of quorums) {
+    plain += figures.reduce((most, { units }) => larger(most, units), 0n);
     let largest = 0n;
     for (const { units, parts } of figures) {
       let rest = units;
@@ -92,7 +103,7 @@ function sumOf(quorums: readonly (readonly Figure[])[]): bigint {
     total += largest;
   }
   for (const part of shared.values()) total += part;
-  return total;
+  return total < plain ? total : plain;
 }
 
 /** Returns the cluster's total. It is an upper bound if each quorum has an honest member that has reported. */

@@ -60,6 +60,8 @@ interface OpenSession extends LimitedSession {
   readonly timer: Disposable;
   /** The session as it is listed for the peers. It has no reserved amounts once it is refused or counted. */
   listed: ListedSession;
+  /** Set once the session waits only for its signers. */
+  isLate?: boolean;
   refusal?: BusyError | undefined;
 }
 
@@ -156,6 +158,7 @@ export class LimitExchange {
     const timer = clock.after(SILENT_MILLIS, () => {
       for (const peer of connectedPeers())
         if (!this.#hasAnswered(peer, question)) this.#peer(peer).isSilent = true;
+      this.#sessions.get(id)!.isLate = true;
       this.#judge();
     });
     this.#sessions.set(id, {
@@ -234,7 +237,8 @@ export class LimitExchange {
       if (session.listed.state !== 'asking') continue;
       const { signers, question } = session;
       const cosigners = signers.filter((party) => party !== self);
-      const heeded = connectedPeers().filter((peer) => !isIgnored(peer) && !this.#peer(peer).isSilent);
+      const others = session.isLate ? [] : connectedPeers();
+      const heeded = others.filter((peer) => !isIgnored(peer) && !this.#peer(peer).isSilent);
       if (![...cosigners, ...heeded].every((peer) => this.#hasAnswered(peer, question))) continue;
       const reserving = [...this.#peers.keys()].filter(
         (peer) => !isIgnored(peer) && this.#hasAnswered(peer, question),

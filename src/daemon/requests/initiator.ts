@@ -139,10 +139,11 @@ export class Initiator {
    * Validates and decodes a request of this party in the same way as its peers will. Throws `USAGE` if the
    * request is too long, and otherwise throws like {@link validateRequest}.
    */
-  async validate(content: OperationRequest): Promise<ValidRequest> {
+  async validate(content: OperationRequest, { isStored = false } = {}): Promise<ValidRequest> {
     const { limits, policyApprovals } = this.#context;
     const request = await this.#validate(content);
-    if (!policyApprovals.isInForce) return request;
+    // A signed original would change the request's id, which a stored request must keep.
+    if (isStored || !policyApprovals.isInForce) return request;
     return await withSignedOriginals(limits, request, (other) => this.#validate(other));
   }
 
