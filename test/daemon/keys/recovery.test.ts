@@ -343,8 +343,11 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
   );
   const { daemons, key, replace, order: submit } = await start(TREASURY, { policy: rules });
   const fields = { type: 'eip1559', chainId: 1, to: PAYEE, gas: 21_000n, maxFeePerGas: 1n } as const;
-  const items = [{ message: hexToBytes(serializeTransaction({ ...fields, value: parseEther('0.7') })) }];
-  await submit('alice', 'sign', { items, quorum: ['alice', 'bob'] });
+  const pay = (nonce: number, peer: PartyName) => {
+    const message = hexToBytes(serializeTransaction({ ...fields, nonce, value: parseEther('0.7') }));
+    return submit('alice', 'sign', { items: [{ message }], quorum: ['alice', peer] });
+  };
+  await pay(0, 'bob');
   const [lost, bob] = [daemons.at('alice'), daemons.at('bob')];
   lost.context.keys.freezer.freeze(key, new Date());
   lost.context.statements.prohibitions.suspend('ann', true);
@@ -357,7 +360,7 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
   await submit('bob', 'reshare', { lost: ['alice'] });
   assert.ok(bob.context.statements.suspended.has('ann'));
   assert.ok(alice.context.keys.freezer.unfreeze(key));
-  await assert.rejects(submit('alice', 'sign', { items, quorum: ['alice', 'charlie'] }), /in 24 hours/);
+  await assert.rejects(pay(1, 'charlie'), /in 24 hours/);
 });
 
 test('peers without shares do not cause a recovered key to be deleted, but its operator can erase it', async () => {

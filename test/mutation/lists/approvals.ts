@@ -4,8 +4,8 @@ import type { Mutant } from '../mutant.js';
 export const mutants: readonly Mutant[] = [
   {
     name: 'an approval is confirmed although the rules no longer allow the request',
-    file: 'daemon/approvals/policy-approvals',
-    edits: [["verdict.is !== 'allow'", 'false']],
+    file: 'daemon/approvals/admission',
+    edits: [["verdict.is === 'allow'", 'true']],
     test: 'daemon/approvals/last-checks',
     named: 'an approval becomes invalid when it expires, the policy changes, or its approver is',
   },
@@ -172,15 +172,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a request is not evaluated again before it begins',
-    file: 'daemon/requests/gate',
-    edits: [['this.checkKeys(); this.#admit();', 'this.checkKeys();']],
+    file: 'daemon/approvals/admission',
+    edits: [['allowed(context.verdictOn(request))', 'context.verdictOn(request).judgement']],
     test: 'daemon/approvals/last-checks',
     named: 'evaluates a request again before its session begins',
   },
   {
     name: 'a request is not evaluated again before the partial signature is released',
     file: 'daemon/requests/gate',
-    edits: [['this.#checkDecoding(); this.#admit();', '']],
+    edits: [['count = this.#admission?.confirm();', '']],
     test: 'daemon/requests/gate',
     named: "a signing request that loses its approvals at a peer's gate waits, and is signed with new",
   },

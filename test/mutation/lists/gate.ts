@@ -32,8 +32,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'no amount is reserved',
-    file: 'approvals/spending',
-    edits: [['this.#reserved.add(entries);', ';']],
+    file: 'daemon/limits/cluster-limits',
+    edits: [['quorum, entries, judge', 'quorum, entries: [], judge']],
     test: 'daemon/approvals/spend-totals',
     named: "checks the total of a session's requests against the limit before the session begins",
   },

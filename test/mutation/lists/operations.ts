@@ -142,7 +142,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'partial signatures are released without passing the gate',
     file: 'party/signing/ecdsa',
-    edits: [['gate(facts)', 'undefined']],
+    edits: [['gate(facts, run.signal)', 'undefined']],
     test: 'party/presignatures',
     named: 'its gate is called, after all parties have sent their hello',
   },

@@ -12,7 +12,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an expired group still gives a discount',
     file: 'approvals/replacements',
-    edits: [['&& isCounted(group)', '']],
+    edits: [['.filter(isCounted)', '']],
     test: 'approvals/replacements',
     named: 'its largest amount',
   },
@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a crash restores a group that was taken back',
     file: 'approvals/spending',
-    edits: [['this.#replacements.store(file.groups);', ';']],
+    edits: [['this.replacements.store(unsynced);', ';']],
     test: 'approvals/replacements',
     named: 'a group that is missing from the spend totals gives a replacement no discount, even after',
   },

@@ -97,7 +97,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a request that a kill has interrupted is counted twice',
-    file: 'daemon/approvals/policy-approvals',
+    file: 'daemon/limits/report-keeper',
     edits: [['return logged !== undefined &&', 'return false &&']],
     test,
     named: 'a request is counted once if … is killed between the spend totals and the audit record',

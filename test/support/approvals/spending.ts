@@ -36,7 +36,9 @@ export class OwnTotals {
   }
 
   count(policy: ApprovalPolicy, counts: Counts, now: Date, settled?: number): CountedSpend {
-    return this.spending.count(this.#plan(policy, counts, now), now.getTime(), settled);
+    const counted = this.spending.count(this.#plan(policy, counts, now), now.getTime(), settled);
+    counted.ended(() => false);
+    return counted;
   }
 
   /** Returns a total, as if the amounts `reserved` were counted too. */
