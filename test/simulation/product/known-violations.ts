@@ -4,7 +4,6 @@
  * finds its other forms.
  */
 import type { Violation } from './model/guarantees.js';
-import { signedPayments, witnessesOf } from './model/limit-state.js';
 import type { Fact, Trace } from './model/trace.js';
 import type { Action, Plan } from './plan.js';
 
@@ -22,17 +21,4 @@ export interface KnownViolation {
 }
 
 /** A violation gets the name of the first entry that matches it. */
-export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
-  // A relayed report counts only while its author's certificate is current. So after a loss or a removal, only
-  // the parties that already had the report count what no surviving party has counted.
-  'reports of lost machines are not relayed': {
-    symptoms: { 'G8 one figure': /, and \w+ shows/ },
-    after: [],
-    where: (_, { n }, trace) =>
-      trace.all('signing', {}, n).some((gate) => {
-        const payment = signedPayments(trace).find(({ request }) => request.id === gate.id);
-        return !trace.survives(gate, n) && !(payment && witnessesOf(trace, payment, n).length > 0);
-      }),
-    seed: undefined,
-  },
-};
+export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {};

@@ -191,3 +191,14 @@ export const FEE_BUMP: Plan = {
     at(5, 'alice', { action: 'speed-up', choice: 0, approveAfter: undefined, hasOtherQuorum: true }),
   ],
 };
+
+/** A plan in which a withdrawn payment leaves a nonce gap before a signed one, and a caller closes the gap. */
+export const NONCE_GAP: Plan = {
+  ...TWO_OF_THREE,
+  steps: [
+    send(0, { tool: 'patient' }),
+    send(2_000, { amount: 1, tool: 'patient' }),
+    at(5, 'alice', { action: 'withdraw', choice: 1 }),
+    at(6, 'alice', { action: 'close-gap', choice: 0 }),
+  ],
+};

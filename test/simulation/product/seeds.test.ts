@@ -44,7 +44,11 @@ describe('the recorded seed still reproduces the known violation', () => {
  * run, so the search ends immediately. If the generation of plans changes, the search continues from here and
  * takes minutes. In that case, enter the seed that it finds.
  */
-const FIRST_SEED: Partial<Record<Violation['check'], number>> = { 'G1 attributes': 420 };
+const FIRST_SEED: Partial<Record<Violation['check'], number>> = {
+  'G1 attributes': 424,
+  'G2 recovery': 2,
+  'G3 rules': 7,
+};
 
 describe('random seeds find an injected bug:', () => {
   /**

@@ -9,7 +9,7 @@ import { describeFinding, findingsOf } from '../findings.js';
 import { type History, simulate } from '../history.js';
 import type { Violation } from '../model/guarantees.js';
 import { paymentsMade } from '../model/payment-state.js';
-import { failedRead, TOOLS_NONCES } from '../pinned-plans.js';
+import { failedRead, NONCE_GAP, TOOLS_NONCES } from '../pinned-plans.js';
 import { type Plan, planOf, type Step } from '../plan.js';
 import { CALLER_DRAWS, NODE_DRAWS } from './draws.js';
 
@@ -19,9 +19,16 @@ import { CALLER_DRAWS, NODE_DRAWS } from './draws.js';
  * from here and takes minutes. In that case, enter the seed that it finds.
  */
 const FIRST_SEED: Partial<Record<string, number>> = {
-  'close-gap': 1036,
-  'G6 paid once': 126,
-  'G6 displacement': 40,
+  send: 5,
+  'speed-up': 19,
+  'cancel-by-nonce': 18,
+  withdraw: 17,
+  'lag-node': 22,
+  forget: 29,
+  refuse: 19,
+  throttle: 21,
+  'break-node': 14,
+  reorganise: 33,
 };
 
 /**
@@ -43,7 +50,8 @@ async function firstHistory(
 }
 
 describe('the guarantees hold when a payment overlaps with', () => {
-  for (const action of Object.keys({ ...CALLER_DRAWS, ...NODE_DRAWS }))
+  // Random seeds seldom have a nonce gap, so `close-gap` has a plan of its own.
+  for (const action of Object.keys({ ...CALLER_DRAWS, ...NODE_DRAWS }).filter((each) => each !== 'close-gap'))
     test(action, async (t) => {
       const history = await firstHistory(
         (step) => step.action === action,
@@ -54,6 +62,12 @@ describe('the guarantees hold when a payment overlaps with', () => {
       t.diagnostic(`found with seed ${history.plan.seed}`);
       assert.deepEqual(findingsOf(history).map(describeFinding), [], `seed ${history.plan.seed}`);
     });
+});
+
+test('the guarantees hold when a caller closes a nonce gap', async () => {
+  const history = await simulate(NONCE_GAP);
+  assert.deepEqual(findingsOf(history).map(describeFinding), []);
+  assert.deepEqual([history.trace.all('ordered').length, history.trace.all('mined').length], [3, 2]);
 });
 
 for (const [name, plan] of Object.entries(TOOLS_NONCES))

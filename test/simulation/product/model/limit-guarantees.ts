@@ -196,6 +196,13 @@ export const LIMIT_CHECKS = {
       if (trace.actions().includes('jump-clock')) continue;
       const most = mostCounted(trace, limit, time, figure);
       if (used > most) yield [figure, `${shows}, but at most ${etherOf(limit, most)} can have been signed`];
+      // A lost machine's report is not relayed once its certificate is replaced. So a request that no surviving
+      // party has counted appears only in the figures of the parties that already had that report.
+      const isOrphaned = (gate: Fact<'signing'>): boolean =>
+        gate.rule === rule &&
+        !trace.survives(gate, n) &&
+        !payments.some((each) => each.request.id === gate.id && witnessesOf(trace, each, n).length > 0);
+      if (trace.all('signing', {}, n).some(isOrphaned)) continue;
       const other = trace.honest('figure', { rule, sum, period }, n).find((each) => each.time === time);
       if (other && other.used !== used)
         yield [figure, `${shows}, and ${other.party} shows ${etherOf(limit, other.used)}`];

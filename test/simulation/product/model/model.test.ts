@@ -483,6 +483,13 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
   },
   'G8 one figure': {
     'too little': (wrong) => [...paidBy('a', AB), figure({ party: 'carol', used: wrong ? 0 : 6 })],
+    'a payment that only a lost machine has counted': (wrong) => [
+      requested(),
+      signing({ party: 'carol' }),
+      lost({ party: wrong ? 'bob' : 'carol' }),
+      figure(),
+      figure({ party: 'bob', used: 0 }),
+    ],
     'too much': (wrong) => [...paidBy('a', AB), figure({ used: wrong ? 12 : 6 })],
     'a payment with an unknown outcome that only one party shows': (wrong) => [
       requested(),
