@@ -227,7 +227,7 @@ function search(parties: readonly string[], payments: readonly Payment[], fastWi
 for (const [parties, quorums, fastWires] of [
   ['abc', 'ab ab', ''],
   ['abc', 'ab ac', ''],
-  ['abcd', 'ab cd', 'ab ba cd dc bc cb da ad'],
+  ['abcd', 'ab cd', either('ab ba cd dc bc cb da ad', 'ab ba cd dc')],
 ] as const)
   test(`in every order, at most one of two large payments is signed: ${quorums} of ${parties}`, () =>
     assert.deepEqual(search([...parties], paymentsOf(quorums, 6), fastWires), ['p0', 'p1']));

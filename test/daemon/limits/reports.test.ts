@@ -114,6 +114,16 @@ test("another party's reservation holds a payment back, unless that party is ign
   assert.throws(() => a.limits.ignore('a', true), { code: 'USAGE' });
 });
 
+test('the refusal of one signer stops both', () => {
+  const { parties, a, b, c } = start('abcd');
+  c.open(payment('cd', 6));
+  a.limits.ignore('c', true);
+  const session = payment('ab', 6);
+  assert.ok(a.open(session) && b.open(session));
+  parties.deliver();
+  assert.deepEqual([a.gate(session), b.gate(session)], ['refuses', 'refuses']);
+});
+
 test('signers that would count a session under different labels do not sign', () => {
   const { parties } = start();
   parties.intercept = (from, _, posted) => {
