@@ -75,6 +75,9 @@ export function countedOf({ members }: Pick<ReplacementGroup, 'members'>): Spend
   return counted;
 }
 
+/** Whether the group's oldest members have been merged into one. */
+export const isMerged = ({ members }: ReplacementGroup): boolean => members[0]?.name === '';
+
 export function join(group: ReplacementGroup, member: ReplacementMember): void {
   const { members } = group;
   if (members.push(member) > MAX_MEMBERS)

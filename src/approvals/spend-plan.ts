@@ -2,7 +2,7 @@
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { monthOf, type Period } from './limits.js';
 import type { ApprovalPolicy } from './policy.js';
-import { countedOf, join, type ReplacementGroup } from './replacements.js';
+import { countedOf, isMerged, join, type ReplacementGroup } from './replacements.js';
 import type { SpendCount } from './rules.js';
 import {
   accountOf,
@@ -29,11 +29,12 @@ export interface SpendPlan extends SpendChanges {
   readonly additions: readonly SpendAddition[];
   readonly groups: readonly ReplacementGroup[];
   /**
-   * By how much each request raises each total, with the id of the request. Only the largest amount in a group
-   * of replacements counts. So a payment of 5 that replaces a payment of 3 has a part of 2.
+   * By how much each request raises each total, with the id of the request. Only the largest amount in a
+   * group of replacements counts. So a payment of 5 that replaces a payment of 3 has a part of 2.
    *
    * A part has a `digest` unless a transaction of the request has more inputs than its group has in common.
    * Two quorums could then each sign a replacement that uses other inputs, and the chain would accept both.
+   * The same holds in a group with merged members, because it forgets their digests.
    */
   readonly parts: ReadonlyMap<SpendEntry, string>;
 }
@@ -69,7 +70,6 @@ export function planOf(
   const added: SpendEntry[] = [];
   const additions: SpendAddition[] = [];
   const raises = new Map<string, SpendEntry[]>();
-  const unnamed = new Set<string>();
   for (const [at, [name, own]] of [...messages].entries()) {
     const [{ id, digest, consumes = [] }] = own as [RequestSpendCount];
     const group = found[at];
@@ -84,7 +84,6 @@ export function planOf(
       additions.push(...entries.map((entry) => ({ id, digest, ...entry })));
     } else {
       join(group, consumes.length > 1 ? { name, entries, digest } : { name, entries });
-      if (consumes.length > group.common.length) unnamed.add(id);
       group.until = slotEnd;
       additions.push({ id, digest, group: group.key, member: name });
     }
@@ -94,6 +93,14 @@ export function planOf(
     raises.set(id, [...(raises.get(id) ?? []), ...raised]);
   }
   added.push(...groups.flatMap(countedOf));
+  const unnamed = new Set(
+    Array.from(messages.values(), ([first]) => first!)
+      .filter(
+        ({ consumes = [] }, at) =>
+          consumes.length > 1 && (consumes.length > found[at]!.common.length || isMerged(found[at]!)),
+      )
+      .map(({ id }) => id),
+  );
   const parts = new Map(
     [...raises].flatMap(([id, raised]) =>
       merged(raised).map((part) => [unnamed.has(id) ? { ...part, digest: undefined } : part, id] as const),

@@ -17,6 +17,7 @@ import type { ReplacedTotals } from './parts.js';
 import type { ApprovalPolicy } from './policy.js';
 import {
   countedOf,
+  isMerged,
   type ReplacementGroup,
   type ReplacementGroupTable,
   Replacements,
@@ -62,8 +63,8 @@ export interface CountedSpend {
    */
   readonly takeBack: (isKept?: (id: string) => boolean) => void;
   /**
-   * Call this when the session has ended. A request's named parts stay in the totals if `isNamed` returns true
-   * for it, and otherwise vanish with the next write.
+   * Call this when the session has ended. A request's named parts stay in the totals if `isNamed` returns
+   * true for it, and otherwise vanish with the next write.
    */
   readonly ended: (isNamed: (id: string, digest: string) => boolean) => void;
 }
@@ -117,8 +118,8 @@ export class Spending {
   }
 
   /**
-   * Writes the unchanged totals with the next number, and with `identity` if the state folder needs a new one.
-   * Throws `FILE` if the file cannot be written.
+   * Writes the unchanged totals with the next number, and with `identity` if the state folder needs a new
+   * one. Throws `FILE` if the file cannot be written.
    */
   renumber(identity = this.#stored.identity): void {
     this.#write(this.#stored.entries, [], [], identity);
@@ -160,9 +161,10 @@ export class Spending {
   }
 
   /**
-   * Call this before a plan is judged. A replacement may use only some inputs of its group. The group's earlier
-   * transactions then must not count once with those of another quorum any more, because that quorum could sign
-   * a replacement with the other inputs. So they lose their named parts. Throws `FILE` if that cannot be stored.
+   * Call this before a plan is judged. A replacement may use only some inputs of its group. The group's
+   * earlier transactions then must not count once with those of another quorum any more, because that quorum
+   * could sign a replacement with the other inputs. So they lose their named parts. Throws `FILE` if that
+   * cannot be stored.
    */
   unname(plan: SpendPlan): void {
     const digests = this.#dropPartsNarrowedBy(plan);
@@ -240,13 +242,19 @@ export class Spending {
     );
   }
 
-  /** Drops the named parts of each group in which `plan` leaves fewer common inputs. Returns their digests. */
+  /**
+   * Drops the named parts of each group in which `plan` leaves fewer common inputs, or merges members so that
+   * their digests are forgotten. Returns the digests of those parts.
+   */
   #dropPartsNarrowedBy({ groups }: SpendPlan): ReadonlySet<string | undefined> {
-    const narrowed = groups.filter(
-      ({ key, common, members }) =>
-        members.length > 1 && (this.replacements.get(key)?.common.length ?? 0) > common.length,
+    const digests = new Set(
+      groups.flatMap((group) => {
+        const before = group.members.length > 1 ? this.replacements.get(group.key) : undefined;
+        if (before === undefined || (before.common.length <= group.common.length && !isMerged(group)))
+          return [];
+        return before.members.map(({ digest }) => digest);
+      }),
     );
-    const digests = new Set(narrowed.flatMap(({ members }) => members.map(({ digest }) => digest)));
     if (digests.size === 0) return digests;
     this.#keptParts = this.#keptParts.filter(({ digest }) => !digests.has(digest));
     for (const part of this.#runningParts.keys())

@@ -261,7 +261,9 @@ export interface DecodedMessage {
    * of these items in common, the chain accepts only one of the transactions.
    */
   readonly consumes?: readonly string[] | undefined;
-  /** The gas limit, the maximum gas price and the maximum tip of an Ethereum transaction, with spaces between. */
+  /**
+   * The gas limit, the maximum gas price and the maximum tip of an Ethereum transaction, with spaces between.
+   */
   readonly fees?: string | undefined;
   /** The derivation paths of the keys that receive change. */
   readonly change?: readonly Path[] | undefined;

@@ -79,7 +79,8 @@ export interface AssembledDaemon {
 /**
  * A control message leaves only when the audit log and the journal are on disk, unless it has one of these
  * subjects. `disk` tells the peers that this party's disk hangs, so it cannot wait for a sync. The others
- * carry only reservations and spend totals that are already stored, and other parties' payments wait for them.
+ * carry only reservations and spend totals that are already stored, and other parties' payments wait for
+ * them.
  */
 const UNSYNCED_SUBJECTS: ReadonlySet<ControlSubject> = new Set(['disk', 'limits', 'reports-held', 'report']);
 

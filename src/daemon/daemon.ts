@@ -13,9 +13,9 @@
  *   order.
  * - `steady-clock.ts`, `clock-reports.ts`, `disk-watch.ts` and `renewal.ts` watch the clock, the disk and the
  *   TLS certificate.
- * - The subfolders handle requests, approvals, limits, keys, batch operations, presignatures, the history, and
- *   *statements*. A statement is a signed decision of an approver or operator, such as a freeze, that daemons
- *   relay to each other.
+ * - The subfolders handle requests, approvals, limits, keys, batch operations, presignatures, the history,
+ *   and *statements*. A statement is a signed decision of an approver or operator, such as a freeze, that
+ *   daemons relay to each other.
  */
 
 import { partiesOf } from '../config/cluster.js';

@@ -14,7 +14,9 @@ import { Authenticator, type PolicyFile, policyFile } from '../support/approvals
 
 const DAN = { passkeys: [{ ...new Authenticator().passkey }] };
 
-/** Returns a policy whose first rule, "pay", has these fields. Its second rule, "change", needs two people. */
+/**
+ * Returns a policy whose first rule, "pay", has these fields. Its second rule, "change", needs two people.
+ */
 function policyWith(fields: object, change: (file: PolicyFile) => void = () => {}): ApprovalPolicy {
   const file = policyFile();
   file.people.dan = DAN;

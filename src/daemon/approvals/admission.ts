@@ -1,4 +1,6 @@
-/** Admits requests to a session: the approval policy must allow each of them, and their amounts are reserved. */
+/**
+ * Admits requests to a session: the approval policy must allow each of them, and their amounts are reserved.
+ */
 import { createHash } from 'node:crypto';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { PolicyEvaluation } from '../../approvals/rules.js';
@@ -23,8 +25,8 @@ export const digestOf = ({ messages, key = '' }: ApprovalRequest): string => dig
 export interface AdmissionContext {
   readonly policy: ApprovalPolicy;
   readonly limits: ClusterLimits;
-  /** Computes the verdict. The limits of the rules in `reserved` count as unused. */
-  readonly verdictOn: (request: ApprovalRequest, reserved?: readonly string[]) => Verdict;
+  /** Computes the verdict. It takes the spend totals from `seen`, and adds those that are missing there. */
+  readonly verdictOn: (request: ApprovalRequest, seen: Map<string, string>) => Verdict;
 }
 
 /**
@@ -35,16 +37,19 @@ export class Admission implements Disposable {
   readonly #context: AdmissionContext;
   readonly #requests: readonly ApprovalRequest[];
   readonly #reservation: Reservation | undefined;
+  /** For each request, the spend totals as they were before this session's reservation. */
+  readonly #seen: readonly Map<string, string>[];
   #judgements: readonly PolicyEvaluation[];
 
   /**
-   * Throws {@link BusyError} if any request is not allowed at the moment. Throws `DISAGREEMENT` if each request
-   * is allowed, but together they exceed a limit.
+   * Throws {@link BusyError} if any request is not allowed at the moment. Throws `DISAGREEMENT` if each
+   * request is allowed, but together they exceed a limit.
    */
   constructor(context: AdmissionContext, requests: readonly ApprovalRequest[], session: SigningSession) {
     this.#context = context;
     this.#requests = requests;
-    this.#judgements = requests.map((request) => allowed(context.verdictOn(request)));
+    this.#seen = requests.map(() => new Map());
+    this.#judgements = this.#evaluate();
     const counts = this.#counts();
     if (counts.length > 0) this.#reservation = context.limits.reserve(context.policy, counts, session);
   }
@@ -57,26 +62,28 @@ export class Admission implements Disposable {
    * Evaluates the requests again, at the gate. Returns the step that counts their amounts, if they have any.
    * Throws {@link BusyError} if a request is not allowed any more, or needs amounts that are not reserved.
    *
-   * The reserved limits are not checked again. The signers have agreed that the amounts fit, and a cosigner may
-   * have counted them already.
+   * The spend totals count as they did at first. The signers have agreed that the amounts fit, and a cosigner
+   * may have counted them already.
    */
   confirm(): (() => CountedSpend) | undefined {
-    const reserved = this.#judgements.map(({ counts }) => counts.map(({ rule }) => rule));
-    this.#judgements = this.#requests.map((request, at) =>
-      allowed(this.#context.verdictOn(request, reserved[at])),
-    );
+    this.#judgements = this.#evaluate();
     const counts = this.#counts();
     if (counts.length === 0) return undefined;
-    const isReserved = this.#judgements.every((each, at) =>
-      each.counts.every(({ rule }) => reserved[at]!.includes(rule)),
-    );
-    if (this.#reservation === undefined || !isReserved)
-      throw new BusyError('another rule allows the request now');
+    if (this.#reservation === undefined)
+      throw new BusyError('only a rule with a limit allows the request now');
     return this.#reservation.prepare(counts);
   }
 
   [Symbol.dispose](): void {
     this.#reservation?.[Symbol.dispose]();
+  }
+
+  #evaluate(): PolicyEvaluation[] {
+    return this.#requests.map((request, at) => {
+      const verdict = this.#context.verdictOn(request, this.#seen[at]!);
+      if (verdict.is === 'allow') return verdict.judgement;
+      throw new BusyError('the approval policy does not allow the request at the moment');
+    });
   }
 
   #counts(): RequestSpendCount[] {
@@ -88,9 +95,4 @@ export class Admission implements Disposable {
       });
     });
   }
-}
-
-function allowed(verdict: Verdict): PolicyEvaluation {
-  if (verdict.is === 'allow') return verdict.judgement;
-  throw new BusyError('the approval policy does not allow the request at the moment');
 }

@@ -178,7 +178,10 @@ export class PolicyApprovals {
     return this.#disputed.has(id) && this.#waiting.waitsForPolicy(id);
   }
 
-  /** Returns the ids of the requests that have had to wait for the parties' figures to agree, and forgets them. */
+  /**
+   * Returns the ids of the requests that have had to wait for the parties' figures to agree, and forgets
+   * them.
+   */
   takeDisputed(): ReadonlySet<string> {
     const ids = this.#disputed;
     this.#disputed = new Set();
@@ -232,22 +235,25 @@ export class PolicyApprovals {
 
   /**
    * Gathers the inputs for the verdict on a request, and computes the verdict. Throws `CONFIG` if no approval
-   * policy is installed. The limits of the rules in `reservedUnder` count as unused, because the request has
-   * already reserved its part of them.
+   * policy is installed.
+   *
+   * With `seen`, each spend total is looked up only once, with all reservations, and then kept in that map.
    */
-  verdictOn(
-    request: ApprovalRequest,
-    policy = this.#policy(),
-    reservedUnder: readonly string[] = [],
-  ): Verdict {
+  verdictOn(request: ApprovalRequest, policy = this.#policy(), seen?: Map<string, string>): Verdict {
     const { totals, spending, reserved } = this.#context.limits;
     const now = this.#context.clock.now();
     const { agreed } = boundsOf(this.#context.clock);
-    const digest = (): string => digestOf(request);
+    const atHand = { digest: () => digestOf(request), signers: request.quorum };
     const spentBy =
       (total: (key: TotalKey) => bigint): VerdictInputs['spent'] =>
       (rule, sum, period) =>
-        reservedUnder.includes(rule) ? '0' : decimal(total({ rule, sum, period }), MAX_DECIMALS);
+        decimal(total({ rule, sum, period }), MAX_DECIMALS);
+    const spentOrReserved = spentBy((key) => totals.used(policy, key, agreed, { atHand, reserved }));
+    const asSeen: VerdictInputs['spent'] = (...key) => {
+      const name = JSON.stringify(key);
+      if (!seen!.has(name)) seen!.set(name, spentOrReserved(...key));
+      return seen!.get(name)!;
+    };
     const { decisions, suspended } = this.#context.statements();
     return verdictOf({
       request,
@@ -259,13 +265,11 @@ export class PolicyApprovals {
         .map(({ approval: { person }, console }) => ({ person, console })),
       rejection: decisions.rejectionOf(request.id)?.approval,
       suspended,
-      spent: spentBy((key) => totals.used(policy, key, now.getTime(), { digest })),
-      undisputed: spentBy((key) => totals.undisputed(policy, key, now.getTime(), { digest })),
+      spent: seen ? asSeen : spentBy((key) => totals.used(policy, key, now.getTime(), { atHand })),
+      undisputed: spentBy((key) => totals.undisputed(policy, key, now.getTime(), { atHand })),
       replaced: spending.replacedBy(policy, request.messages, now.getTime()),
       spentOrReserved:
-        reserved !== undefined || agreed < now.getTime()
-          ? spentBy((key) => totals.used(policy, key, agreed, { digest, reserved }))
-          : undefined,
+        !seen && (reserved !== undefined || agreed < now.getTime()) ? spentOrReserved : undefined,
       now,
     });
   }
@@ -321,11 +325,14 @@ export class PolicyApprovals {
     return this.#context.audit.unfinished().get(id)?.by === 'policy';
   }
 
-  /** Checks that the requests may run together in `session`, and reserves their amounts. See {@link Admission}. */
+  /**
+   * Checks that the requests may run together in `session`, and reserves their amounts. See
+   * {@link Admission}.
+   */
   admit(requests: readonly ApprovalRequest[], session: SigningSession): Admission {
     const policy = this.#policy();
-    const verdictOn = (request: ApprovalRequest, reservedUnder?: readonly string[]): Verdict =>
-      this.verdictOn(request, this.#policy(), reservedUnder);
+    const verdictOn = (request: ApprovalRequest, seen: Map<string, string>): Verdict =>
+      this.verdictOn(request, this.#policy(), seen);
     return new Admission({ policy, limits: this.#context.limits, verdictOn }, requests, session);
   }
 

@@ -3,7 +3,8 @@
  * Each party counts what it helps to sign, by quorum, and reports that to all others. Before a limited
  * payment, its signers ask all parties for their current figures.
  *
- * - `figures.ts` computes the cluster's total from the figures of its parties, and `cluster-totals.ts` feeds it.
+ * - `figures.ts` computes the cluster's total from the figures of its parties, and `cluster-totals.ts` feeds
+ *   it.
  * - `limit-exchange.ts` is the protocol between the parties, with the messages of `limit-messages.ts`.
  *   `reservations.ts` computes what a session reserves, and `quorum-labels.ts` how it names its signers.
  * - `report.ts`, `stored-reports.ts` and `report-keeper.ts` sign, store and relay the reports.
@@ -25,7 +26,6 @@ import { refused } from '../../party/request-fields.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { BusyError } from '../busy-error.js';
-import type { DaemonContext } from '../context.js';
 import { ClusterTotals, limitOf } from './cluster-totals.js';
 import { LimitExchange } from './limit-exchange.js';
 import { MAX_FOLDERS, type SignedReport } from './limit-messages.js';
@@ -48,7 +48,8 @@ const RENUMBER_MILLIS = 60_000;
 /** The maximum number of limited sessions of one initiator. An honest one runs a quarter of that. */
 const MAX_SESSIONS = 16;
 
-export interface LimitsContext extends ReportContext, Pick<DaemonContext, 'isUp'> {
+export interface LimitsContext extends ReportContext {
+  readonly isUp: (peer: PartyName) => boolean;
   /** The approval policy, if this party decides by it. */
   readonly policyInForce: () => ApprovalPolicy | undefined;
   readonly warn: (reason: string) => void;
@@ -165,7 +166,8 @@ export class ClusterLimits implements Disposable {
   }
 
   linkUp(peer: PartyName): void {
-    // The list of reports goes first. If this folder is an old copy, the proof then arrives before any answer.
+    // The list of reports goes first. If this folder is an old copy, the proof then arrives before any
+    // answer.
     this.keeper.linkUp(peer);
     this.followMode();
     this.exchange.linkUp(peer);
@@ -255,15 +257,26 @@ export class ClusterLimits implements Disposable {
         `with ${signers.join(', ')}, the requests of the session would exceed a limit per ${key.period}`,
       );
     }
-    const judge = (ofPeers: ReadonlyMap<PartyName, readonly SpendEntry[]>): BusyError | undefined => {
-      if (this.#labelOf(signers) !== quorum) return new BusyError('the state folder of a signer has changed');
-      const key = exceeded(new Map([...ofPeers, ...(this.reserved ?? [])]));
-      const reservers = key ? [...ofPeers].flatMap(([peer, each]) => (each.length > 0 ? peer : [])) : [];
+    const refusalWith = (reserved: ReadonlyMap<PartyName, readonly SpendEntry[]>): BusyError | undefined => {
+      const key = exceeded(reserved);
+      const reservers = key
+        ? [...reserved].flatMap(([party, each]) => (party !== self && each.length > 0 ? party : []))
+        : [];
       this.#problems.judged(reservers);
       if (key === undefined) return undefined;
       const cause = reservers.length > 0 ? `, with what ${reservers.join(', ')} has reserved` : '';
       return new BusyError(`the request would exceed a limit per ${key.period} of "${key.rule}"${cause}`);
     };
+    // A request has a limited number of attempts. While a peer keeps a limit reserved, begin none.
+    const standing =
+      initiator === self &&
+      this.#problems.isBlocked &&
+      refusalWith(new Map([...this.exchange.poll(), ...withOthers]));
+    if (standing) throw standing;
+    const judge = (ofPeers: ReadonlyMap<PartyName, readonly SpendEntry[]>): BusyError | undefined =>
+      this.#labelOf(signers) === quorum
+        ? refusalWith(new Map([...ofPeers, ...(this.reserved ?? [])]))
+        : new BusyError('the state folder of a signer has changed');
     this.exchange.open({ id, signers, quorum, entries, judge });
     this.#sessionCounts.set(initiator, openSessions + 1);
     return {

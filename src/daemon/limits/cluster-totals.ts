@@ -25,6 +25,7 @@ import {
   type Witnesses,
   without,
 } from './figures.js';
+import { membersOf } from './quorum-labels.js';
 import type { Report } from './report.js';
 import { isLive } from './stored-reports.js';
 
@@ -47,10 +48,11 @@ export interface TotalOptions {
   /** Amounts that are not counted yet, by the party that has reserved them. */
   readonly reserved?: ReadonlyMap<PartyName, readonly SpendEntry[]> | undefined;
   /**
-   * Returns the digest of the request at hand. Other parties may have counted it in an earlier attempt, so it
-   * is taken out of their figures. The caller then adds it once.
+   * The request at hand, and its signers. Its messages may have been counted in an earlier attempt, so they
+   * are taken out of the figures, and the caller adds them once. Only this party's own figure for the same
+   * signers keeps them, because that is the figure to which they would be added.
    */
-  readonly digest?: (() => string) | undefined;
+  readonly atHand?: { readonly digest: () => string; readonly signers: readonly PartyName[] | undefined };
 }
 
 /** How much of a limit is used. Amounts are in the units of `unitsOf`. */
@@ -165,22 +167,24 @@ export class ClusterTotals {
     policy: ApprovalPolicy,
     key: TotalKey,
     time: number,
-    { reserved, digest }: TotalOptions,
+    { reserved, atHand }: TotalOptions,
   ): FolderFigures[] {
     const { self, own, reports, folderOf } = this.#sources;
     const minute = time - (time % CACHE_MILLIS);
     const stored = own();
+    const figuresIn = (source: StoredTotals | Report): ReadonlyMap<string, Figure> => {
+      const figures = this.#figures(source, policy, key, minute);
+      if (atHand === undefined) return figures;
+      return withoutRequest(figures, atHand.digest, source === stored ? atHand.signers : undefined);
+    };
     const folders: FolderFigures[] = [
-      { party: self, folder: stored.identity.id, figures: this.#figures(stored, policy, key, minute) },
-    ];
-    for (const report of reports()) {
-      const figures = this.#figures(report, policy, key, minute);
-      folders.push({
+      { party: self, folder: stored.identity.id, figures: figuresIn(stored) },
+      ...reports().map((report) => ({
         party: report.party,
         folder: report.folder,
-        figures: digest === undefined ? figures : withoutRequest(figures, digest),
-      });
-    }
+        figures: figuresIn(report),
+      })),
+    ];
     if (reserved === undefined) return folders;
     return folders.map((each) => {
       const entries = each.folder === folderOf(each.party) ? reserved.get(each.party) : undefined;
@@ -210,14 +214,18 @@ export class ClusterTotals {
   }
 }
 
+/** Takes the messages with this digest out of the figures, other than those for the signers `except`. */
 function withoutRequest(
   figures: ReadonlyMap<string, Figure>,
   digest: () => string,
+  except: readonly PartyName[] | undefined,
 ): ReadonlyMap<string, Figure> {
-  const isNamed = [...figures.values()].some(({ parts }) => parts.size > 0 && parts.has(digest()));
-  return isNamed
-    ? new Map(Array.from(figures, ([label, figure]) => [label, without(figure, digest())]))
-    : figures;
+  if (![...figures.values()].some(({ parts }) => parts.size > 0 && parts.has(digest()))) return figures;
+  const isExcepted = (label: string): boolean =>
+    [...membersOf(label).keys()].join() === except?.toSorted().join();
+  return new Map(
+    Array.from(figures, ([label, figure]) => [label, isExcepted(label) ? figure : without(figure, digest())]),
+  );
 }
 
 function plus(one: ReadonlyMap<string, Figure>, other: ReadonlyMap<string, Figure>): Map<string, Figure> {
@@ -231,7 +239,10 @@ function plus(one: ReadonlyMap<string, Figure>, other: ReadonlyMap<string, Figur
   return sums;
 }
 
-/** Returns the first time at which `isReached` holds. It bisects, because a peer can report thousands of times. */
+/**
+ * Returns the first time at which `isReached` holds. It bisects, because a peer can report thousands of
+ * times.
+ */
 function firstWhere(times: readonly number[], isReached: (time: number) => boolean): number | undefined {
   let [low, high] = [0, times.length];
   while (low < high) {

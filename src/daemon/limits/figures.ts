@@ -106,7 +106,9 @@ function sumOf(quorums: readonly (readonly Figure[])[]): bigint {
   return total < plain ? total : plain;
 }
 
-/** Returns the cluster's total. It is an upper bound if each quorum has an honest member that has reported. */
+/**
+ * Returns the cluster's total. It is an upper bound if each quorum has an honest member that has reported.
+ */
 export const totalOf = (folders: readonly FolderFigures[]): bigint => sumOf([...claimsOf(folders).values()]);
 
 /** What this party needs to know in order to tell which figures are contradicted. */
@@ -136,7 +138,8 @@ const byUnits = (a: Figure, b: Figure): number => Number(b.units > a.units) - Nu
  *
  * - A party believes itself.
  * - Otherwise the lowest figure of a member counts, among the members that are witnesses.
- * - Totals of version 0.4 name no signers. But every payment had two, so the second largest figure counts.
+ * - Totals of version 0.4 name no signers. But every payment had a cosigner, so the largest figure counts up
+ *   to the sum of the others.
  */
 function undisputedOf(
   label: string,
@@ -146,8 +149,11 @@ function undisputedOf(
   const of = (party: PartyName): Claim =>
     claims.find((claim) => claim.party === party) ?? { ...NOTHING, party, folder: '' };
   if (label === NO_QUORUM) {
-    const second = claims.find(({ party }) => party !== claims[0]!.party);
-    return claims[0]!.party === self ? claims[0]! : (second ?? of(self));
+    const [largest] = claims as [Claim];
+    if (largest.party === self) return largest;
+    const others = [...new Set(claims.map(({ party }) => party))].filter((party) => party !== largest.party);
+    const units = others.reduce((sum, party) => sum + of(party).units, 0n);
+    return units >= largest.units ? largest : { ...of(others[0] ?? self), units };
   }
   const members = membersOf(label);
   if (folder !== undefined && members.get(self) === folder) return of(self);

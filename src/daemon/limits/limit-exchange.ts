@@ -170,6 +170,18 @@ export class LimitExchange {
     this.announce();
   }
 
+  /** Returns what the connected peers had reserved in their latest answers, and asks them again. */
+  poll(): ReadonlyMap<PartyName, readonly SpendEntry[]> {
+    const { connectedPeers, isIgnored } = this.#options;
+    const peers = connectedPeers().filter((peer) => !isIgnored(peer) && !this.#peer(peer).isSilent);
+    const reserved = new Map(peers.map((peer) => [peer, this.#reservedBy(peer)]));
+    const question = ++this.#asked;
+    // A peer that has not answered the previous question is skipped, as it would be in a session.
+    for (const peer of peers) if (!this.#hasAnswered(peer, question - 1)) reserved.delete(peer);
+    this.announce();
+    return reserved;
+  }
+
   /**
    * Ends the reservation of a session, because its amounts are about to be counted. The peers need no message
    * for that, nor for {@link close}. They look at reservations only in fresh answers.
@@ -260,10 +272,10 @@ export class LimitExchange {
    * Returns a peer's reservations, without that for the session `own`, which is added to this party's figure.
    * The id alone does not identify it: a dishonest initiator can use one id with two quorums.
    */
-  #reservedBy(peer: PartyName, own: LimitedSession): SpendEntry[] {
+  #reservedBy(peer: PartyName, own?: LimitedSession): SpendEntry[] {
     const { sessions = [] } = this.#peer(peer).latest ?? {};
     return sessions
-      .filter(({ id, quorum }) => id !== own.id || quorum !== own.quorum)
+      .filter(({ id, quorum }) => id !== own?.id || quorum !== own.quorum)
       .flatMap(({ reserved }) => reserved.flatMap((line) => entryIn(line) ?? []));
   }
 

@@ -34,8 +34,8 @@ export type ListedSession = z.output<typeof sessionSchema>;
 
 export const LIMIT_SCHEMAS = {
   /**
-   * The sender's whole state as far as limits are concerned. Each message replaces the one before. One message
-   * can thus be a report, a question, an answer and a verdict at once.
+   * The sender's whole state as far as limits are concerned. Each message replaces the one before. One
+   * message can thus be a report, a question, an answer and a verdict at once.
    */
   limits: z.strictObject({
     /** The id of the sender's state folder, or null if the sender applies no rules. */
@@ -52,7 +52,9 @@ export const LIMIT_SCHEMAS = {
     /** The number of the receiver's latest question that had arrived when this message was made. */
     answered: z.int(),
   }),
-  /** Sent on each new connection: the reports that the sender has. The receiver relays those that are newer. */
+  /**
+   * Sent on each new connection: the reports that the sender has. The receiver relays those that are newer.
+   */
   'reports-held': z.strictObject({
     held: z
       .array(z.strictObject({ party: z.string().max(32), folder: folderIdField, number: z.int() }))

@@ -2,8 +2,8 @@
 import type { TotalKey } from '../../approvals/spend-entries.js';
 import type { FolderIdentity } from '../../approvals/spending-file.js';
 import { decimal, MAX_DECIMALS } from '../../content/amount.js';
+import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
-import type { DaemonContext } from '../context.js';
 import type { LimitUse } from './cluster-totals.js';
 
 /** How long an old copy is reported. That is long enough for an operator to see it after a weekend. */
@@ -22,6 +22,11 @@ const IGNORE = 'ecdsa-mpc approvals ignore-totals';
 export const oldCopyProblem = (self: PartyName, { since, exposedBy }: FolderIdentity): string =>
   `${self} runs on an old copy of its state folder: ${exposedBy} showed a later report of it at ${new Date(since).toISOString()}. Limits count what the other parties report. Check the clients and settings, because changes since the copy are undone`;
 
+interface ProblemsContext {
+  readonly self: PartyName;
+  readonly clock: Clock;
+}
+
 export interface LimitState {
   readonly identity: FolderIdentity;
   /** The peers whose reports this party needs before it can use its limits. */
@@ -30,7 +35,7 @@ export interface LimitState {
 }
 
 export class LimitProblems {
-  readonly #context: Pick<DaemonContext, 'self' | 'clock'>;
+  readonly #context: ProblemsContext;
   /** When a request last waited because of a contradicted figure. All times are of the monotonic clock. */
   #disputedAt = Number.NEGATIVE_INFINITY;
   /** Set while the reservations of peers have made every session fail, from `since` to `latest`. */
@@ -38,8 +43,18 @@ export class LimitProblems {
     | { readonly since: number; readonly latest: number; readonly by: readonly PartyName[] }
     | undefined;
 
-  constructor(context: Pick<DaemonContext, 'self' | 'clock'>) {
+  constructor(context: ProblemsContext) {
     this.#context = context;
+  }
+
+  /** Whether the reservations of peers have made every session fail for a long time. */
+  get isBlocked(): boolean {
+    const blocked = this.#blocked;
+    return (
+      blocked !== undefined &&
+      this.#isRecent(blocked.latest) &&
+      blocked.latest - blocked.since >= BLOCKED_MILLIS
+    );
   }
 
   disputed(): void {
@@ -62,14 +77,9 @@ export class LimitProblems {
       problems.push(
         `limits count as used up until their period is over, or until more of ${awaited.join(', ')} have sent their spend totals. If a party is gone for good: ${IGNORE} PARTY`,
       );
-    const blocked = this.#blocked;
-    if (
-      blocked !== undefined &&
-      this.#isRecent(blocked.latest) &&
-      blocked.latest - blocked.since >= BLOCKED_MILLIS
-    )
+    if (this.isBlocked)
       problems.push(
-        `requests wait because ${blocked.by.join(', ')} keeps the rest of a limit reserved. If no payment is being signed there: ${IGNORE} PARTY`,
+        `requests wait because ${this.#blocked!.by.join(', ')} keeps the rest of a limit reserved. If no payment is being signed there: ${IGNORE} PARTY`,
       );
     if (this.#isRecent(this.#disputedAt)) problems.push(...uses().flatMap(disputesIn).slice(0, MAX_DISPUTES));
     return problems;

@@ -5,22 +5,36 @@
  */
 import { storedGroupSchema } from '../../approvals/replacements.js';
 import { Spending } from '../../approvals/spending.js';
-import { partiesOf } from '../../config/cluster.js';
-import { toHex } from '../../core/bytes.js';
-import { boundsOf } from '../../core/clock.js';
+import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
+import { type Random, toHex } from '../../core/bytes.js';
+import { boundsOf, type Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
+import type { PartyIdentity } from '../../network/party-signature.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import type { DaemonContext } from '../context.js';
-import type { HeldReports, SignedReport } from './limit-messages.js';
+import type { Journal } from '../../storage/journal/journal.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { ControlBody } from '../control-messages.js';
+import type { Recording } from '../recorder.js';
+import type { HeldReports, LIMIT_SCHEMAS, SignedReport } from './limit-messages.js';
 import { digestOf, parseLines, type Report, reportOf, signedFormOf } from './report.js';
 import { StoredReports } from './stored-reports.js';
 
-export type ReportContext = Pick<
-  DaemonContext,
-  'self' | 'cluster' | 'store' | 'audit' | 'journal' | 'identity' | 'clock' | 'random' | 'post'
->;
+export interface ReportContext extends Pick<Recording, 'audit'> {
+  readonly self: PartyName;
+  readonly cluster: ClusterConfig;
+  readonly store: Keystore;
+  readonly journal: Pick<Journal, 'table'>;
+  readonly identity: PartyIdentity;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly post: <S extends keyof typeof LIMIT_SCHEMAS>(
+    to: PartyName,
+    subject: S,
+    body: ControlBody<S>,
+  ) => void;
+}
 
 export class ReportKeeper {
   readonly spending: Spending;
@@ -66,7 +80,9 @@ export class ReportKeeper {
     post(peer, 'reports-held', { held: [own, ...others] });
   }
 
-  /** Relays the reports that `peer` lacks. A peer gets them once for each connection, as they can be large. */
+  /**
+   * Relays the reports that `peer` lacks. A peer gets them once for each connection, as they can be large.
+   */
   serve(peer: PartyName, { held }: HeldReports): void {
     if (this.#served.has(peer)) return;
     this.#served.add(peer);

@@ -20,13 +20,16 @@ import type { StoredTotals } from '../../approvals/spending-file.js';
 import { decimal, MAX_DECIMALS } from '../../content/amount.js';
 import { compiled } from '../../core/codec.js';
 import type { PartyName } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
 import { memoized } from '../../core/memoized.js';
 import { timeField } from '../../core/time-fields.js';
 import type { PartyIdentity, PartySignature } from '../../network/party-signature.js';
 import type { SignedReport } from './limit-messages.js';
 import { labelField } from './quorum-labels.js';
 
-/** A party's entries should fit into this size, and its named parts into the rest of {@link MAX_REPORT_BYTES}. */
+/**
+ * A party's entries should fit into this size, and its named parts into the rest of {@link MAX_REPORT_BYTES}.
+ */
 const ENTRY_BYTES = 512 * 1024;
 export const MAX_REPORT_BYTES = 768 * 1024;
 
@@ -66,7 +69,7 @@ const reportedSchema = entrySchema.extend({
 /** Parses a line from a peer. Returns undefined if it is not a valid entry. */
 export function entryIn(line: string): SpendEntry | undefined {
   try {
-    return compiled(reportedSchema).safeParse(JSON.parse(line)).data;
+    return compiled(reportedSchema).safeParse(jsonOf(line, 'a report', 'PROTOCOL')).data;
   } catch {
     return undefined;
   }
@@ -86,7 +89,8 @@ export function parseLines(
   for (const line of lines) {
     const entry = known?.get(line)?.entry ?? entryIn(line);
     if (entry === undefined) return undefined;
-    // An amount was signed before its report arrived, so it need not count for longer than one period from now.
+    // An amount was signed before its report arrived, so it need not count for longer than one period from
+    // now.
     const latestEnd = time + SLOT_MILLIS + PERIOD_MILLIS[periodOf(entry)];
     parsed.set(line, known?.get(line) ?? { entry, latestEnd });
   }

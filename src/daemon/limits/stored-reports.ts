@@ -73,8 +73,8 @@ export class StoredReports {
   }
 
   /**
-   * Keeps `report`, unless a later one of the same folder is known. That one must stay, because it proves that
-   * its author runs on an old copy. A party with too many folders displaces only its own oldest report.
+   * Keeps `report`, unless a later one of the same folder is known. That one must stay, because it proves
+   * that its author runs on an old copy. A party with too many folders displaces only its own oldest report.
    */
   put(report: Report): void {
     const known = this.find(report.party, report.folder);
@@ -87,8 +87,8 @@ export class StoredReports {
   }
 
   /**
-   * Drops the reports in which nothing counts any more at `time`. The newest folder of each of `parties` keeps
-   * its report, which shows that the party has signed nothing, and which number it has reached.
+   * Drops the reports in which nothing counts any more at `time`. The newest folder of each of `parties`
+   * keeps its report, which shows that the party has signed nothing, and which number it has reached.
    */
   prune(time: number, parties: readonly PartyName[]): void {
     const isNewest = ({ party, since }: Report): boolean =>

@@ -158,7 +158,8 @@ export class AttemptGate implements Disposable {
   }
 
   /**
-   * Called when the session has succeeded. `signatures` has those of each request, if this party receives them.
+   * Called when the session has succeeded. `signatures` has those of each request, if this party receives
+   * them.
    *
    * The spend totals go on naming a request's messages if another quorum may have counted them too, in an
    * earlier attempt or an earlier request.
@@ -196,8 +197,8 @@ export class AttemptGate implements Disposable {
   }
 
   /**
-   * Whether the approval policy must allow this session. Throws if the policy has approved a request, but does
-   * not decide any more.
+   * Whether the approval policy must allow this session. Throws if the policy has approved a request, but
+   * does not decide any more.
    */
   #isDecidedByPolicy(): boolean {
     const { policyApprovals } = this.#context;
