@@ -145,9 +145,9 @@ export class Daemon implements Disposable {
   }
 
   /** Validates and decodes a request from a user of this party. See {@link Initiator.validate}. */
-  async validate(content: OperationRequest, options?: { isStored: boolean }): Promise<ValidRequest> {
+  async validate(content: OperationRequest): Promise<ValidRequest> {
     try {
-      const request = await this.initiator.validate(content, options);
+      const request = await this.initiator.validate(content);
       const { key, quorum } = request.facts;
       if (key !== undefined && quorum !== undefined) this.epochs.checkOwn(key);
       return request;

@@ -139,11 +139,10 @@ export class Initiator {
    * Validates and decodes a request of this party in the same way as its peers will. Throws `USAGE` if the
    * request is too long, and otherwise throws like {@link validateRequest}.
    */
-  async validate(content: OperationRequest, { isStored = false } = {}): Promise<ValidRequest> {
+  async validate(content: OperationRequest): Promise<ValidRequest> {
     const { limits, policyApprovals } = this.#context;
     const request = await this.#validate(content);
-    // A signed original would change the request's id, which a stored request must keep.
-    if (isStored || !policyApprovals.isInForce) return request;
+    if (!policyApprovals.isInForce) return request;
     return await withSignedOriginals(limits, request, (other) => this.#validate(other));
   }
 

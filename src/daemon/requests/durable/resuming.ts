@@ -26,7 +26,7 @@ import { contentOf, type DurableStore } from './store.js';
 /** The part of the daemon that opens and runs this party's requests. */
 export interface RequestRunner {
   readonly initiator: Initiator;
-  validate(content: OperationRequest, options: { isStored: boolean }): Promise<ValidRequest>;
+  validate(content: OperationRequest): Promise<ValidRequest>;
   open(request: ValidRequest, caller: RequestCaller): OwnRequest;
   run(own: OwnRequest): Promise<OperationOutcome>;
 }
@@ -118,7 +118,7 @@ export class RequestResumer {
         await pause(context.clock, DOUBT_MILLIS, this.#stop.signal);
       }
       await this.#waitForNewHolders(entry.id, content, next, deadline);
-      const request = await daemon.validate(content, { isStored: true });
+      const request = await daemon.validate(content);
       if (!isOpen()) return;
       invariant(request.id === entry.id, 'a stored request has another id');
       // Check the audit log again, because the request may have ended since startup. For example, an
