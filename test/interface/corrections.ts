@@ -21,12 +21,13 @@ const AUTOMATIC_BACKUPS: Correction = {
 };
 
 const AUDIT_FORMAT: Correction = {
-  difference: /^audit show: opened\.format was [24], and is \d+$/,
+  difference: /^audit show: opened\.format was [245], and is \d+$/,
   reason: 'The number names the format of the audit log, which has further records.',
 };
 
 /** The corrections, indexed by the name of the file in test/fixtures. */
 export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
+  'interface-0.4.0.jsonl': [AUDIT_FORMAT],
   'interface-0.3.0.jsonl': [OLD_BACKUPS, AUTOMATIC_BACKUPS, AUDIT_FORMAT],
   // This fixture was recorded from commit 674ad75.
   'interface.jsonl': [

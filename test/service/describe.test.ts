@@ -59,6 +59,7 @@ test('the status reports peer connections, operations, requests, keys, presignat
   const content = signContent(sharing, { quorum: ['alice', 'charlie'], receivers: ['charlie'] });
   void daemon.receive('charlie', 'request', encodeControl('request', { content }));
   await hasRequests(daemons.at('alice'), 1);
+  await until(() => daemon.initiator.list().length === 1, 'the own request is open');
   using _running = context.running.enter({ id: 'x', operation: 'sign' });
   const never = new AbortController().signal;
   await context.locks.of(printId(sharing.keyId)).reserve('another', 'charlie', never);
