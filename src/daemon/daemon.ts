@@ -349,6 +349,7 @@ export class Daemon implements Disposable {
   } = {
     statements: (from, body) => {
       if (this.#options.context.statements.received(from, body)) this.recovery.reconciled(from);
+      if (body.last) this.#options.context.limits.statementsReceived(from);
     },
     'statements-wanted': (from) => this.#options.context.statements.wanted(from),
     suspended: (from, body) => this.#options.context.statements.reports.received(from, body),

@@ -79,6 +79,8 @@ export class ClusterLimits implements Disposable {
   readonly #problems: LimitProblems;
   /** The number of open sessions of each initiator. */
   readonly #sessionCounts = new Map<PartyName, number>();
+  /** The peers that have sent all their statements, such as freezes. */
+  readonly #withStatements = new Set<PartyName>();
   /** Called when the figures of another party have changed, or when they count differently. */
   changed: () => void = () => {};
   /** Whether this party applies rules, as it has told its peers. */
@@ -183,6 +185,12 @@ export class ClusterLimits implements Disposable {
       for (const name of partiesOf(this.#context.cluster)) this.#noteWitness(name);
     }
     this.#reportsChanged();
+  }
+
+  /** Called when `peer` has sent all its statements. */
+  statementsReceived(peer: PartyName): void {
+    this.#withStatements.add(peer);
+    if (this.#noteWitness(peer)) this.changed();
   }
 
   /** Called when the holders of a key may have changed. */
@@ -378,10 +386,14 @@ export class ClusterLimits implements Disposable {
     return this.#awaited.length === 0 ? 0 : until;
   }
 
-  /** After a loss, records that `peer` has said all that it knows. Returns whether that is new. */
+  /**
+   * After a loss, records that `peer` has said all that it knows. Returns whether that is new. A report can
+   * overtake the peer's statements. It must wait for them, because this party believes a former freeze of its
+   * own only from a peer that it has not heard yet.
+   */
   #noteWitness(peer: PartyName): boolean {
     const recovery = recoveryStateOf(this.#context.store);
-    if (!recovery.awaitsAnswerFrom(peer)) return false;
+    if (!recovery.awaitsAnswerFrom(peer) || !this.#withStatements.has(peer)) return false;
     const folder = this.exchange.folderOf(peer);
     const hasReported = this.exchange.reports.some((each) => each.party === peer && each.folder === folder);
     if (folder !== null && !hasReported) return false;

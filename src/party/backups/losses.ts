@@ -61,7 +61,7 @@ const lossSchema = z.strictObject({
    * the file `losses` could set this to false.
    */
   isHeld: z.boolean(),
-  /** The peers whose spend totals this party has stored since then. */
+  /** The peers whose statements and spend totals this party has received since then. */
   heard: z.array(z.string()),
 });
 
@@ -187,7 +187,7 @@ export class RecoveryState {
     return this.lacksAttributes(key) || this.stageOf(key) === 'unverified';
   }
 
-  /** Whether this party has a new state folder, and is still waiting for the spend totals of `peer`. */
+  /** Whether this party has a new state folder, and is still waiting for what `peer` knows. */
   awaitsAnswerFrom(peer: PartyName): boolean {
     const { folder } = this.#file;
     return folder !== null && !folder.heard.includes(peer);

@@ -48,6 +48,11 @@ const FIRST_SEED: Partial<Record<Violation['check'], number>> = {
   'G1 attributes': 424,
   'G2 recovery': 2,
   'G3 rules': 7,
+  'G3 voided approval': 115,
+  'G5 prohibition': 16,
+  'G5 permanence': 11,
+  'G6 once': 21,
+  'G8 progress': 3,
 };
 
 describe('random seeds find an injected bug:', () => {

@@ -176,7 +176,7 @@ export class LimitParties {
 
   constructor(names: readonly string[] = [...'abc']) {
     this.all = names.map((name) => new LimitParty(name, names));
-    for (const party of this.all) for (const peer of party.peers) party.limits.linkUp(peer);
+    for (const party of this.all) for (const peer of party.peers) linkUp(party, peer);
     this.deliver();
   }
 
@@ -200,7 +200,7 @@ export class LimitParties {
     const pairs = peers.flatMap((peer) => [[name, peer] as const, [peer, name] as const]);
     for (const [one, other] of pairs) this.at(one).down[isUp ? 'delete' : 'add'](other);
     for (const [one, other] of pairs)
-      if (isUp) this.at(one).limits.linkUp(other);
+      if (isUp) linkUp(this.at(one), other);
       else this.at(one).limits.exchange.peersChanged();
     this.deliver();
   }
@@ -217,4 +217,10 @@ export class LimitParties {
     this.deliver();
     return passes;
   }
+}
+
+/** These parties have no statements, so a new connection has brought all of them. */
+function linkUp({ limits }: LimitParty, peer: string): void {
+  limits.linkUp(peer);
+  limits.statementsReceived(peer);
 }
