@@ -47,14 +47,13 @@ export class LimitProblems {
     this.#context = context;
   }
 
-  /** Whether the reservations of peers have made every session fail for a long time. */
+  /**
+   * Whether the reservations of peers have made every session fail for a long time. This lasts until the next
+   * verdict, because a request that has waited for hours pauses for minutes.
+   */
   get isBlocked(): boolean {
     const blocked = this.#blocked;
-    return (
-      blocked !== undefined &&
-      this.#isRecent(blocked.latest) &&
-      blocked.latest - blocked.since >= BLOCKED_MILLIS
-    );
+    return blocked !== undefined && blocked.latest - blocked.since >= BLOCKED_MILLIS;
   }
 
   disputed(): void {
@@ -64,7 +63,7 @@ export class LimitProblems {
   /** Called for each verdict on a session, with the peers whose reservations have made it fail. */
   judged(by: readonly PartyName[]): void {
     const latest = this.#context.clock.millis();
-    const since = this.#isRecent(this.#blocked?.latest) ? this.#blocked!.since : latest;
+    const since = this.isBlocked || this.#isRecent(this.#blocked?.latest) ? this.#blocked!.since : latest;
     this.#blocked = by.length === 0 ? undefined : { since, latest, by };
   }
 
@@ -77,7 +76,7 @@ export class LimitProblems {
       problems.push(
         `limits count as used up until their period is over, or until more of ${awaited.join(', ')} have sent their spend totals. If a party is gone for good: ${IGNORE} PARTY`,
       );
-    if (this.isBlocked)
+    if (this.isBlocked && this.#isRecent(this.#blocked!.latest))
       problems.push(
         `requests wait because ${this.#blocked!.by.join(', ')} keeps the rest of a limit reserved. If no payment is being signed there: ${IGNORE} PARTY`,
       );
