@@ -12,8 +12,7 @@ import { labelOf } from '#src/daemon/limits/quorum-labels.js';
 import type { RequestItem, SignRequest } from '#src/party/operations/sign.js';
 import { newNonce } from '#src/party/request-fields.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { PAYEE } from '../../support/approvals/approvals.js';
-import { policyWith } from '../../support/approvals/people.js';
+import { PAYEE, policyFile } from '../../support/approvals/approvals.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   type DaemonSettings,
@@ -25,6 +24,7 @@ import {
 } from '../../support/daemons/daemons.js';
 import { replaceMachine } from '../../support/daemons/recovering.js';
 import { nameOf, type Sent, SHARE, sends } from '../../support/daemons/stored-partials.js';
+import { CONTRACTS, ether, json, multiSend, SAFE, safeTx } from '../../support/input/wrapped-calls.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -37,12 +37,15 @@ const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
 
 const ETH = { name: 'pay', operation: 'sign', chain: 1, asset: 'ETH', approvals: 0 };
+const FROM_SAFE = { perDay: '1', account: SAFE, allow: ['calls', 'delegatecalls'] };
 
 /**
  * Timeouts, such as the one for a silent party, wait for the test. Delays that batch messages are shortened,
  * so that `settled` waits for them.
  */
 class PausingClock extends TestClock {
+  /** Whether the pauses between attempts wait for the test, too. */
+  holdsPauses = false;
   readonly #start = Date.now();
 
   override now(): Date {
@@ -54,7 +57,7 @@ class PausingClock extends TestClock {
   }
 
   override after(millis: number, act: () => void): Disposable {
-    const isTimeout = millis === SILENT_MILLIS || millis >= 10_000;
+    const isTimeout = millis === SILENT_MILLIS || millis >= 10_000 || (this.holdsPauses && millis > 100);
     return isTimeout
       ? super.after(millis, act)
       : systemClock.after(millis <= 100 ? millis / 10 : millis, act);
@@ -68,8 +71,8 @@ interface Transaction {
   readonly original?: RequestItem['original'];
 }
 
-/** Starts the daemons. The party `dishonest` applies no rules. */
-async function start(limits: object = { perDay: '1' }, dishonest?: PartyName) {
+/** Starts the daemons, with one rule for each of `limits`. The party `dishonest` applies no rules. */
+async function start(limits: object | object[] = { perDay: '1' }, dishonest?: PartyName) {
   const network = { sent: [] as Sent[], drops: (_sent: Sent): boolean => false };
   const { daemons, sharing } = await shared.make((from, to, bytes) => {
     const sent = { from, to, frame: decodeFrame(bytes) };
@@ -77,7 +80,8 @@ async function start(limits: object = { perDay: '1' }, dishonest?: PartyName) {
     return network.drops(sent) ? [] : undefined;
   });
   const clock = new PausingClock();
-  const policy = policyWith({ ...ETH, ...limits });
+  const rules = [limits].flat().map((each) => ({ ...ETH, ...each }));
+  const policy = JSON.stringify({ ...policyFile(), contracts: CONTRACTS, rules });
   const up = async (self: PartyName, more: DaemonSettings = {}) => {
     const started = await daemons.start(self, {
       clock,
@@ -90,7 +94,8 @@ async function start(limits: object = { perDay: '1' }, dishonest?: PartyName) {
   };
   for (const self of PARTIES) {
     const { keystore } = await up(self);
-    keystore.changeAttributes(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, kinds: ['ethereum'] });
+    const { terms } = keystore.key(sharing.keyId)!;
+    keystore.changeAttributes(sharing.keyId, { ...terms, kinds: ['ethereum', 'ethereum-typed-data'] });
   }
   let next = 100;
   const contentOf = (
@@ -109,18 +114,28 @@ async function start(limits: object = { perDay: '1' }, dishonest?: PartyName) {
   };
   const ask = (content: SignRequest, isDurable = false) =>
     daemons.at(content.receivers[0]!).daemon.ask(content, { ...nobody(), isDurable });
-  /** Asks the first party of `quorum`. Resolves to `signed`, or to the code of the error. */
-  const pay = (...given: Parameters<typeof contentOf>): Promise<string> =>
-    ask(contentOf(...given)).then(
+  /** Resolves to `signed`, or to the code of the error. */
+  const endOf = (content: SignRequest): Promise<string> =>
+    ask(content).then(
       () => 'signed',
       ({ code }) => code,
     );
+  /** Asks the first party of `quorum`. */
+  const pay = (...given: Parameters<typeof contentOf>): Promise<string> => endOf(contentOf(...given));
+  /** Asks for a SafeTx, which belongs to no group of replacements. Both signers receive the signature. */
+  const payFromSafe = (call: Parameters<typeof safeTx>[0], quorum: string[]): Promise<string> =>
+    endOf({
+      ...contentOf('0', quorum),
+      items: [{ kind: 'ethereum-typed-data', path: [], message: json(safeTx(call)) }],
+      receivers: quorum,
+    });
+  const attempts = (): number => network.sent.filter(sends('alice', 'begin')).length;
   const used = async (parties = PARTIES, sum: 'amount' | 'fee' = 'amount'): Promise<string[]> => {
     await settled();
     return parties.map((self) => daemons.at(self).context.policyApprovals.spent('pay', sum));
   };
   const limitsAt = (self: PartyName) => daemons.at(self).context.limits;
-  return { daemons, network, clock, up, contentOf, ask, pay, used, limitsAt };
+  return { daemons, network, clock, up, contentOf, ask, pay, payFromSafe, attempts, used, limitsAt };
 }
 
 test('payments at all parties and with all quorums share one limit', async () => {
@@ -214,6 +229,77 @@ test('a retry with another quorum counts once, even at the very end of the limit
   for (const self of AC) daemons.at(self).context.limits.spending.renumber();
   assert.deepEqual(await used(), ['1', '1', '1']);
 });
+
+test('an undecided message without a nonce counts once with another quorum, and is denied with the same', async () => {
+  const { daemons, network, up, payFromSafe, used } = await start(FROM_SAFE);
+  network.drops = (sent) => nameOf(sent) === SHARE;
+  const first = payFromSafe(ether(1n), AB);
+  await until(() => network.sent.filter(network.drops).length === 2, 'both partial signatures');
+  await settled();
+  daemons.kill('bob');
+  await up('bob');
+  assert.equal(await first, 'UNDECIDED');
+  network.drops = () => false;
+  assert.deepEqual(await used(), ['1', '1', '1']);
+  assert.equal(await payFromSafe(ether(1n), AB), 'REJECTED');
+  assert.equal(await payFromSafe(ether(1n), AC), 'signed');
+  assert.deepEqual(await used(), ['1', '1', '1']);
+});
+
+test('a batch that needs the room of two limited rules passes the gate', async () => {
+  const { daemons, payFromSafe, attempts, used } = await start([
+    { ...FROM_SAFE, perDay: '2' },
+    { ...FROM_SAFE, name: 'spare' },
+  ]);
+  // Both calls would fit into the first rule if it were unused.
+  assert.equal(await payFromSafe(ether(1n), AB), 'signed');
+  let end: string | undefined;
+  void payFromSafe(multiSend(ether(1n), ether(1n)), AB).then((each) => {
+    end = each;
+  });
+  await until(() => end !== undefined || attempts() > 3, 'the end of the request');
+  assert.equal(end, 'signed');
+  assert.deepEqual(await used(), ['2', '2', '2']);
+  assert.equal(daemons.at('charlie').context.policyApprovals.spent('spare', 'amount'), '1');
+});
+
+for (const release of ['it ends', 'the peer is ignored'])
+  test(`a peer's standing reservation uses up no attempts, and holds a request back until ${release}`, async () => {
+    const { daemons, network, clock, pay, attempts, limitsAt } = await start();
+    const policy = daemons.at('charlie').context.policyApprovals.file.policy!;
+    const reservation = limitsAt('charlie').reserve(
+      policy,
+      [{ id: '', digest: '', rule: 'pay', amount: '1' }],
+      {
+        id: 'standing',
+        initiator: 'charlie',
+        signers: BC,
+      },
+    );
+    const passUntil = async (isReached: () => boolean): Promise<void> => {
+      await settled();
+      for (let i = 0; !isReached(); i += 1) {
+        assert.ok(i < 200, 'the request makes no progress');
+        clock.pass(10_000);
+        await settled();
+      }
+    };
+    clock.holdsPauses = true;
+    const paid = pay('0.5', AB);
+    await passUntil(() => limitsAt('alice').problems().length > 0);
+    const [before, since] = [attempts(), clock.millis()];
+    await passUntil(() => clock.millis() > since + 60_000);
+    assert.equal(attempts(), before);
+    // The pauses of a request grow, and last for minutes after some hours.
+    clock.pass(300_000);
+    await settled();
+    assert.equal(attempts(), before, 'after a long pause');
+    assert.match(limitsAt('alice').problems().join(), /charlie keeps the rest of a limit reserved/);
+    if (release === 'it ends') reservation[Symbol.dispose]();
+    else for (const self of AB) limitsAt(self).ignore('charlie', true);
+    await passUntil(() => network.sent.some(sends('bob', SHARE)));
+    assert.deepEqual([await paid, limitsAt('alice').problems()], ['signed', []]);
+  });
 
 test('a higher fee with another quorum adds only its excess', async () => {
   const { pay, used } = await start({ perDay: '1', feesPerDay: '0.001' });

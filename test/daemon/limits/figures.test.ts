@@ -33,17 +33,26 @@ test('a figure counts only for a quorum of its party and at least one other', ()
   assert.equal(totalOf([folder('a', { [BC]: 5, 'a:1': 7, 'a:1,a:2': 9, [AB]: 1 })]), 1n);
 });
 
-test('of the totals without a quorum, the largest counts, and the second largest is beyond dispute', () => {
+test('of the totals without a quorum, the largest counts, and is undisputed up to the sum of the others', () => {
   const folders = [
     folder('a', { [NO_QUORUM]: 7, [AB]: 10 }),
     folder('b', { [NO_QUORUM]: 5, [AB]: 10 }),
-    folder('c', { [NO_QUORUM]: 2 }),
+    folder('c', { [NO_QUORUM]: 1 }),
   ];
   assert.equal(totalOf(folders), 17n);
   assert.deepEqual(
     ['a', 'b', 'c'].map((self) => seenBy(self, folders).undisputed),
-    [17n, 15n, 15n],
+    [17n, 16n, 16n],
   );
+  // The party a has signed half of its total with each of the others.
+  const halves = [
+    folder('a', { [NO_QUORUM]: 10 }),
+    ...[...'bc'].map((each) => folder(each, { [NO_QUORUM]: 5 })),
+  ];
+  assert.deepEqual(seenBy('b', halves), {
+    quorums: [{ signers: [], units: 10n, party: 'a', contradiction: undefined }],
+    undisputed: 10n,
+  });
 });
 
 test('messages count once only if the honest members of both quorums name them', () => {

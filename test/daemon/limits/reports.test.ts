@@ -159,6 +159,30 @@ test('two quorums cannot each replace one transaction with different inputs', ()
   assert.ok(!other.pay(spend('cd', 'xy'), true));
 });
 
+test('replacements with different inputs count twice, even if their original has been merged away', () => {
+  const { parties, a } = start('abcd');
+  const payWithBoth = (digest: string): void => {
+    for (const signers of ['ab', 'cd'])
+      assert.ok(parties.pay({ ...payment(signers, 4), consumes: ['x', 'y'], digest }, digest === 'A'));
+  };
+  payWithBoth('A');
+  assert.equal(a.used, 4);
+  for (let i = 0; i < 64; i += 1) payWithBoth(`variant ${i}`);
+  assert.ok(parties.pay({ ...payment('ab', 4), consumes: ['x'] }));
+  assert.ok(parties.pay({ ...payment('cd', 4), consumes: ['y'] }));
+  assert.equal(a.used, 8);
+});
+
+test('a transaction that is merged away within its own session is not named', () => {
+  const { spending } = start().a.limits;
+  const digestsWith = (length: number): unknown[] => {
+    const count = { id: 'p', digest: 'A', rule: 'pay', amount: '4', consumes: ['x', 'y'] };
+    const counts = Array.from({ length }, (_, message) => ({ ...count, message }));
+    return Array.from(spending.plan(POLICY, counts, 'a,b', 1.8e12).parts.keys(), ({ digest }) => digest);
+  };
+  assert.deepEqual([64, 65].map(digestsWith), [['A'], [undefined]]);
+});
+
 test('a figure under an invented folder or cosigner is disputed', () => {
   for (const cosigner of [`b:${'f'.repeat(16)}`, 'b', 'zoe']) {
     const { a, b, c } = start();

@@ -173,7 +173,12 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a request is not evaluated again before it begins',
     file: 'daemon/approvals/admission',
-    edits: [['allowed(context.verdictOn(request))', 'context.verdictOn(request).judgement']],
+    edits: [
+      [
+        'new Map()); this.#judgements = this.#evaluate();',
+        'new Map()); this.#judgements = requests.map((request) => context.verdictOn(request).judgement);',
+      ],
+    ],
     test: 'daemon/approvals/last-checks',
     named: 'evaluates a request again before its session begins',
   },

@@ -215,7 +215,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the reports of peers do not count',
     file: 'daemon/limits/cluster-totals',
-    edits: [['for (const report of reports())', 'for (const report of [])']],
+    edits: [['...reports().map(', '...[].map(']],
     test: 'daemon/limits/cluster-limits',
     named: 'share one limit',
   },
@@ -257,8 +257,29 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a transaction is named in a group with fewer inputs',
     file: 'approvals/spend-plan',
-    edits: [['consumes.length > group.common.length', 'false']],
+    edits: [['consumes.length > found[at].common.length', 'false']],
     test: 'daemon/limits/reports',
     named: 'different inputs',
+  },
+  {
+    name: 'a merged group keeps its names',
+    file: 'approvals/spending',
+    edits: [['&& !isMerged(group)', '']],
+    test: 'daemon/limits/reports',
+    named: 'their original has been merged away',
+  },
+  {
+    name: 'a transaction is named in a merged group',
+    file: 'approvals/spend-plan',
+    edits: [['|| isMerged(found[at])', '']],
+    test: 'daemon/limits/reports',
+    named: 'merged away within its own session',
+  },
+  {
+    name: 'a message is free again with the same signers',
+    file: 'daemon/limits/cluster-totals',
+    edits: [['source === stored ? atHand.signers : undefined', 'undefined']],
+    test: 'daemon/limits/cluster-limits',
+    named: 'an undecided message without a nonce',
   },
 ];
