@@ -100,6 +100,8 @@ cleo can approve: payments to known payees; changes of this file
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();
 
+const withoutLimits = (text: string): string => text.replace(/^limit .*\n/gm, '');
+
 test('goes from the first policy file to a change that approvers approve, and suspends an approver', async () => {
   const { cwd: folder } = await makeFolder('daemons', PARTIES, { multiplication: 'ot' });
   const port = await freePort();
@@ -159,7 +161,9 @@ test('goes from the first policy file to a change that approvers approve, and su
   const text = readFileSync(join(folder, 'second.json'), 'utf8');
   assert.deepEqual(Object.keys(JSON.parse(text).people), ['ann', 'bea']);
   assert.equal(JSON.parse(text).previous, first);
-  assert.deepEqual(await says('bob', 'show'), [text, `\nhash ${second}\nalice: the same\n`]);
+  const [atBob, aboutIt = ''] = await says('bob', 'show');
+  assert.deepEqual([atBob, withoutLimits(aboutIt)], [text, `\nhash ${second}\nalice: the same\n`]);
+  assert.match(aboutIt, /^limit "ether to known payees", 5 ETH per day: 0 ETH used, 5 ETH left$/m);
 
   await daemons.call('alice', 'add-client', { name: 'shop', keys: [], may: ['keygen'] });
   const mistyped = JSON.parse(text);
@@ -175,7 +179,7 @@ test('goes from the first policy file to a change that approvers approve, and su
   const unknown = /names the key k1, which alice does not have.*client shpo, .*did you mean shop\?/s;
   assert.match((await says('alice', 'check', 'mistyped.json', '--json'))[0]!, unknown);
   assert.match((await says('alice', 'install', 'mistyped.json'))[1]!, unknown);
-  assert.deepEqual((await says('alice', 'install', 'second.json'))[1], '');
+  assert.doesNotMatch((await says('alice', 'install', 'second.json'))[1]!, /warning/);
 
   await says('alice', 'init', 'third.json');
   const proposed = daemons.command('alice', 'approvals', 'propose', 'third.json', '--json');
@@ -201,16 +205,22 @@ test('goes from the first policy file to a change that approvers approve, and su
   assert.equal(status, 0, stdout);
 
   assert.deepEqual(await says('bob', 'suspend', 'ann'), ['approvals of ann no longer count\n', '']);
-  const shown = async () => (await says('alice', 'show'))[1]!.replace(/[0-9a-f]{64}/, 'HASH');
+  const shown = async () => withoutLimits((await says('alice', 'show'))[1]!).replace(/[0-9a-f]{64}/, 'HASH');
   await until(async () => /suspended/.test(await shown()), 'alice learns of the suspension');
-  assert.equal(await shown(), '\nhash HASH\nbob: the same\nsuspended: ann\n');
+  // Without ann, only one approver is left.
+  const [lockOut] = /^warning: nobody can change .*\n/m.exec(await shown())!;
+  const head = `\nhash HASH\nbob: the same\n${lockOut}`;
+  assert.equal(await shown(), `${head}suspended: ann\n`);
   const again = await says('alice', 'suspend', 'ann', '--off');
-  assert.match((await says('bob', 'show'))[1]!, /\nsuspended: ann\nnot suspended at alice: ann\n$/);
+  assert.match(
+    withoutLimits((await says('bob', 'show'))[1]!),
+    /\nsuspended: ann\nnot suspended at alice: ann\n$/,
+  );
   assert.match(
     again[0]!,
     /^approvals of ann count again at alice\nwarning: ann is still suspended at bob\. /,
   );
-  const elsewhere = '\nhash HASH\nbob: the same\nsuspended at bob only: ann\n';
+  const elsewhere = `${head}suspended at bob only: ann\n`;
   assert.equal(await shown(), elsewhere);
   await says('alice', 'suspend', '--off', '--ignore', 'bob,bob', 'ann');
   assert.equal(await shown(), `${elsewhere}ignored: suspensions of ann by bob\n`);

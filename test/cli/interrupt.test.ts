@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { startCommand } from '../support/processes/command.js';
+import { LAUNCHER, startCommand } from '../support/processes/command.js';
 import { either } from '../support/torture.js';
 
 const makeFolder = clusterFolders();
@@ -11,7 +11,8 @@ const makeFolder = clusterFolders();
 test('a party that is waiting for its peers exits within a second of an interruption', async () => {
   const { cwd } = await makeFolder('interrupted', ['alice', 'bob']);
   for (const afterMillis of either([0, 400], [0, 50, 100, 200, 400])) {
-    const party = startCommand(['--self=alice', '--json'], { cwd });
+    // Naming the launcher turns off the tests' fast start, which loads modules without heeding signals.
+    const party = startCommand(['--self=alice', '--json'], { cwd, launcher: LAUNCHER });
     await party.prints(/"listening"/);
     await sleep(afterMillis);
     const start = performance.now();

@@ -455,7 +455,10 @@ export class Scheduler {
    * attempts in that time.
    */
   #pause(first: number, earlier: number, signal: AbortSignal): Promise<void> {
-    const longest = Math.min(first * 2 ** earlier, BUSY_PAUSE_MAX_MILLIS * Math.max(1, earlier / 10));
+    const longest = Math.min(
+      first * 2 ** earlier,
+      BUSY_PAUSE_MAX_MILLIS * Math.max(1, Math.min(earlier, MAX_ATTEMPTS) / 10),
+    );
     const [byte = 0] = this.#context.random(1);
     return pause(this.#context.clock, (longest * (1 + byte / 255)) / 2, signal);
   }

@@ -73,6 +73,10 @@ export async function restoreOldCopy(cluster: Cluster): Promise<void> {
   const probe = trace.last('probed');
   const isWanted = plan.limits !== undefined && plan.approval === 'policy' && plan.seed % 2 === 0;
   if (!isWanted || probe?.key !== 'treasury' || probe.purpose !== 'sign' || probe.failure) return;
+  // A copy that lacks only payments without a limit is noticed only if it is over a minute old.
+  const { rule } = trace.last('signing', { party: probe.party })!;
+  const rules = trace.last('policy', { party: probe.party })?.file.rules ?? [];
+  if (!rules.some((each) => each.name === rule && limitsOf(each).length > 0)) return;
   const site = cluster.at(probe.party);
   site.machine.restore({ back: 'signing', part: 'disk' });
   site.start();
