@@ -36,6 +36,16 @@ const present = `daemons-${RELEASE}`;
 const releases = new Set(readdirSync(FIXTURES).filter((name) => name.startsWith('daemons-')));
 if (IS_RECORDING) releases.add(present);
 
+/**
+ * Releases kept a copy of each peer's spend totals after a loss. Theirs were empty, so each peer is heard.
+ */
+function withHeardPeers(_key: string, value: unknown): unknown {
+  if (!(value instanceof Object && 'isHeld' in value && 'sums' in value)) return value;
+  const { sums, ...loss } = value;
+  assert.deepEqual(Object.values(sums as object).flat(), []);
+  return { ...loss, heard: Object.keys(sums as object) };
+}
+
 for (const release of releases)
   describe(release, () => {
     const folder = join(FIXTURES, release);
@@ -43,7 +53,7 @@ for (const release of releases)
     let known: Known;
     before(async () => {
       if (IS_RECORDING && release === present) await recordBusyDaemons(await prepare('record'), folder);
-      known = JSON.parse(readFileSync(join(folder, 'known.json'), 'utf8'));
+      known = JSON.parse(readFileSync(join(folder, 'known.json'), 'utf8'), withHeardPeers);
       daemons = await prepare(release);
       await goBackTo(join(folder, 'alice', 'audit.log'), daemons.cwd);
       for (const name of Object.keys(FOLDERS)) {

@@ -9,19 +9,23 @@ import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { MAX_WARNING, type PolicyFile } from './policy-file.js';
 import type { PolicyContext } from './policy-state.js';
 
+type WarningsContext = Pick<PolicyContext, 'self' | 'cluster' | 'store' | 'statements' | 'emit'>;
+
 export class ClusterWarnings {
   /** Returns the names of this party's clients. The service sets this, because it owns the clients. */
   clients: (() => readonly string[]) | undefined;
+  readonly #context: WarningsContext;
+  readonly #file: Pick<PolicyFile, 'policy' | 'warnings'>;
 
-  constructor(
-    private readonly context: Pick<PolicyContext, 'self' | 'cluster' | 'store' | 'statements' | 'emit'>,
-    private readonly file: Pick<PolicyFile, 'policy' | 'warnings'>,
-  ) {}
+  constructor(context: WarningsContext, file: Pick<PolicyFile, 'policy' | 'warnings'>) {
+    this.#context = context;
+    this.#file = file;
+  }
 
   /** Returns what this party knows at the moment about the names in `policy`. */
   surroundingsOf({ people }: ApprovalPolicy): Surroundings {
-    const { self, cluster, store } = this.context;
-    const { suspended, reports } = this.context.statements();
+    const { self, cluster, store } = this.#context;
+    const { suspended, reports } = this.#context.statements();
     const parties = partiesOf(cluster);
     // A change needs a majority of the parties, so half of them are enough to keep an approver from counting.
     const isSuspended = (person: string): boolean =>
@@ -42,18 +46,18 @@ export class ClusterWarnings {
 
   /** All warnings about the policy in force that an operator should act on. */
   get all(): string[] {
-    return [...this.file.warnings, ...this.#own()];
+    return [...this.#file.warnings, ...this.#own()];
   }
 
   /** Logs the warnings that the policy file does not log itself. */
   log(): void {
-    const { self, emit } = this.context;
+    const { self, emit } = this.#context;
     for (const reason of this.#own())
-      emit({ event: 'approval-policy-warning', party: self, hash: this.file.policy!.hash, reason });
+      emit({ event: 'approval-policy-warning', party: self, hash: this.#file.policy!.hash, reason });
   }
 
   #own(): readonly string[] {
-    const { policy } = this.file;
+    const { policy } = this.#file;
     if (policy === undefined) return [];
     return clusterWarningsOf(policy, this.surroundingsOf(policy)).map((each) => legible(each, MAX_WARNING));
   }

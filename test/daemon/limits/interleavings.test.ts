@@ -1,6 +1,6 @@
 // A small model of concurrent payments. It runs the real limits of each party, and searches the orders in
-// which sessions begin, messages arrive and gates are passed. In each order the limit must hold, no signer may
-// pass its gate before all have allowed the session, and every session must end.
+// which sessions begin, messages arrive and gates are passed. In each order the limit must hold, no signer
+// may pass its gate before all have allowed the session, and every session must end.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -233,8 +233,8 @@ for (const [parties, quorums, fastWires] of [
     assert.deepEqual(search([...parties], paymentsOf(quorums, 6), fastWires), ['p0', 'p1']));
 
 /**
- * Runs the payments in a random order, and returns how many are signed. With `hasFaults`, parties restart, and
- * one that signs nothing may fall silent. If any two quorums share a party, timers fire at any moment.
+ * Runs the payments in a random order, and returns how many are signed. With `hasFaults`, parties restart,
+ * and one that signs nothing may fall silent. If any two quorums share a party, timers fire at any moment.
  */
 function run(parties: readonly string[], payments: readonly Payment[], seed: number, hasFaults: boolean) {
   const choices = fc.sample(fc.noBias(fc.nat(9_999)), { seed, numRuns: 200 });

@@ -13,7 +13,9 @@ import type { Step } from './plan.js';
 
 const inventedFolderOf = (party: string): string => sha256(party).toString('hex', 0, 8);
 
-/** Returns a function that turns each `limits` message of the step's party into the messages to send instead. */
+/**
+ * Returns a function that turns each `limits` message of the step's party into the messages to send instead.
+ */
 export function falseTotals(
   cluster: Cluster,
   { party, how }: Step<'misreport'>,

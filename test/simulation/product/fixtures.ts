@@ -60,8 +60,8 @@ export const PAYEES = [`0x${'35'.repeat(20)}`, `0x${'66'.repeat(20)}`] as const;
 export const START_MILLIS = 5 * SECOND;
 
 /**
- * Returns the simulated time from which the steps are counted. It is late enough that the shares are due for a
- * refresh as soon as a party has a refresh schedule.
+ * Returns the simulated time from which the steps are counted. It is late enough that the shares are due for
+ * a refresh as soon as a party has a refresh schedule.
  */
 export const startOf = ({ monthEndsAt, limits }: Setup): number =>
   monthEndsAt === undefined

@@ -133,7 +133,9 @@ export async function payTheRest(cluster: Cluster): Promise<void> {
   await world.sleep(10 * SECOND);
 }
 
-/** Lets the operators remove the monthly limit, because simulating the rest of the month would take too long. */
+/**
+ * Lets the operators remove the monthly limit, because simulating the rest of the month would take too long.
+ */
 export async function removeMonthlyLimit(cluster: Cluster): Promise<void> {
   if (cluster.plan.limits?.perMonth === undefined) return;
   const text = withoutMonthlyLimit(cluster.agreedPolicy);

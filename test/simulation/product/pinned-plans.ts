@@ -1,6 +1,6 @@
 /**
- * Plans that have found a bug in the past, or that a test needs. They are written out in full, because adding an action changes the
- * plan that a seed produces.
+ * Plans that have found a bug in the past, or that a test needs. They are written out in full, because adding
+ * an action changes the plan that a seed produces.
  */
 import { type Plan, SECOND, type Step } from './plan.js';
 
@@ -192,7 +192,9 @@ export const FEE_BUMP: Plan = {
   ],
 };
 
-/** A plan in which a withdrawn payment leaves a nonce gap before a signed one, and a caller closes the gap. */
+/**
+ * A plan in which a withdrawn payment leaves a nonce gap before a signed one, and a caller closes the gap.
+ */
 export const NONCE_GAP: Plan = {
   ...TWO_OF_THREE,
   steps: [

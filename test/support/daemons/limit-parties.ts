@@ -1,6 +1,6 @@
 /**
- * Runs the real limits of several parties without daemons, keys or a disk. Nothing happens by itself: the test
- * delivers each message, and advances each clock.
+ * Runs the real limits of several parties without daemons, keys or a disk. Nothing happens by itself: the
+ * test delivers each message, and advances each clock.
  */
 import { createHash } from 'node:crypto';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';

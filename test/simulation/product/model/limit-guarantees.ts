@@ -29,8 +29,8 @@ const limitsAt = (trace: Trace, { party, n }: Fact<'signing'>, { rule }: Payment
     .flatMap(limitsOf);
 
 /**
- * Yields each limit that a payment exceeds together with earlier `payments`. Two payments are added up only if
- * `areJoint` is true for them.
+ * Yields each limit that a payment exceeds together with earlier `payments`. Two payments are added up only
+ * if `areJoint` is true for them.
  */
 function* excesses(
   trace: Trace,
@@ -196,8 +196,8 @@ export const LIMIT_CHECKS = {
       if (trace.actions().includes('jump-clock')) continue;
       const most = mostCounted(trace, limit, time, figure);
       if (used > most) yield [figure, `${shows}, but at most ${etherOf(limit, most)} can have been signed`];
-      // A lost machine's report is not relayed once its certificate is replaced. So a request that no surviving
-      // party has counted appears only in the figures of the parties that already had that report.
+      // A lost machine's report is not relayed once its certificate is replaced. So a request that no
+      // surviving party has counted appears only in the figures of the parties that already had that report.
       const isOrphaned = (gate: Fact<'signing'>): boolean =>
         gate.rule === rule &&
         !trace.survives(gate, n) &&

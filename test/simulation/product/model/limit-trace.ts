@@ -11,8 +11,8 @@ export interface LimitObservations {
   /** The party's approval policy has denied the request. */
   denied: { id: string; reason: string };
   /**
-   * The operator has looked at the party. `disputed` are the requests that wait because the figures for a limit
-   * differ, and `problems` is what `status` says about limits.
+   * The operator has looked at the party. `disputed` are the requests that wait because the figures for a
+   * limit differ, and `problems` is what `status` says about limits.
    */
   obstacles: { disputed: readonly string[]; problems: readonly string[] };
   /** The operator has told the party to ignore the spend totals of `peer`. */
