@@ -103,10 +103,7 @@ export class ClusterLimits implements Disposable {
       own: () => this.spending.stored,
       reports: () => this.#reports(),
       folderOf: (party) => this.#folderOf(party),
-      isWitness: (party) =>
-        party === self
-          ? this.#appliesRules
-          : this.exchange.folderOf(party) !== null && !this.ignored.includes(party),
+      isWitness: (party, id) => this.#isWitness(party, id),
       unknownUntil: (policy, key) => this.#unknownUntil(policy, key),
     });
     this.exchange = new LimitExchange({
@@ -354,6 +351,15 @@ export class ClusterLimits implements Disposable {
     const announced = this.exchange.folderOf(party);
     if (announced !== undefined) return announced ?? undefined;
     return this.keeper.stored.all.findLast((report) => report.party === party)?.folder;
+  }
+
+  #isWitness(party: PartyName, folder: string | undefined): boolean {
+    // The last report of a lost folder may lack its last payments. But only a report shows that the folder
+    // has existed. Without one, a dishonest cosigner may have invented it.
+    if (folder !== undefined && folder !== this.#folderOf(party) && this.keeper.stored.find(party, folder))
+      return false;
+    if (party === this.#context.self) return this.#appliesRules;
+    return this.exchange.folderOf(party) !== null && !this.ignored.includes(party);
   }
 
   /** Returns the label for a session. Throws if this party could not keep or report totals under it. */

@@ -116,8 +116,11 @@ export interface Witnesses {
   readonly self: PartyName;
   /** The id of this party's state folder, if it applies rules. */
   readonly folder: string | undefined;
-  /** Whether `party` can contradict a figure. It cannot if it applies no rules, or is ignored. */
-  readonly isWitness: (party: PartyName) => boolean;
+  /**
+   * Whether `party` can contradict a figure for its state folder `folder`. It cannot if it applies no rules,
+   * is ignored, or has lost that folder.
+   */
+  readonly isWitness: (party: PartyName, folder: string | undefined) => boolean;
 }
 
 /** One quorum's share of the cluster's total. */
@@ -157,7 +160,7 @@ function undisputedOf(
   }
   const members = membersOf(label);
   if (folder !== undefined && members.get(self) === folder) return of(self);
-  const witnesses = [...members.keys()].filter(isWitness).map(of);
+  const witnesses = [...members.keys()].filter((party) => isWitness(party, members.get(party))).map(of);
   return witnesses.sort(byUnits).at(-1) ?? claims[0]!;
 }
 

@@ -7,8 +7,8 @@ import { partySignature } from '../../storage/audit/fields.js';
 /** The maximum number of state folders of one party whose reports are kept. */
 export const MAX_FOLDERS = 8;
 
-/** Entries travel as lines of JSON (see report.ts). The size of a control message limits their number. */
-const lines = z.array(z.string().max(4_096));
+/** Entries travel as lines of JSON (see report.ts). No report of the permitted size has this many. */
+const lines = z.array(z.string().max(4_096)).max(32_768);
 
 const reportHead = {
   since: timeField,

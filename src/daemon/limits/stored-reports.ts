@@ -6,7 +6,7 @@
  * its report again when it connects, and the signers of a payment always ask each other.
  */
 import { z } from 'zod';
-import { countsAt } from '../../approvals/spend-entries.js';
+import { countsAt, PERIOD_MILLIS } from '../../approvals/spend-entries.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { checkedJson } from '../../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../../storage/files/files.js';
@@ -87,14 +87,18 @@ export class StoredReports {
   }
 
   /**
-   * Drops the reports in which nothing counts any more at `time`. The newest folder of each of `parties`
-   * keeps its report, which shows that the party has signed nothing, and which number it has reached.
+   * Drops the reports in which nothing counts any more at `time`. A folder of one of `parties` keeps its
+   * report until it has been replaced for longer than any period. That report shows that the folder has
+   * existed, and which number it has reached.
    */
   prune(time: number, parties: readonly PartyName[]): void {
-    const isNewest = ({ party, since }: Report): boolean =>
-      parties.includes(party) && !this.#reports.some((each) => each.party === party && each.since > since);
+    const isRecent = ({ party, since }: Report): boolean =>
+      parties.includes(party) &&
+      !this.#reports.some(
+        (each) => each.party === party && each.since > since && each.since + PERIOD_MILLIS.month < time,
+      );
     const kept = this.#reports.filter(
-      (report) => isNewest(report) || [...report.lines.values()].some((line) => isLive(line, time)),
+      (report) => isRecent(report) || [...report.lines.values()].some((line) => isLive(line, time)),
     );
     if (kept.length === this.#reports.length) return;
     this.#reports = kept;

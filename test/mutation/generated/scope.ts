@@ -10,7 +10,6 @@ import { type Generated, generate } from './generate.js';
 const SOURCES = [
   'protocol/',
   'party/backups/',
-  'daemon/keys/lost-spend-totals',
   'daemon/keys/recovery',
   'cli/actions/backup-files',
   'cli/actions/backup-open',

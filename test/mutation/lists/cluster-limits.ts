@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a party that applies no rules contradicts',
     file: 'daemon/limits/figures',
-    edits: [['.filter(isWitness)', '']],
+    edits: [['isWitness(party, members.get(party))', 'true']],
     test: 'daemon/limits/figures',
     named: 'a figure is contradicted',
   },
