@@ -5,7 +5,7 @@
  * must not change.
  */
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { CurveName } from '#src/crypto/curve/curve.js';
@@ -32,11 +32,14 @@ const commitOf = (ref: string): string =>
 function buildOf(commit: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-against-'));
   execFileSync('tar', ['-x', '-C', folder], { input: git('archive', commit) });
-  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
+  // With a link to the packages, the compiler could not name their types in its declarations.
+  cpSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'), {
+    recursive: true,
+    verbatimSymlinks: true,
+  });
   const compiler = join(ROOT, 'node_modules/.bin/tsc');
-  execFileSync(compiler, ['-b', 'test', 'scripts/bench'], { cwd: folder, stdio: 'inherit' });
-  // Remove the lock file, so that the launcher installs nothing. Otherwise npm would follow the link and
-  // replace this version's packages.
+  execFileSync(compiler, ['-b', 'test', 'scripts/bench', '--noCheck'], { cwd: folder, stdio: 'inherit' });
+  // Remove the lock file, so that the launcher installs nothing. Otherwise npm would replace these packages.
   rmSync(join(folder, 'package-lock.json'));
   return folder;
 }
