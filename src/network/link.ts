@@ -39,10 +39,10 @@ import {
 const MAX_RETIRED_INCARNATIONS = 16;
 
 /**
- * How long an acknowledgement is delayed, so that it can be sent together with an outgoing message. Most
- * incoming messages are answered within this time.
+ * How long an acknowledgement is delayed, so that it can be sent together with an outgoing message. On a
+ * busy link one follows within this time, so the acknowledgement needs no write of its own.
  */
-const ACK_MILLIS = 20;
+const ACK_MILLIS = 200;
 
 export interface LinkEvents {
   message(body: Uint8Array): void;
@@ -273,6 +273,9 @@ export class Link {
    */
   settled(): Promise<void> {
     if (this.#outbox.empty || this.#peerIncarnation === undefined) return Promise.resolve();
+    // The peer answers a ping at once, and sends its acknowledgement along.
+    this.#due.ping = true;
+    this.#flushSoon();
     return new Promise((resolve) => this.#settling.push(resolve));
   }
 

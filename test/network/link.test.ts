@@ -620,7 +620,7 @@ test('an acknowledgement is sent with the next message, or alone after a short d
   assert.deepEqual(await writtenBy(() => link.send(Uint8Array.of(2))), ['ack', 'message']);
   for (const number of [2, 3]) {
     assert.deepEqual(await writtenBy(() => receive(number)), []);
-    assert.deepEqual(await writtenBy(() => context.mock.timers.tick(20)), ['ack']);
+    assert.deepEqual(await writtenBy(() => context.mock.timers.tick(200)), ['ack']);
   }
 });
 
