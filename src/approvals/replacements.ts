@@ -5,9 +5,8 @@
  * For each rule and quorum, a group counts only once towards the spend totals (spending.ts), with its largest
  * amount and its largest fee. The group counts from the time of its newest transaction.
  *
- * There may be a million groups in a day, which is too many for the file that holds the spend totals. Groups
- * are therefore stored in the *journal*, the daemon's key-value store on disk. Three things make this safe in
- * a crash:
+ * There are too many groups for the file that holds the spend totals. Groups are therefore stored in the
+ * *journal*, the daemon's key-value store on disk. Three things make this safe in a crash:
  *
  * - The totals are written before the journal. So every group in the journal has been counted.
  * - Until the journal has been synced to disk, the file of the totals also holds a copy of each changed
@@ -26,6 +25,15 @@ import { DAY_MILLIS, entrySchema, isSameAccount, type SpendEntry } from './spend
  * into one. A merged member stays in the spend totals even if its signing fails.
  */
 const MAX_MEMBERS = 64;
+
+/**
+ * The number of nonces and inputs that are remembered. Beyond it the oldest are dropped, so that memory does
+ * not grow with the number of payments.
+ */
+export const MAX_REMEMBERED = 20_000;
+
+/** Listing the keys of the table takes time, so the oldest are dropped only after this many writes. */
+const WRITES_PER_DROP = 1_000;
 
 const memberSchema = z.strictObject({
   name: z.string(),
@@ -58,7 +66,10 @@ export type ReplacementGroup = z.output<typeof groupSchema>;
  * group is stored.
  */
 export const storedGroupSchema = z.union([groupSchema, z.string()]);
-export type ReplacementGroupTable = Pick<JournalTable<ReplacementGroup | string>, 'get' | 'put'>;
+export type ReplacementGroupTable = Pick<
+  JournalTable<ReplacementGroup | string>,
+  'get' | 'put' | 'delete' | 'keys'
+>;
 
 /**
  * Returns the entries that a group adds to the spend totals. There is one entry for each account. It has
@@ -105,6 +116,7 @@ const keepUntilOf = (group: ReplacementGroup): number =>
 export class Replacements {
   readonly #table: ReplacementGroupTable | undefined;
   readonly #unsynced = new Map<string, ReplacementGroup>();
+  #writesSinceDrop = 0;
 
   constructor(table: ReplacementGroupTable | undefined) {
     this.#table = table;
@@ -167,6 +179,11 @@ export class Replacements {
       const keepUntil = keepUntilOf(group);
       this.#table?.put(group.key, group, keepUntil);
       for (const each of group.common) if (each !== group.key) this.#table?.put(each, group.key, keepUntil);
+      this.#writesSinceDrop += group.common.length;
+    }
+    if (this.#writesSinceDrop >= WRITES_PER_DROP) {
+      this.#writesSinceDrop = 0;
+      for (const key of this.#table?.keys().slice(0, -MAX_REMEMBERED) ?? []) this.#table?.delete(key);
     }
     const stored = [...this.#unsynced];
     return () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import type { ReplacementGroup } from '#src/approvals/replacements.js';
+import { MAX_REMEMBERED, type ReplacementGroup } from '#src/approvals/replacements.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
 import { SPENDING_FILE } from '#src/approvals/spending-file.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
@@ -86,6 +86,8 @@ class Party {
     return new OwnTotals(this.folder, (id) => this.#unrecorded.has(id), {
       get: (key) => this.journal.get(key),
       put: (key, value) => void this.journal.set(key, structuredClone(value)),
+      delete: (key) => void this.journal.delete(key),
+      keys: () => [...this.journal.keys()],
     });
   }
 }
@@ -101,6 +103,18 @@ test('a group counts its largest amount and its largest fee, from the time of it
   party.hours = 43;
   assert.deepEqual(party.totals, [7, 5]);
   assert.ok(party.sign(['c', 3]) && !party.sign(['b', 3]), 'an expired transaction gives no room');
+});
+
+test('only the latest inputs are remembered, and the replacement of an older transaction counts in full', () => {
+  const party = new Party();
+  assert.ok(party.sign(['a', 4]));
+  for (let i = 0; i < 2 * MAX_REMEMBERED; i += 1)
+    party.spending.spending.replacements.store([
+      { key: `${i}`, common: [`${i}`], members: [], until: party.now.getTime() },
+    ])();
+  assert.ok(party.journal.size <= 1.05 * MAX_REMEMBERED, `${party.journal.size}`);
+  assert.ok(party.sign(['b', 1]) && party.sign(['b', 1]) && party.sign(['a', 4]));
+  assert.equal(party.totals[0], 9);
 });
 
 test('transactions form a group only if they all share an input, whether in one request or in several', () => {
