@@ -7,6 +7,7 @@ import { withLimits } from '#src/cli/daemon.js';
 import { limitLines } from '#src/cli/limit-lines.js';
 import { waitingLines } from '#src/cli/waiting.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { DELAY_MILLIS } from '#src/daemon/limits/limit-exchange.js';
 import { labelOf } from '#src/daemon/limits/quorum-labels.js';
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { viewOf } from '#src/endpoints/console/sections/policy-view.js';
@@ -102,8 +103,8 @@ test('every party shows one figure for each limit, in `approvals show` and on it
   assert.deepEqual((await stateOf('charlie')).spent, ['600', '0.021', '600']);
   await pay('100', ['bob', 'charlie']);
   await isUsed('700');
-  // The initiator sends its report with a delay. Until it arrives, its old figure contradicts the new one.
-  clock.pass(100);
+  // Bob's second report in a row is delayed. Until it arrives, the old figure contradicts the new one.
+  clock.pass(DELAY_MILLIS);
   await settled();
   for (const self of PARTIES) {
     const found = await run(self, 'approval-policy');

@@ -292,11 +292,7 @@ export class ClusterLimits implements Disposable {
         return () => {
           const { latest, settled } = boundsOf(clock);
           this.exchange.release(id);
-          const counted = this.spending.count(plan, latest, settled);
-          // One report is enough for the parties that do not sign to show the new total, before the caller
-          // has its result.
-          if (initiator !== self) this.exchange.announce(signers);
-          return counted;
+          return this.spending.count(plan, latest, settled);
         };
       },
       [Symbol.dispose]: () => {

@@ -3,7 +3,7 @@
  * is a state machine. It does no input or output of its own, and knows nothing about rules.
  *
  * 1. A signer reserves the amounts of its session, and asks every connected party for its figures.
- * 2. A party answers at once, with what it has counted and what it has reserved.
+ * 2. A party answers with what it has counted and what it has reserved.
  * 3. When all have answered, the signer judges the limits, and tells the other signers its verdict.
  * 4. A signer passes its gate only if every signer that counts the session has allowed it.
  *
@@ -17,6 +17,7 @@ import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { BusyError } from '../busy-error.js';
 import type { LimitsMessage, ListedSession } from './limit-messages.js';
+import { membersOf } from './quorum-labels.js';
 import { entryIn, lineOf, parseLines, type Report } from './report.js';
 
 /** A party that is not a signer, and does not answer within this time, is skipped until it answers again. */
@@ -25,8 +26,8 @@ export const SILENT_MILLIS = 2_000;
 /** How long a signer waits at its gate for the answers and verdicts of the other signers. */
 const SIGNER_MILLIS = 30_000;
 
-/** How long a changed report may wait for a question or an answer that carries it along. */
-const REPORT_MILLIS = 100;
+/** How long a changed report, or an answer to a signer, may wait for another message that carries it along. */
+export const DELAY_MILLIS = 250;
 
 export interface ExchangeOptions {
   readonly self: PartyName;
@@ -73,6 +74,8 @@ interface Peer {
   report?: Report | undefined;
   /** The report that this party has sent last on the current connection. */
   sent?: Report | undefined;
+  /** Set while the answer to the peer's latest question is delayed. */
+  answerTimer?: Disposable | undefined;
   isSilent: boolean;
 }
 
@@ -115,20 +118,25 @@ export class LimitExchange {
     this.#judge();
   }
 
-  /** Sends this party's state to all peers, other than those in `except`. */
-  announce(except: readonly PartyName[] = []): void {
-    this.#send(this.#options.connectedPeers().filter((peer) => !except.includes(peer)));
+  /** Sends this party's state to all peers. */
+  announce(): void {
+    this.#send(this.#options.connectedPeers());
   }
 
   /**
    * Called when this party's report has changed. No limit depends on sending it soon, because every answer
-   * carries the latest report. So while payments follow each other, a report needs no message of its own.
+   * carries the latest report. The first change after a pause is sent at once, so that all parties show the
+   * new total. While payments follow each other, their questions carry the changes along.
    */
   reportChanged(): void {
     const { clock, connectedPeers, own } = this.#options;
-    this.#reportTimer ??= clock.after(REPORT_MILLIS, () => {
-      this.#reportTimer = undefined;
+    const send = (): void =>
       this.#send(connectedPeers().filter((peer) => this.#peer(peer).sent !== own().report));
+    if (this.#reportTimer === undefined) send();
+    this.#reportTimer?.[Symbol.dispose]();
+    this.#reportTimer = clock.after(DELAY_MILLIS, () => {
+      this.#reportTimer = undefined;
+      send();
     });
   }
 
@@ -142,7 +150,22 @@ export class LimitExchange {
     peer.latest = { ...message, report: null };
     if (message.answered !== before?.answered) peer.isSilent = false;
     this.#options.heard(from, report);
-    this.#judge(message.asked === before?.asked ? [] : [from]);
+    const isQuestion = message.asked !== before?.asked;
+    const isDelayed = isQuestion && this.#willAskToo(message, before);
+    if (isDelayed) peer.answerTimer ??= this.#options.clock.after(DELAY_MILLIS, () => this.#send([from]));
+    this.#judge(isQuestion && !isDelayed ? [from] : []);
+  }
+
+  /**
+   * Whether the peer's only new question is for a session that this party is about to join as a signer. This
+   * party's own question for that session then carries the answer.
+   */
+  #willAskToo({ asked, sessions }: LimitsMessage, before: LimitsMessage | undefined): boolean {
+    const { self, own } = this.#options;
+    const newest = sessions.at(-1);
+    if (newest === undefined || asked - 1 !== before?.asked || own().folder === undefined) return false;
+    const isNew = !this.#sessions.has(newest.id) && !before.sessions.some(({ id }) => id === newest.id);
+    return isNew && membersOf(newest.quorum).has(self);
   }
 
   /**
@@ -297,6 +320,8 @@ export class LimitExchange {
       const peer = this.#peer(name);
       const changes = report === undefined || report === peer.sent ? null : changesOf(peer.sent, report);
       peer.sent = report;
+      peer.answerTimer?.[Symbol.dispose]();
+      peer.answerTimer = undefined;
       this.#options.send(name, {
         folder,
         report: changes,

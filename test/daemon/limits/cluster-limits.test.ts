@@ -7,7 +7,7 @@ import { toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { SILENT_MILLIS } from '#src/daemon/limits/limit-exchange.js';
+import { DELAY_MILLIS, SILENT_MILLIS } from '#src/daemon/limits/limit-exchange.js';
 import { labelOf } from '#src/daemon/limits/quorum-labels.js';
 import type { RequestItem, SignRequest } from '#src/party/operations/sign.js';
 import { newNonce } from '#src/party/request-fields.js';
@@ -57,6 +57,7 @@ class PausingClock extends TestClock {
   }
 
   override after(millis: number, act: () => void): Disposable {
+    if (millis === DELAY_MILLIS) return systemClock.after(10, act);
     const isTimeout = millis === SILENT_MILLIS || millis >= 10_000 || (this.holdsPauses && millis > 100);
     return isTimeout
       ? super.after(millis, act)
@@ -284,6 +285,7 @@ for (const release of ['it ends', 'the peer is ignored'])
         await settled();
       }
     };
+    await settled();
     clock.holdsPauses = true;
     const paid = pay('0.5', AB);
     await passUntil(() => limitsAt('alice').problems().length > 0);

@@ -366,3 +366,42 @@ test('the files and the report do not grow with the number of payments', () => {
   for (const { clock } of parties.all) clock.pass(DAY_MILLIS + SLOT_MILLIS);
   for (const [at, size] of sizesAfter(6).entries()) assert.ok(size < first[at]! + 50, `${first} ${size}`);
 });
+
+test('a cosigner sends its answer with its own question, or alone if it does not join the session', () => {
+  const { parties, a, b, c } = start();
+  const takeQuestion = (): void => {
+    for (const { to, ...posted } of a.outbox.splice(0)) parties.at(to).receive('a', posted);
+    assert.deepEqual([b.outbox.length, c.outbox.splice(0).length], [0, 1]);
+  };
+  const messagesToA = (): number => b.outbox.splice(0).filter(({ to }) => to === 'a').length;
+  const [joined, unjoined] = [payment('ab', 1), payment('ab', 1)];
+  a.open(joined);
+  takeQuestion();
+  b.open(joined);
+  b.clock.flush();
+  assert.equal(messagesToA(), 1);
+  a.open(unjoined);
+  takeQuestion();
+  b.clock.flush();
+  assert.equal(messagesToA(), 1);
+});
+
+test('a changed report is sent at once after a pause, and is otherwise delayed', () => {
+  const { a } = start();
+  a.clock.flush();
+  const sentBy = (act: () => void): number => {
+    act();
+    return a.outbox.splice(0).length;
+  };
+  const change = (): void => a.limits.spending.renumber();
+  assert.deepEqual([change, change, change, () => a.clock.flush(), change].map(sentBy), [2, 0, 0, 2, 2]);
+});
+
+test('finding the time at which more is free does not add up the totals for each reported entry', (context) => {
+  const { a, c } = start();
+  const lines = Array.from({ length: 1_000 }, (_, at) => lineOf('1', 1.8e12 - at * 60_000));
+  a.receive('c', { subject: 'limits', body: messageOf(c, lines) });
+  const used = context.mock.method(a.limits.totals, 'used');
+  assert.ok(a.limits.totals.describe(POLICY, TOTAL, 1.8e12).next !== undefined);
+  assert.ok(used.mock.callCount() < 20, `${used.mock.callCount()}`);
+});

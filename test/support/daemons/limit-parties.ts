@@ -165,6 +165,8 @@ function tableInMemory() {
   return {
     get: (key: string) => values.get(key),
     put: (key: string, value: unknown) => void values.set(key, structuredClone(value)),
+    delete: (key: string) => void values.delete(key),
+    keys: () => [...values.keys()],
   };
 }
 
@@ -186,8 +188,12 @@ export class LimitParties {
 
   /** Delivers messages until none is left. */
   deliver(): void {
-    for (const { clock } of this.all) clock.flush();
-    while (this.all.some(({ outbox }) => outbox.length > 0))
+    const isBusy = (): boolean => this.all.some(({ outbox }) => outbox.length > 0);
+    const flushed = (): boolean => {
+      for (const { clock } of this.all) clock.flush();
+      return isBusy();
+    };
+    while (isBusy() || flushed())
       for (const { self, outbox, down } of this.all)
         for (const { to, ...posted } of outbox.splice(0)) {
           const arrives = down.has(to) ? undefined : this.intercept(self, to, posted);
