@@ -350,7 +350,7 @@ export class RetryDetector {
   }
 }
 
-const wasRefused = ({ head }: TrackedTransaction): boolean => head.refusal !== undefined;
+export const wasRefused = ({ head }: TrackedTransaction): boolean => head.refusal !== undefined;
 
 const isPendingOrPaid = (tracked: TrackedTransaction): boolean =>
   isPending(tracked) || paidBy(tracked.head) !== undefined;

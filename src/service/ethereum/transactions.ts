@@ -34,7 +34,7 @@ import { transactionCountOf } from './chain-queries.js';
 import { feesOf, gasOf, nodeFor, type TransactionParams } from './fill.js';
 import { checkReplacement, freeNonce, giveHeadStart } from './nonces.js';
 import { type NonceUse, TICK_MILLIS, TransactionOutbox } from './outbox.js';
-import { type PaymentIdentity, type RetryDecision, RetryDetector } from './retries.js';
+import { type PaymentIdentity, type RetryDecision, RetryDetector, wasRefused } from './retries.js';
 import { RequestError, signCallParams, signedBy, stillOpen, stillQueued } from './signing.js';
 import {
   accountOf,
@@ -151,7 +151,11 @@ export class Transactions {
         same = this.#begin(asked, params, caller.arrived).finally(() => this.#beginning.delete(name));
         this.#beginning.set(name, same);
       }
-      return await this.#waitForResult(await same, caller);
+      const tracked = await same;
+      // A speed-up that comes too late gets the hash of its original. That tells the original's caller
+      // nothing, so a retry by that caller must still get the hash.
+      const isOwn = params.nonce === undefined || tracked.head.nonceIs === 'given' || wasRefused(tracked);
+      return await this.#waitForResult(tracked, isOwn ? caller : { ...caller, whenTold: () => {} });
     } catch (cause) {
       const error =
         cause instanceof RequestError

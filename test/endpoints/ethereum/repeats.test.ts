@@ -105,6 +105,13 @@ test('a late response counts as received if a retry gets the same hash promptly'
   assert.deepEqual(paid(), ['0: 1', '1: 1']);
 });
 
+test("a speed-up that gets the hash of its mined original does not count as the original's response", async () => {
+  const hash = await payLate(1);
+  await until(() => paid().length === 1, 'the payment is made');
+  assert.equal((await pay(1, { nonce: 0, maxFeePerGas: 10 ** 12 })).result, hash);
+  assertUndecided(await pay(1), hash);
+});
+
 test('a hash does not count as received if the caller disconnected before the daemon read its call', async () => {
   const hangUp = async () => {
     const { answered } = endpoint;
