@@ -15,7 +15,8 @@ import type { ConsoleAddress, MonitorAddress, Settings } from '../config/setting
 import { restartNeededError } from '../daemon/host.js';
 import { consoleIdentity } from '../network/console-identity.js';
 import type { TransportLogger } from '../network/log.js';
-import { Announcements, ClientRequests } from '../service/clients/requests.js';
+import type { ClientsContext } from '../service/clients/session.js';
+import type { Payments } from '../service/payments/payments.js';
 import type { Status } from '../service/schemas.js';
 import type { Service } from '../service/service.js';
 import type { ConsoleSessions } from './console/sessions.js';
@@ -23,6 +24,7 @@ import { handleCall, isEmergency, mayWait } from './control/calls.js';
 import { recordSocket } from './control/location.js';
 import { ControlServer, type ProblemReporter } from './control/server.js';
 import { type Expiries, expiryTimesIn } from './expiries.js';
+import type { Nodes } from './http/ethereum/nodes.js';
 import type { TlsIdentity } from './http/http-server.js';
 import type { MonitorPage } from './http/monitor.js';
 import { readToken, type TokenHash } from './http/token.js';
@@ -32,6 +34,9 @@ import { SshAgent } from './ssh-agent.js';
 /** The parts of the daemon that endpoints can use. */
 export interface EndpointContext {
   readonly service: Service;
+  readonly clientsContext: ClientsContext;
+  readonly nodes: Nodes;
+  readonly payments: Payments;
   readonly version: string;
   readonly logger: TransportLogger;
   /** Reads the party's certificate and key. */
@@ -120,20 +125,19 @@ const LISTEN: {
     return await Pkcs11Server.listen(endpointSettings, service, problemReporterFor(logger, 'pkcs11'));
   },
 
-  async api(address, { service, identity, version, logger, metrics }) {
+  async api(address, { clientsContext, nodes, payments, identity, version, logger, metrics }) {
     const { serveApplications } = await import('./http/server.js');
-    const { clock } = service.context;
     const server = await serveApplications({
       address,
       identity: address.tls ? identity() : undefined,
-      context: { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) },
+      context: clientsContext,
+      ethereum: { nodes, transactions: payments.transactions },
       version,
       log: (access) => {
         metrics?.answered(access.status);
         logger.debug(access, 'api');
       },
       failed: errorLoggerFor('api', logger),
-      warn: ({ message, hint }) => logger.warn({ reason: message, detail: hint }, 'api'),
     });
     return { renew: () => server.renew(identity()), close: () => server.close() };
   },

@@ -25,7 +25,9 @@ import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { sharesSince } from '../party/share-age.js';
 import { Clients } from '../service/clients/clients.js';
+import { Announcements, ClientRequests } from '../service/clients/requests.js';
 import { describeStatus, stateOfKey } from '../service/describe.js';
+import { Payments } from '../service/payments/payments.js';
 import { scheduleOf } from '../service/scheduled-refresh.js';
 import type { Status } from '../service/schemas.js';
 import { Service } from '../service/service.js';
@@ -39,6 +41,7 @@ import { consoleLink } from './console/invitations.js';
 import { ConsoleSessions } from './console/sessions.js';
 import { checkSameEndpoints, type Endpoint, type EndpointContext, openEndpoints } from './endpoints.js';
 import { type Expiries, offeredExpiries, ServerCertificates } from './expiries.js';
+import { Nodes } from './http/ethereum/nodes.js';
 import type { Metrics, MetricsSnapshot } from './metrics.js';
 import { Notifications } from './notifications/notifications.js';
 import type { ChatWebhook } from './notifications/receiver.js';
@@ -191,6 +194,7 @@ class DaemonServer implements ServiceControl {
       logger.warn({ reason }, 'refresh by schedule'),
     );
     await daemon.durable.resume(endpointContext.service.clients);
+    endpointContext.payments.resume();
     for await (const endpoint of openEndpoints(settings, endpointContext)) this.#endpoints.push(endpoint);
     this.#party.prepareSetups(1);
     becomeService(this);
@@ -280,8 +284,20 @@ class DaemonServer implements ServiceControl {
       reload: () => this.#reloadInTurn().then(() => this.#host.settings.warnings),
       consoleLink: settings.console && ((invited) => consoleLink(settings, context, sessions, invited)),
     });
+    const { clock } = context;
+    const clientsContext = {
+      service,
+      requests: new ClientRequests(clock),
+      announcements: new Announcements(clock),
+    };
+    const nodes = new Nodes(settings.api?.nodes ?? [], context);
+    const warn = ({ code, message, hint, stack }: MpcError): void =>
+      code === 'BUG'
+        ? logger.error({ reason: message, detail: stack }, 'api')
+        : logger.warn({ reason: message, detail: hint }, 'api');
+    const payments = new Payments({ context: clientsContext, nodes, warn });
     return {
-      ...{ service, version, logger, sessions },
+      ...{ service, clientsContext, nodes, payments, version, logger, sessions },
       identity: () => loadIdentity(this.#party.cluster, self),
       metrics: this.#metrics,
       status: () => this.#status(),

@@ -5,6 +5,7 @@
  * The *gate* is a party's last check of a request (see gate.ts). Each operation must await this callback just
  * before its first step that cannot be undone.
  */
+
 import type { z } from 'zod';
 import type { ClusterConfig } from '../config/cluster.js';
 import type { OperationName, OperationRowOf } from '../config/operations.js';
@@ -24,6 +25,7 @@ import type { BackupContext, BackupTarget, WrittenBackup } from './backups/store
 import type { PartyEvent } from './events.js';
 import type { Gate, GatedRun, SigningDetails } from './gate.js';
 import type { KeyRing, OperationContext } from './key-ring.js';
+import type { PaymentTag } from './payment-fields.js';
 import type { PeerState } from './quorum.js';
 import type { CurveAndPolicy } from './session.js';
 
@@ -213,6 +215,8 @@ export interface RequesterContext extends KeyHolder, Partial<PeerState> {
   readonly note?: string | undefined;
   /** The ids of the earlier requests that this request replaces. */
   readonly predecessors?: string[] | undefined;
+  /** Set if the messages are the transactions of payments. It has one entry for each message. */
+  readonly payments?: readonly PaymentTag[] | undefined;
 }
 
 export interface Participants extends CurveAndPolicy {

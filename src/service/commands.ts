@@ -36,6 +36,7 @@ import { ignoreTotals } from './limits.js';
 import { findRequest, idBeginningWith, idsBeginningWith, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
 import type { ServiceParts, User } from './parts.js';
+import type { PaymentCommand, PaymentParams, PaymentResult } from './payment-schemas.js';
 import { COMMANDS, type CommandName, type CommandParams, type CommandResult } from './schemas.js';
 import { MAX_IDS } from './waiting-schemas.js';
 import { waitsFor } from './waits-for.js';
@@ -57,6 +58,13 @@ const NEEDS_DECODED_REQUEST: ReadonlySet<CommandName> = new Set([
   'approve',
   'reject',
 ] as const);
+
+const ofPayments =
+  <N extends PaymentCommand>(name: N) =>
+  ({ payments }: ServiceParts, params: PaymentParams<N>, user: User): Promise<PaymentResult<N>> => {
+    if (payments === undefined) throw new MpcError('USAGE', 'this daemon makes no payments');
+    return payments.run(name, params, user);
+  };
 
 const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
   async backup({ context, daemon }, params, { emit, signal }) {
@@ -188,6 +196,13 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
   },
   suspend,
   'ignore-totals': ignoreTotals,
+  pay: ofPayments('pay'),
+  'pay-dry-run': ofPayments('pay-dry-run'),
+  payment: ofPayments('payment'),
+  payments: ofPayments('payments'),
+  'speed-up-payment': ofPayments('speed-up-payment'),
+  'cancel-payment': ofPayments('cancel-payment'),
+  balances: ofPayments('balances'),
   reject({ context: { self }, daemon, approvals }, params, { client }) {
     const ids =
       'id' in params

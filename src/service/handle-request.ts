@@ -47,10 +47,7 @@ export async function handleRequest<N extends OperationName>(
 
   // 3. Decode. Choose a quorum and build the request. Then decode each message in the same way as the peers
   //    will.
-  const content = operation.requestOf(
-    params,
-    requesterContextOf(parts, client, asking.note, requester.predecessors),
-  );
+  const content = operation.requestOf(params, requesterContextOf(parts, client, asking.note, requester));
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
   const target = operation.backupTarget?.(params);
   if (target !== undefined) context.backups.check(target);
@@ -114,7 +111,7 @@ export function requesterContextOf(
   { context, daemon }: ServiceParts,
   client: string | undefined,
   note?: string,
-  predecessors?: string[],
+  { predecessors, payments }: Pick<Requester, 'predecessors' | 'payments'> = {},
 ): RequesterContext {
   const { cluster, store, policyApprovals, fingerprintOf, clock, random } = context;
   return {
@@ -127,6 +124,7 @@ export function requesterContextOf(
     client,
     note,
     predecessors,
+    payments,
     isUp: context.isUp,
     failuresOf: (peer) => daemon.initiator.failuresOf(peer),
   };

@@ -11,7 +11,9 @@ import type { RepetitionKey } from '../daemon/requests/durable/store.js';
 import type { OwnRequest, RequestCaller } from '../daemon/requests/own-request.js';
 import type { DecodedItem } from '../party/operation.js';
 import type { OperationName } from '../party/operations/table.js';
+import type { PaymentTag } from '../party/payment-fields.js';
 import type { CallParams, Clients } from './clients/clients.js';
+import type { PaymentCommand, PaymentParams, PaymentResult } from './payment-schemas.js';
 import type { OperationResult, Status } from './schemas.js';
 
 export interface ServiceParts {
@@ -31,6 +33,15 @@ export interface ServiceParts {
    * Undefined if the daemon has no files to reload.
    */
   readonly reload?: (() => Promise<string[] | undefined>) | undefined;
+  /** Undefined until `payments/payments.ts` has attached itself to the service. */
+  readonly payments?: PaymentCommands | undefined;
+}
+
+export interface PaymentCommands {
+  /** Checks the permissions of `user.client` itself, because only the payment knows its account. */
+  run<N extends PaymentCommand>(name: N, params: PaymentParams<N>, user: User): Promise<PaymentResult<N>>;
+  /** What `status` shows, such as a payment that blocks others. */
+  problems(): string[];
 }
 
 /** The parts that endpoints, such as the REST API, may use. They give no access to the shares. */
@@ -43,6 +54,8 @@ export type PublicParts = Omit<ServiceParts, 'context'> & { readonly context: Pu
 export interface User extends Pick<RequestCaller, 'emit' | 'signal'> {
   /** The name of the client. Missing for the operator. */
   readonly client?: string | undefined;
+  /** The person who acts on a console, and has confirmed the call with a passkey. */
+  readonly by?: string | undefined;
 }
 
 /** A caller who requests an operation on keys. */
@@ -64,6 +77,8 @@ export interface Requester extends User, Pick<RequestCaller, 'maker'> {
   readonly owner?: string | undefined;
   /** The ids of the requests that this request replaces. */
   readonly predecessors?: string[] | undefined;
+  /** Set if the messages are the transactions of payments. It has one entry for each message. */
+  readonly payments?: readonly PaymentTag[] | undefined;
   /**
    * The call's idempotency key or, if it has none, a hash of the call. A durable request is stored under this
    * value, so that a retry of the call finds the request.

@@ -17,6 +17,7 @@ import { DURABLE_COMMANDS, requestIdField as id } from './durable-schemas.js';
 import { FREEZE_COMMANDS } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
 import { LIMIT_COMMANDS, limitsParam, waitsBecause } from './limit-schemas.js';
+import { PAYMENT_COMMANDS } from './payment-schemas.js';
 import { SETUP_COMMANDS } from './setup-schemas.js';
 import { keyList, network, publicKey, solana, status } from './status-schemas.js';
 import { WAITING_COMMANDS } from './waiting-schemas.js';
@@ -289,6 +290,7 @@ export const COMMANDS = {
   ...APPROVAL_COMMANDS,
   ...DRY_RUN_COMMANDS,
   ...LIMIT_COMMANDS,
+  ...PAYMENT_COMMANDS,
   /**
    * Erases this party's share of a key that is scheduled for deletion. The deletion's waiting period must be
    * over according to this party's clock.

@@ -8,6 +8,7 @@
  * - `ask-durable.ts`, `idempotency.ts` and `durable.ts` handle durable requests.
  * - `describe.ts` builds the descriptions of keys, requests and the daemon's status.
  * - `clients/` handles applications and their permissions, and `ethereum/` fills in and sends transactions.
+ * - `payments/` makes each payment exactly once, with requests and the outbox of `ethereum/`.
  */
 
 import { isBatchOperation } from '../config/operations.js';
@@ -29,7 +30,15 @@ import { transactionsOf } from './ethereum/transaction-store.js';
 import { handleBatchOperation } from './handle-batch-operation.js';
 import { handleRequest, requesterContextOf } from './handle-request.js';
 import { parse } from './parse.js';
-import type { OpenCall, PublicParts, Requester, ServiceParts, SubmittedRequest, User } from './parts.js';
+import type {
+  OpenCall,
+  PaymentCommands,
+  PublicParts,
+  Requester,
+  ServiceParts,
+  SubmittedRequest,
+  User,
+} from './parts.js';
 import type { CommandName, CommandResult } from './schemas.js';
 
 /**
@@ -38,7 +47,7 @@ import type { CommandName, CommandResult } from './schemas.js';
  * caller has already seen.
  */
 export class Service implements PublicParts {
-  readonly #parts: ServiceParts;
+  #parts: ServiceParts;
   readonly context: PublicParts['context'];
   readonly daemon: ServiceParts['daemon'];
   readonly approvals: ServiceParts['approvals'];
@@ -60,6 +69,15 @@ export class Service implements PublicParts {
       SSH_AGENT,
       ...parts.clients.all.map(({ name }) => name),
     ];
+  }
+
+  get payments(): PaymentCommands | undefined {
+    return this.#parts.payments;
+  }
+
+  /** Payments are built on this service, so they are attached afterwards. */
+  usePayments(payments: PaymentCommands): void {
+    this.#parts = { ...this.#parts, payments };
   }
 
   /**

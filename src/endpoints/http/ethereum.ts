@@ -5,7 +5,6 @@
 
 import { setImmediate } from 'node:timers/promises';
 import type { HttpBindings } from '@hono/node-server';
-import type { NodeAddress } from '../../config/node-list.js';
 import { anyOf } from '../../core/abort-signal.js';
 import { parseDuration } from '../../core/duration.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
@@ -15,11 +14,11 @@ import type { ClientSession, ClientsContext } from '../../service/clients/sessio
 import { type AccountSelection, EthereumAccounts } from '../../service/ethereum/accounts.js';
 import { RequestError } from '../../service/ethereum/signing.js';
 import { transactionsOf } from '../../service/ethereum/transaction-store.js';
-import { Transactions } from '../../service/ethereum/transactions.js';
+import type { Transactions } from '../../service/ethereum/transactions.js';
 import { IDEMPOTENCY_HEADER } from './authenticate.js';
 import { errorAnswer, type JsonRpcCall, parseCalls, resultAnswer } from './ethereum/calls.js';
 import { type JsonRpcContext, resultOf } from './ethereum/methods.js';
-import { HttpNode } from './ethereum/node.js';
+import type { Nodes } from './ethereum/nodes.js';
 
 /**
  * How long a call from the Foundry tools `cast` and `forge` may wait for approval. The call then gets an
@@ -38,13 +37,10 @@ const NODE_RESPONSE_QUOTA: QuotaLimits = { count: Number.POSITIVE_INFINITY, byte
 
 export interface EthereumOptions {
   readonly context: ClientsContext;
-  readonly nodes: readonly NodeAddress[];
-  /** The maximum number of unfinished transactions, per client and account. */
-  readonly most: number;
+  readonly nodes: Nodes;
+  readonly transactions: Transactions;
   /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;
-  /** Called when a signed transaction cannot be delivered to its node. */
-  readonly warn: (error: MpcError) => void;
 }
 
 /** An HTTP request from an authenticated client. */
@@ -58,21 +54,11 @@ export interface EthereumHttpRequest extends HttpBindings {
 
 export class EthereumEndpoint {
   readonly #options: EthereumOptions;
-  readonly #nodes: ReadonlyMap<number, HttpNode>;
   readonly #accounts = new EthereumAccounts();
-  readonly #transactions: Transactions;
   readonly #nodeResponseQuota = new Quota(NODE_RESPONSE_QUOTA);
 
   constructor(options: EthereumOptions) {
-    const { context, nodes, most, failed, warn } = options;
     this.#options = options;
-    this.#nodes = new Map(nodes.map((node) => [node.chain, new HttpNode(node, context.service.context)]));
-    this.#transactions = new Transactions({
-      context,
-      most,
-      nodeOf: (chain) => this.#nodes.get(chain),
-      warn: (error) => (error.code === 'BUG' ? failed(error) : warn(error)),
-    });
   }
 
   /**
@@ -80,7 +66,7 @@ export class EthereumEndpoint {
    * `USAGE` for an invalid URL or header.
    */
   async answer(httpRequest: EthereumHttpRequest): Promise<string> {
-    const { context } = this.#options;
+    const { context, nodes, transactions } = this.#options;
     const { session, incoming } = httpRequest;
     const { socket } = incoming;
     const arrived = session.clock.millis();
@@ -110,11 +96,11 @@ export class EthereumEndpoint {
     const callContext: JsonRpcContext = {
       context,
       accounts: this.#accounts,
-      transactions: this.#transactions,
+      transactions,
       chain,
       choice,
       signed,
-      node: this.#nodes.get(chain),
+      node: nodes.of(chain),
       caller: { session, signal: untilWaitLimit.signal, arrived, whenTold: (act) => whenTold.push(act) },
       reader: { signal: untilDisconnect.signal, place },
     };

@@ -12,7 +12,7 @@ import { randomUUID } from 'node:crypto';
 import { Hono } from 'hono';
 import { HTTPException } from 'hono/http-exception';
 import type { ApiAddress } from '../../config/settings.js';
-import { asMpcError, type MpcError } from '../../core/errors.js';
+import { asMpcError } from '../../core/errors.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { connectionName, UnauthenticatedConnections } from '../../network/unauthenticated.js';
@@ -34,7 +34,7 @@ import {
   waitOf,
   withIdempotencyKey,
 } from './call.js';
-import { EthereumEndpoint } from './ethereum.js';
+import { EthereumEndpoint, type EthereumOptions } from './ethereum.js';
 import { HttpServer, type TlsIdentity } from './http-server.js';
 import { jwksOf, publishedJwks } from './jwks.js';
 import { describeKmsError } from './kms/errors.js';
@@ -97,8 +97,6 @@ export interface ApiLimits {
    */
   readonly count: number;
   readonly bytes: number;
-  /** The maximum number of unfinished Ethereum transactions, per client and account. */
-  readonly transactions: number;
 }
 
 const DEFAULT_LIMITS: ApiLimits = {
@@ -107,7 +105,6 @@ const DEFAULT_LIMITS: ApiLimits = {
   ofClient: 256,
   count: 8_192,
   bytes: 64 * 1024 * 1024,
-  transactions: 1_000,
 };
 
 /** An access log entry for one HTTP request. It contains nothing from the body. */
@@ -129,8 +126,8 @@ export interface ApiOptions {
   readonly log: (access: AccessLogEntry) => void;
   /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;
-  /** Called when a JSON-RPC transaction cannot be delivered to its Ethereum node. */
-  readonly warn?: (error: MpcError) => void;
+  /** What JSON-RPC needs. Without it, that route does not exist. */
+  readonly ethereum?: Pick<EthereumOptions, 'nodes' | 'transactions'>;
   readonly limits?: Partial<ApiLimits>;
 }
 
@@ -141,14 +138,8 @@ export function serveApplications(options: ApiOptions): Promise<HttpServer> {
     most: limits.unauthenticated,
     millis: limits.unauthenticatedMillis,
   });
-  const { context, address, failed, warn = () => {} } = options;
-  const ethereum = new EthereumEndpoint({
-    context,
-    nodes: address.nodes ?? [],
-    most: limits.transactions,
-    failed,
-    warn,
-  });
+  const { context, failed } = options;
+  const ethereum = options.ethereum && new EthereumEndpoint({ ...options.ethereum, context, failed });
   return HttpServer.listen({
     ...options,
     app: appOf(options, limits, unauthenticated, ethereum),
@@ -162,7 +153,7 @@ function appOf(
   { address, context, identity, version, log, failed }: ApiOptions,
   limits: ApiLimits,
   unauthenticated: UnauthenticatedConnections,
-  ethereum: EthereumEndpoint,
+  ethereum: EthereumEndpoint | undefined,
 ): Hono<ApiEnv> {
   const isSecure = identity !== undefined || address.insecureSecrets === true;
   const { clients } = context.service;
@@ -264,6 +255,7 @@ function appOf(
   // Some tools end every URL with a slash.
   const ethereumPaths = [`${ETHEREUM}:chain`, `${ETHEREUM}:chain/`];
   app.on('POST', ethereumPaths, async (call) => {
+    if (ethereum === undefined) return call.notFound();
     const [session, body] = [call.get('session'), call.get('body')];
     const [chain, query] = [call.req.param('chain') ?? '', call.req.queries()];
     const answer = await ethereum.answer({ ...call.env, session, chain, query, body });

@@ -32,6 +32,7 @@ import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-
 import { checkUnfrozen, frozenLast } from '../freezes/check.js';
 import { gated } from '../gate.js';
 import type { CallableOperation, DecodedItem, SignInputs } from '../operation.js';
+import { paymentTagSchema } from '../payment-fields.js';
 import { chooseQuorum, resolveQuorum } from '../quorum.js';
 import {
   commonFieldsFor,
@@ -62,6 +63,7 @@ const itemField = z.strictObject({
   path: z.array(z.int().min(0).max(0x7fffffff)).max(MAX_PATH_LENGTH),
   message: z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a message'),
   original: signedOriginalSchema.exactOptional(),
+  payment: paymentTagSchema.exactOptional(),
 });
 
 export { itemParams, type RequestItem };
@@ -102,7 +104,7 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
 
   requestOf(
     { key, items, quorum: wanted, receiver },
-    { cluster, store, clock, random, client, note, predecessors, isUp, failuresOf },
+    { cluster, store, clock, random, client, note, predecessors, payments, isUp, failuresOf },
   ) {
     const stored = chooseKey(store, key);
     const { sharing } = newestOf(stored);
@@ -131,7 +133,9 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
       // (which provides `isUp`), and only if the caller has not named a quorum (`wanted`).
       ...(isUp !== undefined && wanted === undefined && { receiver: receiver ?? store.party }),
       ...(predecessors && { predecessors }),
-      items: items.map((item) => requestItemOf(item, kindOf(item, kinds, sharing.curve.name))),
+      items: items
+        .map((item) => requestItemOf(item, kindOf(item, kinds, sharing.curve.name)))
+        .map((item, at) => (payments === undefined ? item : { ...item, payment: payments[at]! })),
     };
   },
 

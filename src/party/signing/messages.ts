@@ -14,6 +14,7 @@ import { isSignature } from '../../crypto/curve/ecdsa.js';
 import type { Sharing } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { DecodedItem } from '../operation.js';
+import type { PaymentTag } from '../payment-fields.js';
 import { rootKeyOf } from '../root-key.js';
 import { countRefusal } from './refusals.js';
 
@@ -24,6 +25,7 @@ export interface RequestItem {
   readonly message: Uint8Array;
   /** A claim that the same transaction was signed before, with other fees. */
   readonly original?: SignedOriginal;
+  readonly payment?: PaymentTag;
 }
 
 /** The parts of a sharing and of the configuration on which the decoding depends. */

@@ -67,6 +67,11 @@ const OPERATION_PERMISSIONS: { readonly [N in OperationName]?: OperationPermissi
   refresh: { needs: 'refresh', params: authoriseRefresh },
 };
 
+const FOR_SIGNERS = {
+  needs: 'sign',
+  answer: <R>(_view: ClientView, asked: CallParams, run: (params: object) => R): R => run(asked),
+} as const;
+
 const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> | typeof NEVER } = {
   keys: { needs: 'nothing', answer: listKeys },
   'public-key': {
@@ -82,6 +87,14 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> |
   approve: { needs: 'approve', answer: approve },
   reject: { needs: 'reject', answer: reject },
   backup: { needs: 'backup', answer: backUpFor },
+  // These commands check the client's keys and paths themselves: see payments/payer.ts.
+  pay: FOR_SIGNERS,
+  'pay-dry-run': FOR_SIGNERS,
+  payment: FOR_SIGNERS,
+  payments: FOR_SIGNERS,
+  'speed-up-payment': FOR_SIGNERS,
+  'cancel-payment': FOR_SIGNERS,
+  balances: FOR_SIGNERS,
   'add-client': NEVER,
   'approval-policy': NEVER,
   'backup-all': NEVER,

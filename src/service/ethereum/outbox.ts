@@ -100,7 +100,8 @@ export interface NonceUse {
 
 interface TransactionOutboxOptions extends Pick<TransactionHead, 'chain' | 'from'> {
   readonly service: PublicParts;
-  readonly node: SharedNode | undefined;
+  /** Returns the chain's current node. The settings can change while the outbox exists. */
+  readonly node: () => SharedNode | undefined;
   readonly warn: (error: MpcError) => void;
   /** Called to end a transaction that is not yet signed, when the chain has used its nonce. */
   readonly overtaken: (tracked: TrackedTransaction, use: NonceUse) => Promise<void>;
@@ -230,14 +231,14 @@ export class TransactionOutbox {
   async #poll(): Promise<void> {
     if (this.#waitsToPoll) return;
     this.#waitsToPoll = true;
-    this.#rateLimitedNode = await this.#options.node?.turnToPoll();
+    this.#rateLimitedNode = await this.#options.node()?.turnToPoll();
     this.#waitsToPoll = false;
     this.wake();
   }
 
   async #round(): Promise<void> {
     const { from, service } = this.#options;
-    const node = this.#rateLimitedNode ?? this.#options.node;
+    const node = this.#rateLimitedNode ?? this.#options.node();
     this.#rateLimitedNode = undefined;
     for (const each of this.#active.filter(isToSend))
       if (service.clients.withId(each.head.owner) === undefined) this.#store.stop(each);

@@ -94,7 +94,6 @@ export class Transactions {
   /** For each JSON-RPC batch, the hashes of its `eth_sendTransaction` calls that have no nonce. */
   readonly #batches = new WeakMap<TransactionCaller, Set<string>>();
 
-  /** Resumes the transactions that are stored in the journal. */
   constructor(options: TransactionsOptions) {
     this.#options = options;
     this.#service = options.context.service;
@@ -102,6 +101,10 @@ export class Transactions {
     this.#retryDetector = new RetryDetector(this.#store, this.#service.context.clock, ({ head }, node) =>
       this.#outboxOf(head).settle(BigInt(head.nonce), node),
     );
+  }
+
+  /** Continues the transactions that are stored in the journal. */
+  resume(): void {
     for (const tracked of this.#store.all) this.#resume(tracked);
   }
 
@@ -400,7 +403,7 @@ export class Transactions {
         service: this.#service,
         chain,
         from,
-        node: nodeOf(chain),
+        node: () => nodeOf(chain),
         warn,
         overtaken,
         emptied,

@@ -16,6 +16,7 @@ import { fromHex, toHex } from '../../core/bytes.js';
 import { compiled } from '../../core/codec.js';
 import { invariant, type PartyName } from '../../core/errors.js';
 import { fieldName, findDuplicateField } from '../../core/json.js';
+import { PAYMENT_STATES } from '../../core/payment.js';
 import { hash } from '../../core/transcript.js';
 import { asciiJson } from '../../core/untrusted.js';
 import {
@@ -300,6 +301,22 @@ export const recordSchema = z.discriminatedUnion('event', [
    * sends the transaction to the blockchain writes this record.
    */
   record('transaction', { request: id, transaction: recordedTransaction }),
+  /**
+   * A payment has a new state. Each party at which the payment was submitted writes this record. `request` is
+   * the signing request of its transaction, which may be a peer's. `fee` is in the chain's coin.
+   */
+  record('payment', {
+    payment: z.string().max(128),
+    key,
+    state: z.enum(PAYMENT_STATES),
+    request: id.optional(),
+    transactionHash: z
+      .string()
+      .regex(/^0x[0-9a-f]{64}$/)
+      .optional(),
+    fee: z.string().max(160).optional(),
+    reason: z.string().max(2_000).optional(),
+  }),
   /** All holders, including this party, have confirmed their shares of a new or reshared key. */
   record('holders', {
     key,

@@ -7,12 +7,15 @@ import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { after, mock } from 'node:test';
 import { whenAborted } from '#src/core/abort-signal.js';
+import type { MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Decision } from '#src/daemon/approvals/approval-request.js';
+import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import type { HttpServer } from '#src/endpoints/http/http-server.js';
 import { type ApiLimits, serveApplications } from '#src/endpoints/http/server.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
 import { Transactions } from '#src/service/ethereum/transactions.js';
+import { Payments } from '#src/service/payments/payments.js';
 import { TestAuthority } from '../network/certs.js';
 import { TestNode } from '../network/chain-node.js';
 import { until } from '../until.js';
@@ -88,22 +91,32 @@ export class JsonRpcEndpoint {
   }
 
   /** Closes the previous endpoint, and opens one for alice's current daemon. */
-  async serve(tls = true, limits: Partial<ApiLimits> = {}): Promise<void> {
+  async serve(
+    tls = true,
+    { transactions: most, ...limits }: Partial<ApiLimits> & { transactions?: number } = {},
+  ): Promise<void> {
     await this.#server?.close();
+    const { context } = this.pair;
+    const nodes = new Nodes([{ chain: CHAIN, url: this.node.url }], context.service.context);
+    const warn = (error: MpcError): void => {
+      if (error.code === 'BUG') assert.fail(error);
+      this.logged.push(error.message);
+    };
+    const payments = new Payments({ context, nodes, most, warn });
+    payments.resume();
     this.#server = await serveApplications({
       address: {
         host: '127.0.0.1',
         port: 0,
         address: '',
         tls,
-        nodes: [{ chain: CHAIN, url: this.node.url }],
       },
       identity: tls ? await this.authority.issue(['localhost']) : undefined,
-      context: this.pair.context,
+      context,
+      ethereum: { nodes, transactions: payments.transactions },
       version: '0.0.0',
       limits,
       log: (access) => this.logged.push(JSON.stringify(access)),
-      warn: ({ message }) => this.logged.push(message),
       failed: assert.fail,
     });
   }

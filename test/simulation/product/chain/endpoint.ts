@@ -4,11 +4,13 @@
  */
 import { EventEmitter } from 'node:events';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
-import { asMpcError } from '#src/core/errors.js';
+import { asMpcError, type MpcError } from '#src/core/errors.js';
 import { preload } from '#src/core/on-demand.js';
 import type { SentTransaction } from '#src/core/sent-transaction.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import { EthereumEndpoint, type EthereumHttpRequest } from '#src/endpoints/http/ethereum.js';
+import { Payments } from '#src/service/payments/payments.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { approveByTwo } from '../approvers.js';
 import type { Cluster } from '../cluster.js';
@@ -145,13 +147,15 @@ export class Endpoint {
     const { world } = this.#cluster;
     const { service, requests, announcements, end } = running;
     try {
-      const endpoint = new EthereumEndpoint({
-        context: { service, requests, announcements },
-        nodes: [{ chain: 1, url: urlOf(this.node.serverFor(party), end.signal) }],
-        most: 1_000,
-        failed: (error) => this.#failed(running, error),
-        warn: ({ message }) => world.log(party, `warns: ${message}`),
-      });
+      const context = { service, requests, announcements };
+      const url = urlOf(this.node.serverFor(party), end.signal);
+      const nodes = new Nodes([{ chain: 1, url }], service.context);
+      const failed = (error: Error): void => this.#failed(running, error);
+      const warn = (error: MpcError): void =>
+        error.code === 'BUG' ? failed(error) : world.log(party, `warns: ${error.message}`);
+      const payments = new Payments({ context, nodes, warn });
+      payments.resume();
+      const endpoint = new EthereumEndpoint({ context, nodes, transactions: payments.transactions, failed });
       this.#served.set(running, endpoint);
     } catch (error) {
       if (!end.signal.aborted) this.site.exit('does not start', error);

@@ -1,0 +1,67 @@
+/**
+ * A payment as callers see it (docs/develop/payments.md). The SDK's public types refer to this file. It has
+ * no imports, so that those types do not depend on further internal files.
+ */
+
+/**
+ * - `waiting`: nothing has been sent. The payment waits for approval, or for whatever `reason` says.
+ * - `sent`: the transaction is signed, and on its way to the chain.
+ * - `paid`: the chain has made the payment.
+ * - `failed`: the payment has not been made, and never will be.
+ * - `undecided`: the transaction has succeeded, but the token does not report the expected transfer.
+ */
+export const PAYMENT_STATES = ['waiting', 'sent', 'paid', 'failed', 'undecided'] as const;
+export type PaymentState = (typeof PAYMENT_STATES)[number];
+
+export const hasEnded = (state: PaymentState): boolean => state !== 'waiting' && state !== 'sent';
+
+export interface Payment {
+  /** The caller's own id, such as the number of an invoice. It belongs to the account `from`. */
+  readonly id: string;
+  readonly state: PaymentState;
+  /** What the payment waits for, or why it has failed or is undecided. */
+  readonly reason?: string | undefined;
+  /** The full id of the key, its name, and the path of a derived key. */
+  readonly key: string;
+  readonly keyName?: string | undefined;
+  readonly path?: string | undefined;
+  /** The address that pays. */
+  readonly from: string;
+  readonly chain: number;
+  /** The symbol of the chain's coin, or of a listed token. */
+  readonly asset: string;
+  /** An exact decimal number, such as `250.5`. */
+  readonly amount: string;
+  /** The recipient's address, and its name if the approval policy lists it. */
+  readonly to: string;
+  readonly payee?: string | undefined;
+  readonly note?: string | undefined;
+  /** The party at which the payment was first submitted, and the client or the person who did that. */
+  readonly party: string;
+  readonly client?: string | undefined;
+  readonly by?: string | undefined;
+  /** When the payment was first submitted, in ISO 8601. */
+  readonly since: string;
+  /** The id of the signing request. Approvers decide on it. */
+  readonly request?: string | undefined;
+  readonly nonce?: number | undefined;
+  /** The hash of the mined transaction. Until there is one, the hash of the latest that was sent. */
+  readonly hash?: string | undefined;
+  /** Once a transaction is mined: its block, and the fee that it has paid, in the chain's coin `feeAsset`. */
+  readonly block?: number | undefined;
+  readonly fee?: string | undefined;
+  readonly feeAsset?: string | undefined;
+  /** Set once the block is final. Before that, a reorganisation can take a payment from `paid` to `sent`. */
+  readonly final?: true | undefined;
+  /** Set if a lower nonce must be used first. `payment` is the id of the payment that has it, if any. */
+  readonly behind?: { readonly nonce: number; readonly payment?: string | undefined } | undefined;
+  /** The latest speed-up or cancellation of a sent payment. It fails if it is denied or rejected. */
+  readonly replacement?:
+    | {
+        readonly kind: 'speed-up' | 'cancel';
+        readonly state: 'waiting' | 'sent' | 'failed';
+        readonly request?: string | undefined;
+        readonly reason?: string | undefined;
+      }
+    | undefined;
+}

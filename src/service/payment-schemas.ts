@@ -1,0 +1,165 @@
+/** The schemas of the commands for payments. They are part of the table in `schemas.ts`. */
+import { z } from 'zod';
+import { PAYMENT_STATES, type Payment } from '../core/payment.js';
+import { paymentIdField as id } from '../party/payment-fields.js';
+import { noteField } from '../party/request-fields.js';
+import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
+
+/** The maximum number of payments in one call. */
+export const MAX_PAYMENTS = 1_000;
+
+/** The maximum number of payments in one result of `payments`. */
+export const MAX_LISTED_PAYMENTS = 100;
+
+const party = z.string();
+const text = z.string().optional();
+const chain = z.int().min(1);
+
+/** `key` may be left out if the caller has only one key that signs Ethereum transactions. */
+const account = {
+  key: z.string().max(80).optional().describe('name or id of the key'),
+  path: z.string().max(120).optional().describe('path of a derived key, such as 0/5'),
+};
+
+export const orderSchema = z.strictObject({
+  id: id.describe('your own id, such as the number of an invoice; one id gives at most one payment'),
+  amount: z
+    .string('must be a string, such as "250.5", because a JSON number can lose digits')
+    .max(160)
+    .describe('an exact decimal number, such as "250.5"'),
+  asset: z.string().min(1).max(64).describe("symbol of the chain's coin, or of a listed token"),
+  to: z.string().min(1).max(200).describe("an address, or a name in the approval policy's lists"),
+  chain: chain.optional().describe('chain id; needed if the asset is on several chains that have a node'),
+  note: noteField.optional(),
+});
+export type OrderParams = z.output<typeof orderSchema>;
+
+const orders = z.strictObject({ ...account, payments: z.array(orderSchema).min(1).max(MAX_PAYMENTS) });
+
+export const paymentSchema = z.strictObject({
+  id: z.string(),
+  state: z.enum(PAYMENT_STATES),
+  reason: text,
+  key: z.string(),
+  keyName: text,
+  path: text,
+  from: z.string(),
+  chain,
+  asset: z.string(),
+  amount: z.string(),
+  to: z.string(),
+  payee: text,
+  note: text,
+  party,
+  client: text,
+  by: text,
+  since: z.iso.datetime(),
+  request: text,
+  nonce: z.int().optional(),
+  hash: text,
+  block: z.int().optional(),
+  fee: text,
+  feeAsset: text,
+  final: z.literal(true).optional(),
+  behind: z.strictObject({ nonce: z.int(), payment: text }).optional(),
+  replacement: z
+    .strictObject({
+      kind: z.enum(['speed-up', 'cancel']),
+      state: z.enum(['waiting', 'sent', 'failed']),
+      request: text,
+      reason: text,
+    })
+    .optional(),
+}) satisfies z.ZodType<Payment>;
+
+const one = z.strictObject({ event: z.literal('payment'), party, payment: paymentSchema });
+const many = z.strictObject({ event: z.literal('payments'), party, payments: z.array(paymentSchema) });
+const named = z.strictObject({ id, ...account });
+
+export const PAYMENT_COMMANDS = {
+  /**
+   * Submits payments, and returns them in the order of the call, without waiting for approvers. An id that
+   * is known gets its payment. If one of several payments is wrong, none is submitted, and the error's
+   * message begins with `payment "ID": `.
+   */
+  pay: { params: orders, result: many },
+  /** Says what `pay` would do, and throws the same errors. Creates nothing. */
+  'pay-dry-run': {
+    params: orders,
+    result: z.strictObject({
+      event: z.literal('pay-dry-run'),
+      party,
+      /** The payments whose ids are known. `pay` would not make them again. */
+      known: z.array(paymentSchema),
+      /** The signing requests that `pay` would create, each with the verdict of the rules. */
+      requests: z.array(
+        z.strictObject({
+          payments: z.array(
+            paymentSchema
+              .pick({ id: true, from: true, chain: true, asset: true, amount: true, to: true, payee: true })
+              .extend({
+                nonce: z.int(),
+                gas: z.int(),
+                /** The fee at the present prices, and the most that the transaction could cost. */
+                fee: z.string(),
+                maxFee: z.string(),
+                feeAsset: z.string(),
+                /** The unsigned transaction, in hex with `0x`. */
+                transaction: z.string(),
+              }),
+          ),
+          verdict: DRY_RUN_COMMANDS['dry-run'].result,
+        }),
+      ),
+    }),
+  },
+  /**
+   * Returns one payment. With `wait`, it first waits up to that many milliseconds for the payment to end, or
+   * to leave the state `while`.
+   */
+  payment: {
+    params: named.extend({
+      wait: z
+        .int()
+        .min(0)
+        .max(2 ** 31 - 1)
+        .optional(),
+      while: z.enum(['waiting', 'sent']).optional(),
+    }),
+    result: one,
+  },
+  /** Lists payments, the latest first. `after` is the `next` of the previous page. */
+  payments: {
+    params: z.strictObject({
+      ...account,
+      state: z.enum(PAYMENT_STATES).optional(),
+      after: z.string().max(80).optional(),
+    }),
+    result: many.extend({ next: text }),
+  },
+  /** Replaces the transaction of a sent payment with one that has higher fees. */
+  'speed-up-payment': { params: named, result: one },
+  /** Ends a waiting payment. For a sent one, replaces its transaction with one that pays nothing. */
+  'cancel-payment': { params: named, result: one },
+  /** Returns an account's address, and its balances on each chain that has a node. */
+  balances: {
+    params: z.strictObject(account),
+    result: z.strictObject({
+      event: z.literal('balances'),
+      party,
+      key: z.string(),
+      keyName: text,
+      path: text,
+      address: z.string(),
+      /** Each entry has either an `amount`, or the `problem` that kept the node from giving it. */
+      balances: z.array(
+        z.strictObject({ chain, chainName: z.string(), asset: z.string(), amount: text, problem: text }),
+      ),
+    }),
+  },
+} as const;
+
+type Commands = typeof PAYMENT_COMMANDS;
+export type PaymentCommand = keyof Commands;
+export type PaymentParams<N extends PaymentCommand> = z.output<Commands[N]['params']>;
+export type PaymentResult<N extends PaymentCommand> = z.output<Commands[N]['result']>;
