@@ -138,6 +138,15 @@ export const consoleSchema = (folder: string) =>
       return { ...address, origin: origin ?? `${tls ? 'https' : 'http'}://localhost:${address.port}`, tls };
     });
 
+export const consoleSendSchema = z.array(
+  z
+    .string()
+    .refine(
+      (text) => isKeyName(text) || /^[0-9a-f]{32}$/.test(text),
+      rule('is neither the name nor the whole id of a key', 'use a name or id that `ecdsa-mpc keys` lists'),
+    ),
+);
+
 export const sshAgentSchema = (folder: string) =>
   z.strictObject({
     socket: pathField(folder).describe("path of the agent's socket"),

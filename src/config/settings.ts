@@ -18,6 +18,7 @@ import {
   apiSchema,
   type ConsoleAddress,
   consoleSchema,
+  consoleSendSchema,
   monitorSchema,
   pkcs11Schema,
   sshAgentSchema,
@@ -235,6 +236,12 @@ export const settingsSchema = (folder: string) =>
       .optional()
       .describe(
         'a second address of the console, which keeps working while the consoles move; `console setup` writes it',
+      ),
+    consoleSend: consoleSendSchema
+      .optional()
+      .describe(
+        'names or full ids of the keys from which approvers can [send payments](../deploy/console.md#send-payments) at this ' +
+          'console. Default: none. `console allow-send` writes this setting',
       ),
     sshAgent: sshAgentSchema(folder)
       .optional()

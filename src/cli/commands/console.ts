@@ -21,6 +21,22 @@ function setupCommand(): Command {
   );
 }
 
+function allowSendCommand(context: CommandContext): Command {
+  const command = new Command('allow-send')
+    .summary('let approvers send payments from a key at this console')
+    .description(
+      'Turn on Send, Speed up and Cancel for a key at this party’s console. The running daemon applies it at once. Each ' +
+        'payment needs the sender’s passkey, and the rules decide on it as on a request of this party’s operator. So a ' +
+        'rule that needs no approvals lets any one approver pay.',
+    )
+    .argument('[key]', 'name or id of the key (default: list the keys that have Send)')
+    .option('--off', 'turn Send off for the key')
+    .action(async (key: string | undefined, _options, self: Command) =>
+      (await import('../actions/console-send.js')).allowSend(key, self.optsWithGlobals(), context),
+    );
+  return addExamples(command, '  $ ecdsa-mpc console allow-send treasury');
+}
+
 export const withConsoleOptions = (command: Command): Command =>
   command
     .option(
@@ -46,6 +62,7 @@ export function consoleCommand(context: CommandContext): Command {
       'print an invitation instead, with which this approver enrols one passkey within 24 hours',
     )
     .addCommand(setupCommand())
+    .addCommand(allowSendCommand(context))
     .action(async (_options, self: Command) =>
       (await import('../actions/console.js')).link(self.optsWithGlobals(), context),
     );
