@@ -67,11 +67,7 @@ export const apiSchema = z
       .describe(
         '`true`: accept bearer secrets without TLS, as `ecdsa-mpc dev` does. Not for real keys: while the daemon is down, any local user can listen on its port',
       ),
-    nodes: nodeList
-      .optional()
-      .describe(
-        'the Ethereum nodes that JSON-RPC reads from and sends to, one for each chain; see docs/integrations/json-rpc.md',
-      ),
+    nodes: nodeList.optional().describe('like the top-level `nodes`, and tried before those'),
     publicJwks: z
       .array(
         z

@@ -1,6 +1,6 @@
 /**
- * The setting `api.nodes`, which lists the Ethereum nodes that the daemon uses. The URL of a node may contain
- * an API key, so no error message quotes a URL.
+ * The settings `nodes` and `api.nodes`, which list the Ethereum nodes that the daemon uses. The URL of a node
+ * may contain an API key, so no error message quotes a URL.
  */
 import { z } from 'zod';
 
@@ -10,7 +10,18 @@ const nodeSchema = z.strictObject({
 });
 export type NodeAddress = Readonly<z.output<typeof nodeSchema>>;
 
-function isNodeUrl(text: unknown): boolean {
+export interface NodeSettings {
+  readonly nodes?: readonly NodeAddress[] | undefined;
+  readonly api?: { readonly nodes?: readonly NodeAddress[] | undefined } | undefined;
+}
+
+/** Returns the nodes of both settings. A node's *number* is its position in this list, counted from 1. */
+export const nodesOf = ({ nodes = [], api }: NodeSettings): NodeAddress[] => [
+  ...(api?.nodes ?? []),
+  ...nodes,
+];
+
+export function isNodeUrl(text: unknown): boolean {
   if (typeof text !== 'string' || !URL.canParse(text)) return false;
   const { protocol, port, username, password } = new URL(text);
   try {
@@ -30,14 +41,16 @@ function problemOf(value: unknown): string | undefined {
   const nodes = value as readonly (Partial<NodeAddress> | null)[];
   const at = nodes.findIndex((node) => !isNodeUrl(node?.url));
   if (at >= 0) return `has no url of HTTP in its entry ${at + 1}`;
-  const chains = nodes.flatMap((node) => node?.chain ?? []);
-  return new Set(chains).size < chains.length ? 'names a chain twice' : undefined;
+  const entries = new Set(
+    nodes.map((node) => (typeof node!.chain === 'number' ? `${node!.chain} ${node!.url}` : node)),
+  );
+  return entries.size < nodes.length ? 'names a node twice' : undefined;
 }
 
 export const nodeList = z.preprocess((value, context) => {
   const message = problemOf(value);
   if (message === undefined) return value;
-  const hint = 'give one node for each chain, such as [{"chain": 1, "url": "https://node.example.com/KEY"}]';
+  const hint = 'write for example [{"chain": 1, "url": "https://node.example.com/KEY"}]';
   context.addIssue({ code: 'custom', message, params: { hint }, input: '...' });
   return z.NEVER;
 }, z.array(nodeSchema));

@@ -24,6 +24,7 @@ import {
   sshAgentSchema,
 } from './endpoint-settings.js';
 import { type FileErrorTexts, parseFields, parseJson, rule, withFileName } from './json-file.js';
+import { nodeList } from './node-list.js';
 import { eventsField, notificationsSchema, refuseInlineUrl } from './notification-settings.js';
 import { APPROVE_ALSO_VALUES } from './operations.js';
 import {
@@ -227,6 +228,11 @@ export const settingsSchema = (folder: string) =>
       .optional()
       .describe(
         'where `/healthz` and `/metrics` are served; `"127.0.0.1:9561"` is short for `{"address": "127.0.0.1:9561"}`',
+      ),
+    nodes: nodeList
+      .optional()
+      .describe(
+        "the Ethereum nodes for payments and JSON-RPC. A chain's nodes are tried in turn. `nodes add` writes this setting; see docs/operate/nodes.md",
       ),
     api: apiSchema.optional().describe('where applications are served; see docs/develop/rest-api.md'),
     console: consoleSchema(folder)

@@ -190,7 +190,10 @@ export async function* openEndpoints(settings: Settings, context: EndpointContex
  * Throws `CONFIG` if the `next` settings add, remove or change an endpoint, because that requires a restart.
  */
 export function checkSameEndpoints(current: Settings, next: Settings): void {
-  const changed = NAMES.find((name) => JSON.stringify(current[name]) !== JSON.stringify(next[name]));
+  // The nodes in `api.nodes` belong to no endpoint, and can change while the daemon runs.
+  const textOf = (settings: Settings, name: EndpointName): string | undefined =>
+    JSON.stringify(settings[name], (field, value) => (field === 'nodes' ? undefined : value));
+  const changed = NAMES.find((name) => textOf(current, name) !== textOf(next, name));
   if (changed !== undefined) throw restartNeededError(`\`${changed}\` of the settings has changed`);
 }
 

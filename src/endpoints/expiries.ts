@@ -6,6 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { ClientRequest } from 'node:http';
 import { TLSSocket } from 'node:tls';
+import { type NodeSettings, nodesOf } from '../config/node-list.js';
 import type { Settings } from '../config/settings.js';
 import { issuedCertificate } from '../content/ssh/certificate-fields.js';
 import type { Client } from '../service/clients/clients-file.js';
@@ -85,13 +86,14 @@ export class ServerCertificates implements Disposable {
    * Returns the expiry times by metric label. The labels contain no host names, because the URL of an
    * Ethereum node may be secret.
    */
-  expiries({ api }: Pick<Settings, 'api'>, clients: readonly Client[], chat?: ChatWebhook): Expiries {
+  expiries(settings: NodeSettings, clients: readonly Client[], chat?: ChatWebhook): Expiries {
     const endAt = (url: string): number => {
       const seen = this.#hosts.get(new URL(url).host);
       return seen && performance.now() - seen.seenAt < MAX_OBSERVATION_AGE_MILLIS ? seen.end : Infinity;
     };
     const expiries: Expiries = {};
-    for (const { chain, url } of api?.nodes ?? []) expiries[`node:${chain}`] = endAt(url);
+    for (const { chain, url } of nodesOf(settings))
+      expiries[`node:${chain}`] = Math.min(expiries[`node:${chain}`] ?? Infinity, endAt(url));
     for (const { name, webhook } of clients) {
       if (webhook) expiries[`webhook:${name}`] = endAt(webhook.url);
       if (webhook?.ca) expiries[`webhook-ca:${name}`] = Math.max(...expiryTimesIn(webhook.ca));

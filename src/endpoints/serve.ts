@@ -7,6 +7,7 @@ import { setImmediate } from 'node:timers/promises';
 import { consoleMismatch } from '../approvals/own-console.js';
 import { loadIdentity } from '../certificates/identity.js';
 import { type ClusterConfig, checkClusterUnalterable } from '../config/cluster.js';
+import { nodesOf } from '../config/node-list.js';
 import type { Settings } from '../config/settings.js';
 import { preloadFor } from '../content/packages.js';
 import { whenAborted } from '../core/abort-signal.js';
@@ -141,6 +142,7 @@ class DaemonServer implements ServiceControl {
   readonly #options: ServeOptions;
   readonly #party: Party;
   readonly #host: Host;
+  readonly #nodes: Nodes;
   readonly #endpoints: Endpoint[] = [];
   readonly #metrics: Metrics | undefined;
   readonly #since = systemClock.now();
@@ -174,6 +176,9 @@ class DaemonServer implements ServiceControl {
         for (const endpoint of this.#endpoints) endpoint.renew?.();
       },
     });
+    this.#nodes = new Nodes(nodesOf(options.settings), this.#host.context, (reason) =>
+      options.logger.warn({ reason }, 'nodes'),
+    );
   }
 
   get stopMillis(): number {
@@ -290,7 +295,7 @@ class DaemonServer implements ServiceControl {
       requests: new ClientRequests(clock),
       announcements: new Announcements(clock),
     };
-    const nodes = new Nodes(settings.api?.nodes ?? [], context);
+    const nodes = this.#nodes;
     const warn = ({ code, message, hint, stack }: MpcError): void =>
       code === 'BUG'
         ? logger.error({ reason: message, detail: stack }, 'api')
@@ -317,6 +322,7 @@ class DaemonServer implements ServiceControl {
       throw error;
     });
     this.#notifications?.use(receiver);
+    this.#nodes.use(nodesOf(settings));
     for (const apply of changes) apply?.();
     this.#schedule?.start();
     for (const reason of settings.warnings ?? []) this.#options.logger.warn({ reason }, 'settings');

@@ -1,10 +1,23 @@
 /**
  * The schemas of the commands that `approvals setup` uses to distribute the first approval policy to all
- * parties. They are part of the table in `schemas.ts`.
+ * parties, and of those that go with a change of the settings. They are part of the table in `schemas.ts`.
  */
 import { z } from 'zod';
 
 const party = z.string();
+
+/** A node of the settings. It has either the number of its latest `block`, or a `problem`. */
+export const nodeHealth = z.strictObject({
+  number: z.int(),
+  chain: z.int(),
+  /** The URL without the parts that may be secret. */
+  url: z.string(),
+  /** Whether the next call for the chain goes to this node. */
+  inUse: z.boolean(),
+  block: z.int().optional(),
+  problem: z.string().optional(),
+});
+export type NodeHealth = z.output<typeof nodeHealth>;
 
 export const SETUP_COMMANDS = {
   /**

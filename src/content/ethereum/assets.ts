@@ -62,6 +62,23 @@ export const chainText = (chain: ChainId, listing?: ChainCatalog): string =>
 export const coinOf = (chain: ChainId, listing?: ChainCatalog): string | undefined =>
   nameAndCoinOf(chain, listing)?.[1];
 
+/** The default chain ids of development nodes: of anvil and Hardhat, and of geth with `--dev`. */
+const DEVELOPMENT_CHAINS = [31337, 1337];
+
+/**
+ * Returns the symbol by which a payment names the chain's coin. An unlisted development chain has ETH, unless
+ * a listed token has that symbol. These chains are not built in, because that would change their decoded
+ * fields, and would invalidate approval policies that list them with another coin.
+ */
+export function payableCoinOf(chain: number, catalog: Partial<Catalog> = {}): string | undefined {
+  const isToken = catalog.tokens?.some((token) => token.chain === chain && /^eth$/i.test(token.symbol));
+  return coinOf(chain, catalog) ?? (DEVELOPMENT_CHAINS.includes(chain) && !isToken ? 'ETH' : undefined);
+}
+
+/** Says how to list a chain whose coin is unknown. */
+export const unlistedChainHint = (chain: number): string =>
+  `add {"chain": ${chain}, "name": "NAME", "coin": "SYMBOL"} to "chains" in the approval policy or, without one, in every party's cluster.json`;
+
 /**
  * Returns the unit to print after an amount of the native coin. The unit is the coin's symbol, or a
  * description if the chain is unknown.

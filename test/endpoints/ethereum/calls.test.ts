@@ -282,7 +282,7 @@ test('with signed=object, eth_signTransaction returns raw and tx', async () => {
     assert.match((await endpoint.post(CHAIN_ID, { at: `1?${query}` })).text, /signed cannot be/);
 });
 
-test('without a node, signs a complete transaction, and other calls get an error that names the setting', async () => {
+test('without a node, signs a complete transaction, and other calls get an error that says how to add one', async () => {
   const way = { at: String(BARE_CHAIN) };
   const whole = { from, to: PAYEE, value: '0x5', nonce: '0x3', gas: '0x5208', gasPrice: '0x9' };
   const signed = Transaction.from(await endpoint.result('eth_signTransaction', [whole], way));
@@ -293,10 +293,10 @@ test('without a node, signs a complete transaction, and other calls get an error
   for (const field of ['nonce', 'gas', 'gasPrice'])
     assert.match(
       (await endpoint.call('eth_signTransaction', [{ ...whole, [field]: null }], way)).error!.message,
-      /api\.nodes/,
+      /has no node.*nodes/,
     );
   for (const method of ['eth_sendTransaction', 'eth_blockNumber'])
-    assert.match((await endpoint.call(method, [whole], way)).error!.message, /needs a node.*"nodes"/);
+    assert.match((await endpoint.call(method, [whole], way)).error!.message, /needs a node.*nodes add/);
 });
 
 test('each transaction type is serialised to the same bytes as by ethers', async () => {
@@ -433,7 +433,7 @@ test("checks a node's chain id, limits response size and time, and follows no re
     });
   await refused(
     new HttpNode({ chain: 5, url: node.url }, { clock, signal }).call('eth_gasPrice'),
-    /for chain 5 serves chain 1/,
+    /of chain 5 serves chain 1/,
   );
   assert.deepEqual(
     node.calls.map(({ method }) => method),
@@ -464,7 +464,7 @@ test("checks a node's chain id, limits response size and time, and follows no re
   await slow;
   clock.pass(NODE_TIMEOUT_MILLIS);
   node.instead = (_, response) => response.end('{"result":"0x5"}');
-  await refused(own.call('eth_gasPrice'), /for chain 1 serves chain 5/);
+  await refused(own.call('eth_gasPrice'), /of chain 1 serves chain 5/);
 });
 
 test("errors about the settings never contain a node's URL", (t) => {

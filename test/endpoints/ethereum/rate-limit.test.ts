@@ -3,7 +3,9 @@ import assert from 'node:assert/strict';
 import type { ServerResponse } from 'node:http';
 import { after, beforeEach, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { HttpNode, NODE_TIMEOUT_MILLIS } from '#src/endpoints/http/ethereum/node.js';
+import { NODE_TIMEOUT_MILLIS } from '#src/endpoints/http/ethereum/node.js';
+import type { NodeGroup } from '#src/endpoints/http/ethereum/node-group.js';
+import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import { NodeRateLimit, POLL_MILLIS } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { Quota } from '#src/service/clients/quota.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -13,11 +15,11 @@ const node = await TestNode.start(1);
 after(() => node.stop());
 const { signal } = new AbortController();
 let clock: TestClock;
-let own: HttpNode;
+let own: NodeGroup;
 
 beforeEach(async () => {
   [clock, node.instead] = [new TestClock(), undefined];
-  own = new HttpNode({ chain: 1, url: node.url }, { clock, signal });
+  own = new Nodes([{ chain: 1, url: node.url }], { clock, signal }).of(1)!;
   await own.call('eth_gasPrice');
   node.calls.length = 0;
 });
@@ -86,7 +88,7 @@ test("an outage, or a client's query that is too large, starts no pause", async 
 });
 
 test('without Retry-After, the pause doubles up to a minute, and a successful call resets it', () => {
-  const limit = new NodeRateLimit(clock, signal);
+  const limit = new NodeRateLimit(clock);
   const seconds = () => {
     for (const _ of [1, 2]) limit.exceeded();
     let passed = 0;

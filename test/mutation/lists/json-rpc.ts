@@ -20,7 +20,8 @@ const [outbox, rejection] = [
   inTest('daemon/approvals/rejections-everywhere'),
 ];
 
-const [repeat, limit, inner] = [
+const [group, repeat, limit, inner] = [
+  inTest('endpoints/ethereum/node-group'),
   inTest('endpoints/ethereum/repeats'),
   inTest('endpoints/ethereum/rate-limit'),
   inTest('endpoints/ethereum/inner-failure'),
@@ -74,7 +75,7 @@ export const mutants: readonly Mutant[] = [
   call(
     'the node may be on any chain',
     `${ENDPOINT}/node`,
-    ['chain !== BigInt(this.chain)', 'false'],
+    ['chain !== this.chain', 'false'],
     "checks a node's chain id, limits response size and time, and follows no redirects",
   ),
   call(
@@ -263,10 +264,22 @@ export const mutants: readonly Mutant[] = [
     ['signed !== undefined && (await', 'false && (await'],
     'a payment that fails in a Safe is reported as reverted, whether an owner or a module sent',
   ),
+  group(
+    'a refusal is definite although another node may have the transaction',
+    `${ENDPOINT}/node-group`,
+    ['sends > 1', 'false'],
+    'is not definite if another node may have taken it',
+  ),
+  group(
+    'a slow node gets a transaction after another has refused it',
+    `${ENDPOINT}/node-group`,
+    ['over.abort(ANSWERED);', ''],
+    'and none gets it later',
+  ),
   limit(
     'a node is called during its rate limit pause',
     `${ENDPOINT}/node`,
-    ['status === 429', 'false'],
+    ['status === 429 ||', 'false ||'],
     'every form of rate limit response starts a pause',
   ),
   repeat(

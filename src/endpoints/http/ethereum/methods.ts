@@ -4,8 +4,11 @@
  * the chain. It rejects all other methods.
  *
  * This folder implements the JSON-RPC protocol for the endpoint in `../ethereum.ts`. `calls.ts` parses calls
- * and formats responses. `parameters.ts` validates the parameters of signing methods. `node.ts` is the client
- * for a chain's node, and `rate-limit.ts` paces its calls.
+ * and formats responses. `parameters.ts` validates the parameters of signing methods.
+ *
+ * The folder also has the daemon's connections to the chains, which payments use too. `node.ts` is the client
+ * for one node, and `rate-limit.ts` paces its calls. `node-group.ts` tries the nodes of a chain in turn, and
+ * `nodes.ts` holds the groups of all chains.
  */
 
 import { signedObject } from '../../../content/ethereum/signed-object.js';
@@ -23,7 +26,8 @@ import { hexOf, numberFrom } from '../../../service/ethereum/chain-node.js';
 import { signCallParams, signedBy } from '../../../service/ethereum/signing.js';
 import type { TransactionCaller, Transactions } from '../../../service/ethereum/transactions.js';
 import { JSON_RPC_CODES, JsonRpcError } from './calls.js';
-import type { ForwardingClient, HttpNode } from './node.js';
+import type { ForwardingClient } from './node.js';
+import type { NodeGroup } from './node-group.js';
 import {
   type AccountMessage,
   checkSwitch,
@@ -46,7 +50,7 @@ export interface JsonRpcContext {
   readonly choice: AccountSelection;
   /** The form of the result of `eth_signTransaction`: a hex string, or an object `{ raw, tx }`. */
   readonly signed: 'hex' | 'object';
-  readonly node: HttpNode | undefined;
+  readonly node: NodeGroup | undefined;
   readonly caller: TransactionCaller;
   readonly reader: ForwardingClient;
 }
@@ -144,12 +148,12 @@ export async function resultOf(
   return JSON.stringify(hexOf(await transactions.nextNonce(node, subject, pending, ids)));
 }
 
-function nodeOf(method: string, { node, chain }: JsonRpcContext): HttpNode {
+function nodeOf(method: string, { node, chain }: JsonRpcContext): NodeGroup {
   if (node !== undefined) return node;
   throw new JsonRpcError(
     JSON_RPC_CODES.noMethod,
     `${method} needs a node, and the daemon has none for chain ${chain}`,
-    `name one in its settings: "api": {"nodes": [{"chain": ${chain}, "url": "https://..."}]}`,
+    'have its operator run `ecdsa-mpc nodes add URL`',
   );
 }
 

@@ -1,5 +1,5 @@
 /**
- * The JSON-RPC client for the Ethereum node that the settings configure for a chain.
+ * The JSON-RPC client for one Ethereum node.
  *
  * The node is not trusted. Its chain id is verified, its responses are limited in size and time, and
  * redirects are not followed. Its URL may contain an API key, so errors never include any part of the URL.
@@ -10,18 +10,14 @@ import type { NodeAddress } from '../../../config/node-list.js';
 import { anyOf, type CombinedSignal } from '../../../core/abort-signal.js';
 import type { Clock } from '../../../core/clock.js';
 import { CollectedBytes } from '../../../core/collected-bytes.js';
+import type { Condition } from '../../../core/condition.js';
 import { MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
 import { fieldsIn, valueIn } from '../../../core/json-parts.js';
 import { printable } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import type { QuotaSlot } from '../../../service/clients/quota.js';
-import {
-  type ChainNode,
-  NodeRefusal,
-  numberFrom,
-  type SharedNode,
-} from '../../../service/ethereum/chain-node.js';
+import { type ChainNode, NodeRefusal } from '../../../service/ethereum/chain-node.js';
 import { NodeRateLimit } from './rate-limit.js';
 
 export const NODE_TIMEOUT_MILLIS = 30_000;
@@ -39,13 +35,15 @@ const TOO_MANY_CALLS = [429, -32007];
  * with too much gas. Infura also returns it for a query with too many logs.
  */
 const LIMIT_EXCEEDED = -32005;
+const INTERNAL_ERROR = -32603;
 /**
  * The JSON-RPC method that sends a transaction. `HttpNode` never retries it, because
  * `service/ethereum/outbox.ts` must know about every attempt. Otherwise that module could take a refusal as
  * final, although a hidden earlier attempt had delivered the transaction.
  */
-const SEND = 'eth_sendRawTransaction';
+export const SEND = 'eth_sendRawTransaction';
 const PAUSED = 'limits its calls, and has asked for a pause';
+export const CHECK_NODES = 'check the nodes with `ecdsa-mpc nodes`';
 /**
  * The minimum length of a URL part that is treated as a possible API key. Shorter parts, such as `v3`, are
  * not redacted.
@@ -59,7 +57,32 @@ export interface ForwardingClient {
   readonly place: QuotaSlot;
 }
 
-export class HttpNode implements SharedNode {
+/** One try of a call at one node. */
+export interface Attempt {
+  /** Aborted when the answer is not needed any more. */
+  readonly signal: AbortSignal;
+  /** Called before the call leaves the daemon. */
+  readonly onSend?: () => void;
+}
+
+/** An error that says that a node does not work. It says nothing about the call. */
+export class NodeFailure extends MpcError {
+  constructor(
+    chain: number,
+    /** What the node does, such as "answers with status 502". */
+    readonly what: string,
+    hint = CHECK_NODES,
+    code: 'UNREACHABLE' | 'CONFIG' = 'UNREACHABLE',
+  ) {
+    super(code, `the node of chain ${chain} ${what}`, { hint });
+  }
+}
+
+/** Whether the error may come from the node's load or state, so that another node could serve the call. */
+export const mayBeNodesFault = ({ number }: NodeRefusal): boolean =>
+  [...TOO_MANY_CALLS, LIMIT_EXCEEDED, INTERNAL_ERROR].includes(number);
+
+export class HttpNode implements ChainNode {
   readonly chain: number;
   readonly #url: URL;
   readonly #secrets: readonly string[];
@@ -71,36 +94,41 @@ export class HttpNode implements SharedNode {
   readonly #limit: NodeRateLimit;
   #checked: { readonly until: number; readonly done: Promise<void> } | undefined;
 
-  constructor({ chain, url }: NodeAddress, { clock, signal }: Pick<PublicContext, 'clock' | 'signal'>) {
+  /** `resumed` is notified when a pause for the node's rate limit ends. */
+  constructor(
+    { chain, url }: NodeAddress,
+    { clock, signal }: Pick<PublicContext, 'clock' | 'signal'>,
+    resumed?: Condition,
+  ) {
     this.chain = chain;
     this.#url = new URL(url);
     this.#secrets = secretsOf(this.#url);
     this.#clock = clock;
     this.#signal = signal;
-    this.#limit = new NodeRateLimit(clock, signal);
+    this.#limit = new NodeRateLimit(clock, resumed);
     const Agent = this.#url.protocol === 'https:' ? HttpsAgent : HttpAgent;
     const options = { keepAlive: true, maxSockets: MAX_CONNECTIONS };
     this.#agents = { own: new Agent(options), clients: new Agent(options) };
+  }
+
+  get isPaused(): boolean {
+    return this.#limit.isPaused;
   }
 
   async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
     return valueIn(await this.callRaw(method, JSON.stringify(params)));
   }
 
-  async turnToPoll(): Promise<ChainNode> {
-    await this.#limit.turnToPoll();
-    const call: ChainNode['call'] = (method, ...params) => {
-      this.#limit.polled();
-      return this.call(method, ...params);
-    };
-    return { chain: this.chain, call };
-  }
-
   /**
    * Like {@link call}, but the parameters and the result are JSON text. `client` is given if the call is
    * forwarded for a client.
    */
-  async callRaw(method: string, params: string, client?: ForwardingClient): Promise<string> {
+  async callRaw(
+    method: string,
+    params: string,
+    client?: ForwardingClient,
+    attempt?: Attempt,
+  ): Promise<string> {
     this.#checkSendable(method);
     if (this.#checked === undefined || this.#clock.millis() >= this.#checked.until) {
       const done = this.#checkChain();
@@ -111,7 +139,28 @@ export class HttpNode implements SharedNode {
     }
     await this.#checked.done;
     this.#checkSendable(method);
-    return await this.#exchange(method, params, client);
+    return await this.#exchange(method, params, client, attempt);
+  }
+
+  /** Asks the node which chain it serves. */
+  async askChain(attempt?: Attempt): Promise<number> {
+    const answer = await this.#exchange('eth_chainId', '[]', undefined, attempt).catch((error: unknown) => {
+      throw error instanceof NodeRefusal
+        ? this.#nodeError(`does not name its chain: ${error.message}`)
+        : error;
+    });
+    const chain = quantityOf(valueIn(answer));
+    if (!chain) throw this.#nodeError('does not name its chain');
+    return chain;
+  }
+
+  /** Verifies the node's chain anew, and returns the number of its latest block. Waits for no pause. */
+  async probe(attempt: Attempt): Promise<number> {
+    if (this.isPaused) throw this.#nodeError(PAUSED);
+    await this.#checkChain(attempt);
+    const block = quantityOf(valueIn(await this.#exchange('eth_blockNumber', '[]', undefined, attempt)));
+    if (block === undefined) throw this.#nodeError('does not name its latest block');
+    return block;
   }
 
   /**
@@ -123,21 +172,24 @@ export class HttpNode implements SharedNode {
     if (method === SEND && this.#limit.isPaused) throw this.#nodeError(PAUSED);
   }
 
-  async #checkChain(): Promise<void> {
-    const answer = await this.#exchange('eth_chainId', '[]').catch((error: unknown) => {
-      throw error instanceof NodeRefusal
-        ? this.#nodeError(`does not name its chain: ${error.message}`)
-        : error;
-    });
-    const chain = numberFrom(this, valueIn(answer), 'eth_chainId');
-    if (chain !== BigInt(this.chain))
-      throw new MpcError('CONFIG', `the node that is named for chain ${this.chain} serves chain ${chain}`, {
-        hint: 'correct `api.nodes` in the settings of the daemon',
-      });
+  async #checkChain(attempt?: Attempt): Promise<void> {
+    const chain = await this.askChain(attempt);
+    if (chain !== this.chain)
+      throw new NodeFailure(
+        this.chain,
+        `serves chain ${chain}`,
+        'find it with `ecdsa-mpc nodes`, remove it, and add a node of the right chain',
+        'CONFIG',
+      );
   }
 
-  async #exchange(method: string, params: string, client?: ForwardingClient): Promise<string> {
-    using ending = anyOf(this.#signal, client?.signal);
+  async #exchange(
+    method: string,
+    params: string,
+    client?: ForwardingClient,
+    attempt?: Attempt,
+  ): Promise<string> {
+    using ending = anyOf(this.#signal, client?.signal, attempt?.signal);
     using _timer = this.#clock.after(NODE_TIMEOUT_MILLIS, () =>
       ending.abort(
         this.#nodeError(
@@ -147,6 +199,7 @@ export class HttpNode implements SharedNode {
     );
     if (this.#limit.isPaused) await this.#limit.resumed(ending.signal);
     const call = `{"jsonrpc":"2.0","id":1,"method":${JSON.stringify(method)},"params":${params}}`;
+    attempt?.onSend?.();
     const { status, text, retryAfter } = await this.#post(call, ending, client, method !== SEND);
     const fields = isJson(text) ? fieldsIn(text) : undefined;
     const [result, error] = [fields?.get('result'), fieldsIn(fields?.get('error') ?? 'null')];
@@ -213,7 +266,11 @@ export class HttpNode implements SharedNode {
           // Some nodes send JSON-RPC errors with status 400, so read the body for both 200 and 400. Every
           // other status is an HTTP failure.
           if (status !== 200 && status !== 400)
-            return abort(this.#nodeError(`answers with status ${status}`));
+            return abort(
+              this.#nodeError(
+                `${status === 429 ? 'limits its calls, and ' : ''}answers with status ${status}`,
+              ),
+            );
           response.on('data', (chunk: Buffer) => {
             try {
               if (body.length + chunk.length > MAX_ANSWER_BYTES)
@@ -247,10 +304,16 @@ export class HttpNode implements SharedNode {
     return this.#secrets.reduce((rest, secret) => rest.replaceAll(secret, '...'), text);
   }
 
-  #nodeError(what: string, hint = 'check the node that `api.nodes` of the settings names'): MpcError {
-    return new MpcError('UNREACHABLE', `the node of chain ${this.chain} ${what}`, { hint });
+  #nodeError(what: string, hint?: string): NodeFailure {
+    return new NodeFailure(this.chain, what, hint);
   }
 }
+
+/** Parses a hex number. Returns undefined for anything else, and for a number that would lose digits. */
+const quantityOf = (value: unknown): number | undefined =>
+  typeof value === 'string' && /^0x[0-9a-f]+$/i.test(value) && Number.isSafeInteger(Number(value))
+    ? Number(value)
+    : undefined;
 
 function isJson(text: string): boolean {
   try {
@@ -258,6 +321,18 @@ function isJson(text: string): boolean {
   } catch {
     return false;
   }
+}
+
+/**
+ * Returns a URL for display, such as `https://*.example.com/*`. A star stands for a part that may be secret.
+ */
+export function shownUrl(url: string): string {
+  const { protocol, hostname, port, pathname, search, username, password } = new URL(url);
+  const labels = hostname
+    .split('.')
+    .map((label, at, all) => (at < all.length - 2 && label.length >= MIN_SECRET_LENGTH ? '*' : label));
+  const [user, rest] = [username || password ? '*@' : '', pathname !== '/' || search ? '/*' : ''];
+  return `${protocol}//${user}${labels.join('.')}${port && `:${port}`}${rest}`;
 }
 
 /**

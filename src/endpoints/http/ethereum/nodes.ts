@@ -1,21 +1,86 @@
-/** The Ethereum nodes of the settings, by chain. */
-import type { NodeAddress } from '../../../config/node-list.js';
-import type { PublicContext } from '../../../daemon/context.js';
+/** The Ethereum nodes of the settings, by chain, and the checks that `ecdsa-mpc nodes` makes of them. */
+import { isNodeUrl, type NodeAddress } from '../../../config/node-list.js';
+import { MpcError } from '../../../core/errors.js';
+import { NodeRefusal } from '../../../service/ethereum/chain-node.js';
 import type { ChainNodes } from '../../../service/payments/payments.js';
-import { HttpNode } from './node.js';
+import type { NodeHealth } from '../../../service/setup-schemas.js';
+import { type Attempt, HttpNode, NodeFailure, shownUrl } from './node.js';
+import { type NodeContext, NodeGroup } from './node-group.js';
+
+/** How long a check waits for a node. It is shorter than for other calls, because an operator waits. */
+export const CHECK_MILLIS = 10_000;
 
 export class Nodes implements ChainNodes {
-  readonly #nodes: ReadonlyMap<number, HttpNode>;
+  readonly #context: NodeContext;
+  readonly #warn: (reason: string) => void;
+  #groups: ReadonlyMap<number, NodeGroup> = new Map();
 
-  constructor(addresses: readonly NodeAddress[], context: Pick<PublicContext, 'clock' | 'signal'>) {
-    this.#nodes = new Map(addresses.map((node) => [node.chain, new HttpNode(node, context)]));
+  /** `warn` is called when another node of a chain takes over. */
+  constructor(addresses: readonly NodeAddress[], context: NodeContext, warn = (_reason: string): void => {}) {
+    this.#context = context;
+    this.#warn = warn;
+    this.use(addresses);
   }
 
   get chains(): readonly number[] {
-    return [...this.#nodes.keys()];
+    return [...this.#groups.keys()];
   }
 
-  of(chain: number): HttpNode | undefined {
-    return this.#nodes.get(chain);
+  of(chain: number): NodeGroup | undefined {
+    return this.#groups.get(chain);
+  }
+
+  /** Replaces the nodes. This also affects whoever still holds a result of {@link of}. */
+  use(addresses: readonly NodeAddress[]): void {
+    const numbered = addresses.map(({ chain, url }, at) => ({ number: at + 1, chain, url }));
+    const groups = new Map<number, NodeGroup>();
+    for (const { chain } of addresses)
+      groups.set(chain, this.of(chain) ?? new NodeGroup(chain, this.#context, this.#warn));
+    for (const [chain, group] of new Map([...this.#groups, ...groups]))
+      group.use(numbered.filter((each) => each.chain === chain));
+    this.#groups = groups;
+  }
+
+  /** Checks all nodes at once, and returns them in the order of the settings. */
+  async health(): Promise<NodeHealth[]> {
+    const checks = [...this.#groups.values()].flatMap(({ chain, inTurn }) =>
+      inTurn.map(async ({ number, url, node }, at): Promise<NodeHealth> => {
+        const found = await check(this.#context, (attempt) => node.probe(attempt));
+        const [block, problem] = typeof found === 'number' ? [found] : [undefined, found];
+        return { number, chain, url: shownUrl(url), inUse: at === 0, block, problem };
+      }),
+    );
+    return (await Promise.all(checks)).sort((one, other) => one.number - other.number);
+  }
+}
+
+/** Asks the node at `url` for its chain. Throws `USAGE` for an invalid URL, and `UNREACHABLE`. */
+export async function findChain(url: string, context: NodeContext): Promise<NodeAddress> {
+  if (!isNodeUrl(url))
+    throw new MpcError('USAGE', "the node's URL is not an HTTP or HTTPS URL", {
+      hint: 'write for example https://node.example.com/KEY or http://127.0.0.1:8545',
+    });
+  const chain = await check(context, (attempt) => new HttpNode({ chain: 0, url }, context).askChain(attempt));
+  if (typeof chain === 'number') return { chain, url };
+  throw new MpcError('UNREACHABLE', `the node at ${shownUrl(url)} ${chain}`, {
+    hint: 'check the URL and its API key, and that the node runs; for a private CA, set NODE_EXTRA_CA_CERTS',
+  });
+}
+
+/** Returns the result of `ask`, or what is wrong with the node. */
+async function check(
+  { clock }: NodeContext,
+  ask: (attempt: Attempt) => Promise<number>,
+): Promise<number | string> {
+  const late = new AbortController();
+  using _timer = clock.after(CHECK_MILLIS, () =>
+    late.abort(new NodeFailure(0, `gives no answer within ${CHECK_MILLIS / 1000} seconds`)),
+  );
+  try {
+    return await ask(late);
+  } catch (error) {
+    if (error instanceof NodeFailure) return error.what;
+    if (error instanceof NodeRefusal) return `answers with an error: ${error.message}`;
+    throw error;
   }
 }

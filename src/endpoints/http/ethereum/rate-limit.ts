@@ -1,10 +1,9 @@
 /**
- * Keeps the calls to one Ethereum node within the rate limit of the node's provider. All accounts on the
- * chain share that limit.
+ * Keeps the calls to Ethereum nodes within the rate limits of their providers.
  *
- * For each account, the daemon polls the node to follow the sent transactions. The accounts take turns, so
- * that most of the provider's quota remains for new payments. When the node reports too many calls, all calls
- * pause.
+ * For each account, the daemon polls the chain to follow the sent transactions. The accounts take turns, so
+ * that most of the provider's quota remains for new payments. When a node reports too many calls, all calls
+ * to that node pause.
  */
 import { type Clock, pause } from '../../../core/clock.js';
 import { Condition, Semaphore } from '../../../core/condition.js';
@@ -21,23 +20,20 @@ export const POLL_MILLIS = 66;
 const [FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS] = [1_000, 60_000];
 const MAX_RETRY_AFTER_MILLIS = 3_600_000;
 
+/** The pauses of one node. */
 export class NodeRateLimit {
   readonly #clock: Clock;
-  readonly #signal: AbortSignal;
-  readonly #turn = new Semaphore(1);
-  /** The number of polling calls whose delay of `POLL_MILLIS` has not begun yet. */
-  #owed = 0;
   /**
    * The number of active pauses. Pauses can overlap, because the node may refuse several concurrent calls.
    */
   #pauses = 0;
   #nextPause = FIRST_PAUSE_MILLIS;
-  readonly #resumed = new Condition();
+  readonly #resumed: Condition;
 
-  /** `signal` is aborted when the daemon stops. */
-  constructor(clock: Clock, signal: AbortSignal) {
+  /** `resumed` is notified when a pause ends. */
+  constructor(clock: Clock, resumed = new Condition()) {
     this.#clock = clock;
-    this.#signal = signal;
+    this.#resumed = resumed;
   }
 
   get isPaused(): boolean {
@@ -69,13 +65,36 @@ export class NodeRateLimit {
     if (!this.isPaused) this.#nextPause = FIRST_PAUSE_MILLIS;
   }
 
+  #pause(millis: number): void {
+    this.#pauses += 1;
+    this.#clock.after(millis, () => {
+      this.#pauses -= 1;
+      this.#resumed.changed();
+    });
+  }
+}
+
+/** The turns in which the accounts of one chain poll it. */
+export class PollTurns {
+  readonly #clock: Clock;
+  readonly #signal: AbortSignal;
+  readonly #turn = new Semaphore(1);
+  /** The number of polling calls whose delay of `POLL_MILLIS` has not begun yet. */
+  #owed = 0;
+
+  /** `signal` is aborted when the daemon stops. */
+  constructor(clock: Clock, signal: AbortSignal) {
+    this.#clock = clock;
+    this.#signal = signal;
+  }
+
   /**
-   * Resolves when it is the calling account's turn to poll. Accounts get their turns in order of arrival. The
-   * caller must report each of its calls to {@link polled}.
+   * Resolves when it is the calling account's turn to poll, and `ready` has resolved. Accounts get their
+   * turns in order of arrival. The caller must report each of its calls to {@link polled}.
    */
-  async turnToPoll(): Promise<void> {
+  async turnToPoll(ready: () => Promise<void>): Promise<void> {
     const turn = await this.#turn.enter(this.#signal);
-    await this.resumed(this.#signal);
+    await ready();
     // Release the turn in the background, so that the caller can poll at once. The next account gets its turn
     // `POLL_MILLIS` later for each call that the caller makes. `#waitOwed` rejects only when the daemon
     // stops, so ignore the error.
@@ -90,13 +109,5 @@ export class NodeRateLimit {
   async #waitOwed(): Promise<void> {
     for (let calls = 1; calls > 0; [calls, this.#owed] = [this.#owed, 0])
       await pause(this.#clock, calls * POLL_MILLIS, this.#signal);
-  }
-
-  #pause(millis: number): void {
-    this.#pauses += 1;
-    this.#clock.after(millis, () => {
-      this.#pauses -= 1;
-      this.#resumed.changed();
-    });
   }
 }

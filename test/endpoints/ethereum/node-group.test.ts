@@ -1,0 +1,230 @@
+// The nodes of a chain are tried in turn.
+import assert from 'node:assert/strict';
+import type { ServerResponse } from 'node:http';
+import { after, beforeEach, test } from 'node:test';
+import { payableCoinOf } from '#src/content/ethereum/assets.js';
+import type { MpcError } from '#src/core/errors.js';
+import { NODE_TIMEOUT_MILLIS, shownUrl } from '#src/endpoints/http/ethereum/node.js';
+import { SLOW_MILLIS } from '#src/endpoints/http/ethereum/node-group.js';
+import { CHECK_MILLIS, findChain, Nodes } from '#src/endpoints/http/ethereum/nodes.js';
+import { Quota } from '#src/service/clients/quota.js';
+import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import { freePort } from '../../network/node.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import { API_KEY, TestNode } from '../../support/network/chain-node.js';
+import { until } from '../../support/until.js';
+
+const [first, second, foreign] = [await TestNode.start(1), await TestNode.start(1), await TestNode.start(5)];
+const down = { url: `http://127.0.0.1:${await freePort()}/${API_KEY}` };
+after(() => {
+  for (const node of [first, second, foreign]) node.stop();
+});
+const { signal } = new AbortController();
+const SEND = 'eth_sendRawTransaction';
+let clock: TestClock;
+let warnings: string[];
+
+beforeEach(() => {
+  [clock, warnings] = [new TestClock(), []];
+  for (const node of [first, second, foreign]) [node.instead, node.calls.length] = [undefined, 0];
+});
+
+type Answer = (response: ServerResponse) => unknown;
+const listOf = (...nodes: { url: string }[]) => nodes.map(({ url }) => ({ chain: 1, url }));
+const nodesOf = (...nodes: { url: string }[]) =>
+  new Nodes(listOf(...nodes), { clock, signal }, (reason) => warnings.push(reason));
+const callsOf = (node: TestNode) =>
+  node.calls.map(({ method }) => method).filter((method) => method !== 'eth_chainId');
+/** Makes a node give `answer` to everything but the check of its chain. */
+function set(node: TestNode, answer: Answer): void {
+  node.instead = (method, response) => method !== 'eth_chainId' && void answer(response);
+}
+const refusal =
+  (code: number, message: string): Answer =>
+  (response) =>
+    response.end(JSON.stringify({ error: { code, message } }));
+const limited: Answer = (response) => response.writeHead(429, { 'retry-after': '3000' }).end();
+const hanging: Answer = () => {};
+const noFunds = refusal(-32000, 'insufficient funds for gas * price + value');
+
+test('a node that is down, rate-limited, broken or on another chain is passed over', async () => {
+  const cases: [{ url: string }, Answer, string][] = [
+    [down, hanging, 'cannot be reached (ECONNREFUSED)'],
+    [foreign, hanging, 'serves chain 5'],
+    [first, limited, 'limits its calls'],
+    [first, refusal(-32005, 'too many'), 'limits its calls'],
+    [first, (response) => response.writeHead(502).end(), 'answers with status 502'],
+    [first, refusal(-32603, 'no upstream'), 'answers with the error -32603'],
+  ];
+  for (const [bad, answer, what] of cases) {
+    set(first, answer);
+    const group = nodesOf(bad, second).of(1)!;
+    assert.equal(await group.call('eth_gasPrice'), '0x6b');
+    assert.deepEqual(warnings.splice(0), [`node 1 of chain 1 ${what}, so node 2 takes over`]);
+  }
+  assert.deepEqual(callsOf(foreign), []);
+});
+
+test('a slow node delays one call, and the calls stay with the next node until that fails', async () => {
+  const group = nodesOf(first, second).of(1)!;
+  set(first, hanging);
+  const price = group.call('eth_gasPrice');
+  await until(() => callsOf(first).length, 'the first node is called');
+  clock.pass(SLOW_MILLIS);
+  assert.equal(await price, '0x6b');
+  first.instead = undefined;
+  await group.call('eth_gasPrice');
+  assert.deepEqual([callsOf(first).length, callsOf(second).length], [1, 2]);
+  set(second, (response) => response.writeHead(500).end());
+  assert.equal(await group.call('eth_gasPrice'), '0x6b');
+  assert.deepEqual(warnings, [
+    'node 1 of chain 1 is slow, so node 2 takes over',
+    'node 2 of chain 1 answers with status 500, so node 1 takes over',
+  ]);
+});
+
+test('a slow node still answers if the others are down', async () => {
+  let held: ServerResponse | undefined;
+  set(first, (response) => {
+    held = response;
+  });
+  const price = nodesOf(first, foreign).of(1)!.call('eth_gasPrice');
+  await until(() => held, 'the first node is called');
+  clock.pass(SLOW_MILLIS);
+  await until(() => foreign.calls.length, 'the second node is called');
+  held!.end('{"result":"0x7"}');
+  assert.equal(await price, '0x7');
+});
+
+test('if no node works, the error has the reason of each, and no part of a URL', async () => {
+  set(first, hanging);
+  set(second, limited);
+  const failed = assert.rejects(nodesOf(down, foreign, second, first).of(1)!.call('eth_gasPrice'), {
+    code: 'UNREACHABLE',
+    message:
+      'no node of chain 1 works: node 1 cannot be reached (ECONNREFUSED); node 2 serves chain 5; ' +
+      'node 3 limits its calls, and answers with status 429; node 4 gives no answer within 30 seconds',
+  });
+  await until(() => callsOf(first).length, 'the last node is called');
+  clock.pass(NODE_TIMEOUT_MILLIS);
+  await failed;
+});
+
+test("an error of the call itself is passed on, and a client's rate-limited call is not", async () => {
+  const group = nodesOf(first, second).of(1)!;
+  set(first, refusal(3, 'execution reverted'));
+  await assert.rejects(group.call('eth_estimateGas'), { number: 3 });
+  assert.deepEqual(second.calls, []);
+  set(first, refusal(429, 'too many'));
+  const client = { signal, place: new Quota({ count: 9, bytes: 1e6 }).take('client', 0) };
+  assert.equal(await group.callRaw('eth_gasPrice', '[]', client), '"0x6b"');
+  set(first, refusal(-32603, 'reverted'));
+  await assert.rejects(nodesOf(down, first).of(1)!.call('eth_call'), { number: -32603 });
+});
+
+test('a refusal of a transaction is not definite if another node may have taken it', async () => {
+  const isOpen = (error: MpcError) =>
+    !(error instanceof NodeRefusal) && error.code === 'UNREACHABLE' && !/funds/.test(error.message);
+  set(second, noFunds);
+  for (const answer of [limited, refusal(-32603, 'oops'), (response: ServerResponse) => response.destroy()]) {
+    set(first, answer);
+    await assert.rejects(nodesOf(first, second).of(1)!.call(SEND, '0x01'), isOpen);
+  }
+  // Here the first node refuses, but only after the second one has got the transaction.
+  let held: ServerResponse | undefined;
+  set(first, (response) => {
+    held = response;
+  });
+  set(second, hanging);
+  second.calls.length = 0;
+  const sent = assert.rejects(nodesOf(first, second).of(1)!.call(SEND, '0x01'), isOpen);
+  await until(() => held, 'the first node is called');
+  clock.pass(SLOW_MILLIS);
+  await until(() => callsOf(second).length, 'the second node is called');
+  noFunds(held!);
+  await sent;
+});
+
+test('a refusal is definite if no other node has got the transaction, and none gets it later', async () => {
+  set(second, refusal(-32005, 'Transaction gas limit exceeds block gas limit'));
+  await assert.rejects(nodesOf(down, foreign, second, first).of(1)!.call(SEND, '0x01'), NodeRefusal);
+  let check: ServerResponse | undefined;
+  first.instead = (method, response) => {
+    check ??= response;
+    return method === 'eth_chainId';
+  };
+  const nodes = nodesOf(first, second);
+  const sent = assert.rejects(nodes.of(1)!.call(SEND, '0x01'), NodeRefusal);
+  await until(() => check, 'the first node is checked');
+  clock.pass(SLOW_MILLIS);
+  await sent;
+  check!.end('{"result":"0x1"}');
+  nodes.use(listOf(first));
+  for (const _ of [1, 2]) await nodes.of(1)!.call('eth_gasPrice');
+  assert.deepEqual(callsOf(first), ['eth_gasPrice', 'eth_gasPrice']);
+});
+
+test("one node's pause outlasts a reload, and holds up neither calls nor polls at another", async () => {
+  const nodes = nodesOf(first);
+  const group = nodes.of(1)!;
+  set(first, limited);
+  await assert.rejects(group.call('eth_gasPrice'), /the node of chain 1 limits its calls/);
+  const turn = group.turnToPoll();
+  nodes.use(listOf(first, second));
+  assert.equal(await (await turn).call('eth_gasPrice'), '0x6b');
+  assert.equal(callsOf(first).length, 1);
+  nodes.use([]);
+  assert.deepEqual([nodes.chains, nodes.of(1)], [[], undefined]);
+  await assert.rejects(group.call('eth_gasPrice'), /the settings name none/);
+});
+
+test('the health of each node is its latest block, or its problem', async () => {
+  set(second, (response) => response.end('{"result":"0x10"}'));
+  const nodes = nodesOf(down, second, foreign);
+  await nodes.of(1)!.call('eth_gasPrice');
+  const health = await nodes.health();
+  assert.deepEqual(
+    health.map(({ number, inUse, block, problem }) => [number, inUse, block ?? problem]),
+    [
+      [1, false, 'cannot be reached (ECONNREFUSED)'],
+      [2, true, 16],
+      [3, false, 'serves chain 5'],
+    ],
+  );
+  assert.ok(!JSON.stringify(health).includes(API_KEY));
+});
+
+test('the chain of a URL is found, or the error says why not', async () => {
+  const find = (url: string) => findChain(url, { clock, signal });
+  assert.deepEqual(await find(foreign.url), { chain: 5, url: foreign.url });
+  await assert.rejects(find('wss://127.0.0.1/KEY'), { code: 'USAGE' });
+  for (const result of ['0x0', '0x20000000000000', 1, null]) {
+    first.instead = (_, response) => response.end(JSON.stringify({ result }));
+    await assert.rejects(find(first.url), /:\d+\/\* does not name its chain$/);
+  }
+  [first.instead, first.calls.length] = [() => {}, 0];
+  const slow = assert.rejects(find(first.url), /gives no answer within 10 seconds/);
+  await until(() => first.calls.length, 'the node is called');
+  clock.pass(CHECK_MILLIS);
+  await slow;
+});
+
+test('a URL is shown without the parts that may be secret', () => {
+  for (const [url, shown] of [
+    ['http://127.0.0.1:8545', 'http://127.0.0.1:8545'],
+    ['http://[::1]:8545/?key=k', 'http://[::1]:8545/*'],
+    ['https://mainnet.example.com/v3/k#k', 'https://mainnet.example.com/*'],
+    ['https://ann:k@0123456789abcdef.eth.provider.example', 'https://*@*.eth.provider.example'],
+  ])
+    assert.equal(shownUrl(url!), shown);
+});
+
+test('a development chain pays in ETH, unless the lists say otherwise', () => {
+  const token = { chain: 31337, address: `0x${'11'.repeat(20)}`, symbol: 'ETH', decimals: 6 };
+  const chains = [{ chain: 31337, name: 'Go', coin: 'GO' }];
+  assert.deepEqual(
+    [{}, { chains }, { tokens: [token] }].map((catalog) => payableCoinOf(31337, catalog)),
+    ['ETH', 'GO', undefined],
+  );
+  assert.deepEqual([payableCoinOf(137), payableCoinOf(59144)], ['POL', undefined]);
+});
