@@ -8,13 +8,14 @@
 import { countOf } from '../content/message-type.js';
 import { riskFlagLines } from '../content/risk-flag-words.js';
 import { transactionLines } from '../core/sent-transaction.js';
-import { folded, legible, printable, quotedText } from '../core/untrusted.js';
+import { folded, legible, printable, quoted, quotedText } from '../core/untrusted.js';
 import {
   actionText,
   firstOf,
   MAX_LISTED_PARTS,
   namedValues,
   payeesOf,
+  paymentLines,
   type RecordedDecodedFields,
   type RecordedMessage,
   statesText,
@@ -52,7 +53,7 @@ const pays = (
  */
 function messageTexts(message: RecordedMessage, payee: string | undefined): string[] {
   const { calls } = message;
-  if (calls === undefined) return [messageText(message, payee)];
+  if (calls === undefined) return [messageText(message, payee), ...paymentLines(message)];
   return [
     ...firstOf(calls, (call) => pays(call, payee)).map(
       ({ facts }) => actionText(facts, payee) ?? factsText('a call', facts),
@@ -98,18 +99,21 @@ const comparisonLines = ({
 
 /**
  * Formats a request for the list of requests. `payee` is the payment recipient that the user searched for, in
- * lower case.
+ * lower case. `paymentId` is the id of the payment that they searched for.
  */
-export function listedLines(entry: StoredHistoryEntry, payee?: string): string[] {
+export function listedLines(entry: StoredHistoryEntry, payee?: string, paymentId?: string): string[] {
   const { time, id, state, operation, key, keyName = key, messages = [], note, code, reason } = entry;
   const what =
     keyName === undefined ? operation : `${operation} ${operation === 'sign' ? 'with ' : ''}${keyName}`;
   const riskFlags = new Set(messages.flatMap((message) => message.grave ?? []));
+  const isWanted = (each: RecordedMessage): boolean =>
+    paymentId === undefined ? pays(each, payee) : each.payment?.id === paymentId;
   const details = [
     riskFlags.size > 0 && printable(`risk flags: ${[...riskFlags].join(', ')}`),
-    ...firstOf(messages, (each) => pays(each, payee)).flatMap((each) => messageTexts(each, payee)),
+    ...firstOf(messages, isWanted).flatMap((each) => messageTexts(each, payee)),
     messages.length > MAX_LISTED_PARTS && `and ${messages.length - MAX_LISTED_PARTS} more messages`,
     note !== undefined && `requester's note: ${quotedText(note)}`,
+    entry.idempotencyKey !== undefined && `idempotency key: ${quoted(entry.idempotencyKey, WHOLE)}`,
     decisionsText(entry),
     ...(entry.transaction ? transactionLines(entry.transaction) : []),
     reason !== undefined && `${code}: ${legible(reason)}`,
@@ -141,6 +145,7 @@ export function detailLines(entry: StoredHistoryEntry): string[] {
     ['Operation', entry.operation],
     ['Key', keyName === undefined ? key : `${keyName} (${key ?? 'not made'})`],
     ['Asked by', requesterOf(entry)],
+    ['Idempotency key', entry.idempotencyKey && quoted(entry.idempotencyKey, WHOLE)],
     ['Asked at', entry.since],
     ['Ended at', entry.time],
     ['Note', note && `${quotedText(note, WHOLE)} (from the requester, unverified)`],
@@ -161,12 +166,13 @@ export function detailLines(entry: StoredHistoryEntry): string[] {
   return [
     entry.id,
     ...comparisonLines(entry),
-    ...fields.flatMap(([name, value]) => (value ? indented(`${`${name}:`.padEnd(12)}${value}`) : [])),
-    ...messages.flatMap(({ kind, bytes, hash, path, facts = {}, grave: riskFlags, calls = [] }) => [
+    ...fields.flatMap(([name, value]) => (value ? indented(`${`${name}: `.padEnd(12)}${value}`) : [])),
+    ...messages.flatMap(({ kind, bytes, hash, path, facts = {}, grave: riskFlags, calls = [], payment }) => [
       kind === 'lot'
         ? `  Keys:       ${bytes}`
         : `  Message:    ${kind}, ${bytes} bytes${path === undefined ? '' : `, for the derived key ${path}`}`,
       `    SHA-256: ${hash}`,
+      ...paymentLines({ payment }).flatMap((line) => indented(line, '    ')),
       ...riskFlagLines(riskFlags, '    '),
       ...factLines(facts, '    '),
       ...calls.flatMap((call, at) => [

@@ -14,6 +14,9 @@ export const EVENTS = [
   'suspended',
   'backup-failed',
   'limit-problem',
+  'paid',
+  'payment-failed',
+  'payment-undecided',
 ] as const;
 export type NotificationEvent = (typeof EVENTS)[number];
 

@@ -60,6 +60,18 @@ export function withMarks<T extends MarkedTexts>(texts: T): T & { readonly marks
 }
 
 /**
+ * Reverses {@link withMarks} for one text, so that it can become part of a longer one. `text` is the value of
+ * the field with the index `field`, or the summary.
+ */
+export const remarked = (text: string, marks: readonly Mark[] = [], field?: number): string =>
+  marks
+    .filter((mark) => mark.field === field)
+    .reduceRight(
+      (all, { is, from, to }) => all.slice(0, from) + marked(is, all.slice(from, to)) + all.slice(to),
+      text,
+    );
+
+/**
  * Returns the marks of the summary, for a page that lists requests. That page escapes the summary with
  * `legible`. If escaping changes the text, the positions of the marks would be wrong, so the result is empty.
  */

@@ -2,6 +2,7 @@
  * Computes the id of a request, decodes its messages, and checks whether this party can take part in it.
  * Every participant does this for itself.
  */
+import { totalOf } from '../content/total.js';
 import { toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import { formatPolicy } from '../crypto/access/policy.js';
@@ -20,8 +21,14 @@ import type { BatchEntry } from '../party/operations/batch-entry.js';
 import { type OperationRequest, operationOf } from '../party/operations/table.js';
 import { NotHolderError, refused, timeOf } from '../party/request-fields.js';
 import { newestOf } from '../party/sharings.js';
+import type { RecordedPaymentTag } from '../storage/audit/fields.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
-import { hashOfContent, type RequestIdInputs, requestId } from '../storage/audit/request-id.js';
+import {
+  hashOfContent,
+  type RequestIdInputs,
+  requestId,
+  signingDetailsOf,
+} from '../storage/audit/request-id.js';
 import type { ApprovalRequest } from './approvals/approval-request.js';
 import { encodeRequest } from './control-messages.js';
 
@@ -54,6 +61,8 @@ export interface ValidRequest extends ReceivedRequest {
   readonly shownAt: readonly PartyName[];
   /** The messages to sign, as this party has decoded them. */
   readonly messages: readonly DecodedItem[];
+  /** The total of each asset, in words, if the messages make several payments. */
+  readonly total?: string | undefined;
   /**
    * The hash of the approval policy that was in force when the messages were decoded. Decoding depends on the
    * policy, because it lists tokens, contracts and named addresses.
@@ -87,6 +96,19 @@ export const inBatchOperation = <R extends ReceivedRequest>(
   lotProof: membershipProof,
 });
 
+/** Returns the payments of a signing request as the audit log records them, or undefined if it has none. */
+export function paymentTagsOf(content: OperationRequest): RecordedPaymentTag[] | undefined {
+  if (content.operation !== 'sign' || content.items[0]?.payment === undefined) return undefined;
+  return content.items
+    .flatMap(({ payment }) => payment ?? [])
+    .map(({ id, by, note, replaces }) => ({
+      id,
+      by,
+      noteHash: note ? hashOfContent(note) : undefined,
+      replaces: replaces && hashOfContent(replaces),
+    }));
+}
+
 /** The fields of a request that the audit log records, and from which its id is computed. */
 export function identityOf({
   from,
@@ -107,7 +129,7 @@ export function identityOf({
     items,
     noteHash: note === undefined ? undefined : hashOfContent(note),
     details: operation.isToldByFacts
-      ? predecessors && hashOfContent(predecessors.join())
+      ? signingDetailsOf(predecessors, paymentTagsOf(content))
       : hashOfContent(encodeRequest(content)),
   };
 }
@@ -135,7 +157,21 @@ export async function validateRequest(
   if (!shownAt.includes(party.store.party)) throw refused(takesNoPart(party.store.party, parties));
   const decodedUnder = party.policyApprovals?.hashFor(operation.name);
   const messages = (await operation.decode?.(content, party)) ?? [];
-  return { id, from, made, content, operation, facts, bytes, participants, shownAt, messages, decodedUnder };
+  const total = totalOf(messages, party.cluster);
+  return {
+    id,
+    from,
+    made,
+    content,
+    operation,
+    facts,
+    bytes,
+    participants,
+    shownAt,
+    messages,
+    total,
+    decodedUnder,
+  };
 }
 
 /** Whether the approval policy or the key's holders have changed since this party decoded the request. */
@@ -174,6 +210,7 @@ export async function decodeAgain(party: KeyHolder, request: ValidRequest): Prom
     participants,
     shownAt: holdersOf({ operation, participants }, party),
     messages,
+    total: totalOf(messages, party.cluster),
     decodedUnder,
   };
 }
@@ -225,11 +262,24 @@ export function withParties(
   const content = operation.choice?.with(request.content, parties);
   if (content === undefined) throw refused(`the request is not for ${parties.join(', ')}`);
   if (!parties.includes(from)) throw new NotHolderError(takesNoPart(from, parties));
-  const { id, made, bytes, messages, shownAt, decodedUnder } = request;
+  const { id, made, bytes, messages, total, shownAt, decodedUnder } = request;
   const { quorum, receivers } = operation.facts(content);
   const facts = Object.assign({}, request.facts, { quorum, receivers });
   const participants = operation.participants(content, { ...party, isOpen: true });
-  return { id, from, made, content, operation, facts, bytes, participants, messages, shownAt, decodedUnder };
+  return {
+    id,
+    from,
+    made,
+    content,
+    operation,
+    facts,
+    bytes,
+    participants,
+    messages,
+    total,
+    shownAt,
+    decodedUnder,
+  };
 }
 
 /**
@@ -276,7 +326,7 @@ export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers }
  * hook or the approval policy.
  */
 export function approvalRequest(request: ValidRequest): ApprovalRequest {
-  const { id, from, content, operation, facts, shownAt, messages } = request;
+  const { id, from, content, operation, facts, shownAt, messages, total } = request;
   const { summary, client, note, lot: batchOperation, key, quorum, receivers } = facts;
   return {
     id,
@@ -285,6 +335,7 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
     note,
     operation: operation.name,
     summary,
+    total,
     key,
     name: operation.nameAfter(content),
     lot: batchOperation,

@@ -46,7 +46,7 @@ import { Nodes } from './http/ethereum/nodes.js';
 import type { Metrics, MetricsSnapshot } from './metrics.js';
 import { Notifications } from './notifications/notifications.js';
 import type { ChatWebhook } from './notifications/receiver.js';
-import { startWebhooks } from './webhooks/start-webhooks.js';
+import { postPaymentEnd, startWebhooks } from './webhooks/start-webhooks.js';
 import type { Webhooks } from './webhooks/webhooks.js';
 
 /**
@@ -195,6 +195,10 @@ class DaemonServer implements ServiceControl {
     this.#notifications = new Notifications(this.#host, logger, receiver);
     const endpointContext = this.#endpointContext();
     this.#webhooks = startWebhooks(endpointContext.service, logger);
+    endpointContext.payments.onEnd((payment, owner) => {
+      if (owner !== undefined) postPaymentEnd(this.#webhooks!, context, payment, owner);
+      this.#notifications?.onPaymentEnd(payment);
+    });
     this.#schedule = scheduleOf(endpointContext.service, (reason) =>
       logger.warn({ reason }, 'refresh by schedule'),
     );

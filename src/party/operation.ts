@@ -163,6 +163,18 @@ export interface DecodedItem extends DecodedMessage {
   readonly message: Uint8Array;
   /** The fee with which the same transaction was signed before, if the request proves that. */
   readonly signedFee?: string | undefined;
+  readonly payment?: DecodedPayment | undefined;
+}
+
+/** The payment that a transaction belongs to. `id`, `by` and `note` are the initiator's word. */
+export interface DecodedPayment {
+  readonly id: string;
+  readonly by?: string | undefined;
+  readonly note?: string | undefined;
+  /** The name that this party's approval policy gives the recipient. */
+  readonly payee?: string | undefined;
+  /** The hash of the transaction that this one replaces. This party has verified its signature. */
+  readonly replaces?: string | undefined;
 }
 
 /** The state that a party needs in order to evaluate a request. */

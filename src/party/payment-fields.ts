@@ -13,7 +13,10 @@ export const paymentIdField = z
 export const paymentTagSchema = z.strictObject({
   id: paymentIdField,
   /** The person who has asked for the transaction on a console. */
-  by: z.string().max(64).exactOptional(),
+  by: z
+    .string()
+    .regex(/^[ -~]{1,64}$/, 'is not a name')
+    .exactOptional(),
   /** The payment's own note, if the request has several payments. */
   note: z.string().max(500).exactOptional(),
   /** For a speed-up or a cancellation: the signed transaction that this one replaces. */

@@ -46,6 +46,10 @@ export const noteField = z
   .max(500, 'has more than 500 characters')
   .refine((text) => !/\p{Surrogate}/u.test(text), 'has half of a character');
 
+export const idempotencyKeyField = z
+  .string()
+  .regex(/^[\x20-\x7e]{1,255}$/, 'cannot be used: take 1 to 255 printable ASCII characters, such as a UUID');
+
 /** The fields that every request has. */
 export const commonRequestFields = {
   nonce: bytesField(16),
@@ -55,6 +59,8 @@ export const commonRequestFields = {
    */
   client: clientNameField.nullable(),
   note: noteField.min(1).exactOptional(),
+  /** The caller's idempotency key. Peers only record it, so that it can be found if the initiator is lost. */
+  idempotencyKey: idempotencyKeyField.exactOptional(),
 };
 
 /** Returns the values of {@link commonRequestFields} for a new request. */

@@ -298,6 +298,7 @@ export const describeForApprovers = (
   earlierRejections: context.earlierRejections.of(listed.request.id, listed.request.facts),
   waitsForPeople: awaitsApprovers(context, listed) || undefined,
   waitsBecause: limits ? waitReasonOf(context, listed.request) : undefined,
+  total: limits ? listed.valid?.total : undefined,
 });
 
 /**

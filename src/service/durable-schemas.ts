@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { REQUEST_STATES } from '../daemon/requests/states.js';
-import { noteField } from '../party/request-fields.js';
+import { idempotencyKeyField, noteField } from '../party/request-fields.js';
 import { transactionField } from '../storage/audit/fields.js';
 
 /**
@@ -18,9 +18,7 @@ const millisField = z
   .min(1)
   .max(2 ** 31 - 1);
 
-export const idempotencyKeyField = z
-  .string()
-  .regex(/^[\x20-\x7e]{1,255}$/, 'cannot be used: take 1 to 255 printable ASCII characters, such as a UUID');
+export { idempotencyKeyField };
 
 /**
  * The time limits that a caller can set when it calls an operation. They are in milliseconds from the start

@@ -17,6 +17,12 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /**
+ * Matches the idempotency keys that the daemon invents for JSON-RPC calls. No caller knows them, or those of
+ * payments, so the audit logs do not get them.
+ */
+const OWN_KEY = /^(json-rpc-[0-9a-f-]{36}|in-place-of-[0-9a-f]{64})$/;
+
+/**
  * Runs an operation on keys, and returns its result. Calls `onSubmitted` with the request id as soon as the
  * request is submitted to the other parties.
  *
@@ -48,6 +54,9 @@ export async function handleRequest<N extends OperationName>(
   // 3. Decode. Choose a quorum and build the request. Then decode each message in the same way as the peers
   //    will.
   const content = operation.requestOf(params, requesterContextOf(parts, client, asking.note, requester));
+  const { idempotencyKey } = asking;
+  if (idempotencyKey !== undefined && requester.payments === undefined && !OWN_KEY.test(idempotencyKey))
+    content.idempotencyKey = idempotencyKey;
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
   const target = operation.backupTarget?.(params);
   if (target !== undefined) context.backups.check(target);

@@ -67,6 +67,8 @@ const requestDescription = z.strictObject({
   waitsBecause,
   operation: z.string(),
   summary: z.string(),
+  /** The total of each asset, if the request has several payments. Sent only with the parameter `limits`. */
+  total: z.string().optional(),
   key: z.string().optional(),
   /** The name that this party has stored for the key. It is shown to the operator and the approvers. */
   keyName: z.string().optional(),

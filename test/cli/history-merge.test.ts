@@ -93,7 +93,7 @@ test('lists a payment once, as signed, with the details from all parties', async
   );
   assert.match(
     (await run(0, '--csv', '--merge', ...logs)).stdout,
-    /^time,.*,states,disagreements,missingLogs\r\n.*,1\.25,.*,mined,"done at .*",state,\r\n$/,
+    /^time,.*,transactionState,states,disagreements,missingLogs,.*\r\n.*,1\.25,.*,mined,"done at .*",state,+\r\n$/,
   );
 });
 

@@ -10,8 +10,10 @@ import { Webhook as Verifier } from 'standardwebhooks';
 import { z } from 'zod';
 import { Secret } from '#src/core/bytes.js';
 import type { Clock } from '#src/core/clock.js';
+import type { Payment } from '#src/core/payment.js';
 import { RetrySchedule } from '#src/endpoints/webhooks/backlog.js';
 import { ATTEMPT_MILLIS, post } from '#src/endpoints/webhooks/post.js';
+import { postPaymentEnd } from '#src/endpoints/webhooks/start-webhooks.js';
 import { Webhooks } from '#src/endpoints/webhooks/webhooks.js';
 import { type Client, Clients } from '#src/service/clients/clients.js';
 import { newWebhook, webhookSecretText } from '#src/service/clients/webhook.js';
@@ -92,6 +94,7 @@ function newDaemon() {
     return {
       clients,
       kill,
+      webhooks,
       add: (name: string, webhook?: string) => clients.add({ name, keys: [], may: ['keygen'], webhook }),
       end({ accessKeyId }: Client, id: string): void {
         ends.set(id, clock.now().getTime());
@@ -123,6 +126,26 @@ test("a result is posted only once it is on disk, with a signature that only the
   assert.throws(() => verified(other, first), /No matching signature/);
   assert.deepEqual([first.path, first.headers['content-type']], ['/signed?token=hush', 'application/json']);
   await until(() => daemon.owed() === 0, 'the end of the delivery');
+});
+
+test("a payment's end survives a restart, and has the same id when it is reported again", async () => {
+  const { start, time } = newDaemon();
+  const { url, posts, got } = await newReceiver();
+  const first = start(() => new Promise(never));
+  const shop = first.add('shop', url);
+  const payment = { id: 'invoice 1', from: '0xa', state: 'paid', hash: '0xc' } as Payment;
+  const context = { self: 'alice', clock: time, settings: { keepResultsMillis: 1e14 } };
+  const report = ({ webhooks }: typeof first, ended: Payment): void =>
+    postPaymentEnd(webhooks, context as never, ended, shop.accessKeyId);
+  report(first, payment);
+  first.kill();
+  const second = start();
+  await got(1);
+  assert.deepEqual(verified(shop, posts[0]!), { event: 'payment', party: 'alice', payment });
+  await until(() => second.owed() === 0, 'the end of the delivery');
+  for (const ended of [payment, { ...payment, from: '0xb' }]) report(second, ended);
+  await got(3);
+  assert.equal(new Set(posts.map(({ headers }) => headers['webhook-id'])).size, 2);
 });
 
 test('a result is retried with growing pauses and the same id until it is accepted, even after a restart', async () => {

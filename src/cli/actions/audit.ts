@@ -194,7 +194,11 @@ export async function show(
 const MAX_CANDIDATES = 10;
 
 const idOf = (record: AuditRecord): string | undefined =>
-  record.event === 'transaction' ? record.request : 'id' in record ? record.id : undefined;
+  record.event === 'transaction' || record.event === 'payment'
+    ? record.request
+    : 'id' in record
+      ? record.id
+      : undefined;
 
 const isOf = (record: AuditRecord, request: string | undefined): boolean =>
   request === undefined || idOf(record)?.startsWith(request.toLowerCase()) === true;
@@ -228,7 +232,14 @@ const JSON_ONLY_FIELDS: ReadonlySet<string> = new Set([
 ]);
 
 /** The fields of a record that contain free text. */
-const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(['reason', 'note', 'rules']);
+const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set([
+  'reason',
+  'note',
+  'rules',
+  'payment',
+  'payments',
+  'idempotencyKey',
+]);
 
 /**
  * Returns `value` as JSON, but writes a line break before a non-ASCII character as `\u{a}` instead of `\n`.

@@ -26,7 +26,7 @@ import { requireSelf } from '../party-command.js';
 import { partyFolder } from '../party-files.js';
 import { printToStandardError } from '../standard-error.js';
 
-interface HistoryOptions extends SharedOptions, Omit<RawHistoryFilter, 'id' | 'state'> {
+interface HistoryOptions extends SharedOptions, Omit<RawHistoryFilter, 'id' | 'state' | 'idempotencyKey'> {
   readonly limit?: number;
   readonly merge?: readonly string[];
   readonly csv?: boolean;
@@ -71,10 +71,13 @@ export async function history(
   options: HistoryOptions,
   { signal }: CommandContext,
 ): Promise<void> {
-  const { since, until, key, person, payee, json, csv } = options;
+  const { since, until, key, person, payee, payment, idempotencyKey, json, csv } = options;
   if (json && csv)
     throw new MpcError('USAGE', '--json and --csv exclude each other', { hint: 'leave out one of them' });
-  const filter = filterOf({ id, since, until, key, person, payee, state }, new Date());
+  const filter = filterOf(
+    { id, since, until, key, person, payee, payment, idempotencyKey, state },
+    new Date(),
+  );
   if (options.merge === undefined) {
     const folder = folderOf(options);
     await print(
@@ -134,7 +137,7 @@ async function print(
     ? csvRows
     : json
       ? jsonOf
-      : (entry: StoredHistoryEntry) => textOf(listedLines(entry, filter.payee));
+      : (entry: StoredHistoryEntry) => textOf(listedLines(entry, filter.payee, filter.payment));
   if (csv) await write(csvHead(options));
   let count = 0;
   for await (const entry of found) {

@@ -187,11 +187,12 @@ const requestLines = (request: RequestDescription, options: SharedOptions): stri
 ];
 
 const summaryLines = (
-  { summary, key, keyName, quorum, receivers, grave: riskFlags, ...requester }: RequestDescription,
+  { summary, total, key, keyName, quorum, receivers, grave: riskFlags, ...requester }: RequestDescription,
   { verbose }: SharedOptions,
 ): string[] => [
   ...riskFlagLines(riskFlags),
   `  ${requesterOf(requester)} asks to ${verbose ? summary : briefSummary(summary, key, keyName)}`,
+  ...(total === undefined ? [] : folded(`total: ${total}`, '  ', '    > ')),
   ...(quorum === undefined ? [] : [`  to be signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
   ...(keyName === undefined || !verbose ? [] : [`  name of the key: ${keyName}`]),
   ...noteLines(requester).flatMap((line) => folded(line, '', '    > ')),

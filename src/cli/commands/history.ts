@@ -10,6 +10,7 @@ const EXAMPLES = `  $ ecdsa-mpc history --self bob --key treasury --since 7d
     transfer of 0.25 ETH to 0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed
     approved by ann, bea; rule payments
   $ ecdsa-mpc history 9ab2e058 --self bob          details, and what approvers saw
+  $ ecdsa-mpc history --self bob --payment invoice-2041
   $ ecdsa-mpc history --self bob --state rejected --person ann --json
   $ ecdsa-mpc history --self bob --since 2026-11 --until 2026-11 --csv > november.csv
   $ ecdsa-mpc history --merge logs/alice logs/bob logs/charlie --csv > ledger.csv`;
@@ -50,7 +51,9 @@ export function historyCommand(context: CommandContext, program: Command): Comma
     )
     .option('--key <key>', 'only requests for this key name or id prefix', once)
     .option('--person <name>', 'only requests that this approver approved or rejected', once)
-    .option('--payee <address>', 'only payments to this address (case-insensitive)', once);
+    .option('--payee <address>', 'only payments to this address (case-insensitive)', once)
+    .option('--payment <id>', 'only the requests of the payment with this id', once)
+    .option('--idempotency-key <key>', 'only requests with this idempotency key', once);
   const wantedState = stateFilter(
     program,
     command,

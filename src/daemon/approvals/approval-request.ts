@@ -22,6 +22,8 @@ export interface ApprovalRequest {
   readonly operation: OperationName;
   /** A one-line description of the request. */
   readonly summary: string;
+  /** The total of each asset, in words, if the messages make several payments. */
+  readonly total?: string | undefined;
   /** The id of the stored key that the request concerns, in hex. */
   readonly key?: string | undefined;
   /**

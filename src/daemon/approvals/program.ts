@@ -104,7 +104,8 @@ function spawnOrThrow(spawnChild: () => ChildProcess): ChildProcess {
 export function inputOf(request: ApprovalRequest): object {
   const { operation, messages } = request;
   const short = operation === 'sign' ? messageFields(messages) : {};
-  return { ...request, grave: riskFlagsIn(messages), messages: messages.map(describeMessage), ...short };
+  const described = messages.map((read) => ({ ...describeMessage(read), payment: read.payment }));
+  return { ...request, grave: riskFlagsIn(messages), messages: described, ...short };
 }
 
 /**

@@ -135,7 +135,7 @@ export class HistoryWriter {
       this.#options.failed(
         new MpcError(
           'BUG',
-          `the history entry of the request ${'id' in line ? line.id : line.updateOf} is invalid`,
+          `the history entry of the request ${'id' in line ? line.id : 'updateOf' in line ? line.updateOf : line.request} is invalid`,
         ),
       );
     return text ?? '';

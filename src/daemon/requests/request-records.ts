@@ -14,7 +14,7 @@ import {
 } from '../../storage/audit/facts.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
-import { identityOf, type ReceivedRequest, type ValidRequest } from '../validate-request.js';
+import { identityOf, paymentTagsOf, type ReceivedRequest, type ValidRequest } from '../validate-request.js';
 
 /** Records a new request, with the name of its key at this party. */
 export function recordRequested(
@@ -34,6 +34,8 @@ export function recordRequested(
     made,
     ...identityOf(request),
     predecessors: facts.predecessors,
+    payments: paymentTagsOf(content),
+    idempotencyKey: content.idempotencyKey,
     keyName,
     newName,
     lot: facts.lot,
@@ -53,11 +55,16 @@ export function recordFacts(
   const open = settings.audit?.facts ? audit.unfinished().get(id) : undefined;
   if (open === undefined) return;
   const all = messages.map(({ facts }) => withoutUndefined(facts));
+  const payments = open.request.payments?.map((_, at) => {
+    const { payment } = messages[at]!;
+    return { note: payment?.note, payee: payment?.payee };
+  });
   const read: AuditEventOf<'facts'> = {
     event: 'facts',
     id,
     note,
-    ...boundedFacts(all, messages.map(recordedDecoding)),
+    payments,
+    ...boundedFacts(all, messages.map(recordedDecoding), payments?.length),
   };
   const isNew =
     open.read === undefined
@@ -79,8 +86,8 @@ export const effectRecord = (id: string, commitState: CommitState): AuditEventOf
   unneeded: commitState === 'uncommitted' || undefined,
 });
 
-const textOf = ({ facts, readings: decodings, factsHash }: AuditEventOf<'facts'>): string =>
-  factsHash ?? JSON.stringify([facts, decodings]);
+const textOf = ({ facts, readings: decodings, factsHash, payments }: AuditEventOf<'facts'>): string =>
+  JSON.stringify([factsHash ?? [facts, decodings], payments]);
 
 const withoutUndefined = (facts: object): MessageFacts =>
   Object.fromEntries(Object.entries(facts).filter(([, value]) => value !== undefined));

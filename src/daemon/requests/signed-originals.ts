@@ -1,7 +1,8 @@
 /**
  * A transaction that only raises the fees of a signed one adds no amount to the spend totals. Other signers
  * than those of the original need a proof of that. So the initiator keeps the signature of each limited
- * transaction, and attaches it to a request for the same transaction (see content/signed-original.ts).
+ * transaction, and attaches it to a request for the same transaction (see content/signed-original.ts). The
+ * speed-up of a payment needs none of this, because it carries the transaction that it replaces.
  */
 import type { SignedOriginal } from '../../content/signed-original.js';
 import { toHex } from '../../core/bytes.js';
@@ -40,7 +41,10 @@ export async function withSignedOriginals(
   validate: (content: OperationRequest) => Promise<ValidRequest>,
 ): Promise<ValidRequest> {
   const { content, messages } = request;
-  if (content.operation !== 'sign' || content.items.some(({ original }) => original !== undefined))
+  if (
+    content.operation !== 'sign' ||
+    content.items.some(({ original, payment }) => original ?? payment?.replaces)
+  )
     return request;
   const withOriginals = async (originals: readonly (SignedOriginal | undefined)[]): Promise<ValidRequest> => {
     if (originals.every((each) => each === undefined)) return request;

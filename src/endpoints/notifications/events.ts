@@ -4,6 +4,7 @@
  */
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';
+import type { Payment } from '../../core/payment.js';
 import { type ApprovalRequest, riskFlagsIn } from '../../daemon/approvals/approval-request.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
@@ -29,7 +30,13 @@ const PAGES: Readonly<Record<NotificationEvent, string>> = {
   suspended: 'people',
   'backup-failed': 'keys',
   'limit-problem': 'people',
+  paid: 'payments',
+  'payment-failed': 'payments',
+  'payment-undecided': 'payments',
 };
+
+/** A message lists at most this many of a request's payments. */
+const MAX_LISTED_PAYMENTS = 5;
 
 export function notificationOf(
   { context, settings }: NotificationSource,
@@ -59,14 +66,20 @@ function aboutRequest(
 ): Omit<NotificationDetails, 'event'> {
   const open = findRequest(daemon, context.self, id);
   const { from, client, operation, key, keyName } = context.audit.unfinished().get(id)?.request ?? {};
-  const { facts, messages = [] } = open?.valid ?? {};
+  const { facts, total, messages = [] } = open?.valid ?? {};
   const summary = messages.length === 1 ? messages[0]!.summary : facts?.summary;
+  const payments = messages.flatMap((read) =>
+    read.payment ? { ...read.payment, summary: read.summary } : [],
+  );
   return {
     id,
     from,
     client,
     operation,
     summary,
+    total,
+    payments: payments.length === 0 ? undefined : payments.slice(0, MAX_LISTED_PAYMENTS),
+    morePayments: payments.slice(MAX_LISTED_PAYMENTS).length || undefined,
     grave: riskFlagsIn(messages),
     note: facts?.note,
     key,
@@ -81,6 +94,13 @@ export function waitingEvent(source: NotificationSource, request: ApprovalReques
   return policyApprovals.decides(operation)
     ? { ...details, approvers: policyApprovals.judge(request).people }
     : { ...details, approvers: [], operator: self };
+}
+
+/** Returns the event for a payment that has ended. */
+export function paymentEvent(payment: Payment): NotificationDetails {
+  const { state, party: from, client, note, key, keyName, reason } = payment;
+  const event = state === 'paid' ? 'paid' : state === 'failed' ? 'payment-failed' : 'payment-undecided';
+  return { event, payment, from, client, note, key, keyName, reason };
 }
 
 /**

@@ -1,7 +1,9 @@
 /** The fields of a notification, and its text for Slack and Mattermost. */
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { PartyName } from '../../core/errors.js';
+import type { Payment } from '../../core/payment.js';
 import { isolated, legible } from '../../core/untrusted.js';
+import type { DecodedPayment } from '../../party/operation.js';
 
 /**
  * The fields that are posted to the chat service's webhook. No field may have a name that chat servers
@@ -16,6 +18,13 @@ export interface Notification {
   readonly client?: string | undefined;
   readonly operation?: string | undefined;
   readonly summary?: string | undefined;
+  /** The total of each asset, if the request has several payments. */
+  readonly total?: string | undefined;
+  /** The first few of the payments whose transactions the request signs, and the number of the others. */
+  readonly payments?: readonly (DecodedPayment & { readonly summary: string })[] | undefined;
+  readonly morePayments?: number | undefined;
+  /** The payment that has ended. */
+  readonly payment?: Payment | undefined;
   readonly grave?: readonly string[] | undefined;
   readonly note?: string | undefined;
   readonly key?: string | undefined;
@@ -66,21 +75,46 @@ const HEADINGS: Readonly<Record<Notification['event'], string>> = {
   suspended: 'Approver suspended',
   'backup-failed': 'Backup failed',
   'limit-problem': 'Problem with a limit',
+  paid: 'Payment made',
+  'payment-failed': 'Payment failed',
+  'payment-undecided': 'Payment undecided',
   test: 'Test notification',
 };
 
+const line = (label: string, value: string | undefined): string | undefined =>
+  value && `${label}: ${literal(value)}`;
+
+const endLines = ({ id, amount, asset, to, payee, chain, hash, fee, feeAsset }: Payment) => [
+  line('Payment', `${amount} ${asset} to ${to}${payee ? ` (${payee})` : ''} on chain ${chain}`),
+  line('Payment id', id),
+  line('Transaction', hash),
+  line('Fee', fee && `${fee} ${feeAsset ?? ''}`.trim()),
+];
+
+/** The summary of a request with one payment is that of the payment, so it is not repeated. */
+const paymentLines = ({ payments = [], morePayments }: Notification) => [
+  ...payments.flatMap(({ summary, note }) => [
+    payments.length > 1 && line('Payment', summary),
+    line("Payment's note (unverified)", note),
+  ]),
+  morePayments && `And ${morePayments} more.`,
+];
+
 export function chatText(notification: Notification): string {
   const { event, party, id, from, client, approvers, approver, operator, omitted } = notification;
-  const line = (label: string, value: string | undefined): string | undefined =>
-    value && `${label}: ${literal(value)}`;
+  const { payment, payments = [payment] } = notification;
+  const people = new Set(payments.flatMap((each) => each?.by ?? []));
   const actor = operator ? `the operator of ${operator}` : approver;
   const lines = [
     `${HEADINGS[event]} at ${literal(party)}`,
     omitted && `${omitted} more of these events occurred, too many to list.`,
     line('Request', notification.summary ?? notification.operation),
+    line('Total', notification.total),
     line('High risk', notification.grave?.join(', ')),
+    ...(payment ? endLines(payment) : paymentLines(notification)),
     line('Key', notification.keyName ?? notification.key),
     line('Requested by', client ? `${client} at ${from}` : from),
+    line('Asked for by (unverified)', [...people].join(', ')),
     line("Requester's note (unverified)", notification.note),
     event === 'suspended' && line('Approver', approver),
     approvers

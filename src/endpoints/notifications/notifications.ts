@@ -12,16 +12,19 @@ import { EVENTS, type NotificationEvent } from '../../config/notification-settin
 import type { Settings } from '../../config/settings.js';
 import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
+import type { Payment } from '../../core/payment.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import { Notifier } from '../../daemon/approvals/notify.js';
 import type { TransportLogger } from '../../network/log.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
+import { endIdOf } from '../webhooks/start-webhooks.js';
 import {
   eventOf,
   type NotificationDetails,
   type NotificationSource,
   notificationOf,
+  paymentEvent,
   waitingEvent,
 } from './events.js';
 import { bodyOf, chatText, type Notification } from './message.js';
@@ -43,8 +46,8 @@ const MAX_REJECTED = 10_000;
  * An entry in the journal, the daemon's store for state that must survive a restart. There are two kinds:
  *
  * - An undelivered message, stored under its id.
- * - `null`, which means "already reported". It is stored under the event of a lasting problem, or under a key
- *   that contains the id of a waiting request.
+ * - `null`, which means "already reported". It is stored under the event of a lasting problem, under the end
+ *   of a payment, or under a key that contains the id of a waiting request.
  */
 export const storedNotification = z
   .strictObject({ event: z.enum(EVENTS), at: z.number(), body: z.string() })
@@ -167,6 +170,18 @@ export class Notifications implements Disposable {
     });
   }
 
+  /** Reports the end of a payment. A restart can repeat that end, which is then not reported again. */
+  onPaymentEnd(payment: Payment): void {
+    this.#runAndLogErrors(() => {
+      const details = paymentEvent(payment);
+      if (!this.#isWanted(details.event)) return;
+      const mark = endIdOf(payment);
+      if (this.#stored.has(mark)) return;
+      this.#announce(details);
+      this.#stored.put(mark, null, this.#now + GIVE_UP_MILLIS);
+    });
+  }
+
   [Symbol.dispose](): void {
     this.#receiver?.[Symbol.dispose]();
   }
@@ -182,6 +197,10 @@ export class Notifications implements Disposable {
   #queueOf(event: NotificationEvent): NotificationQueue | undefined {
     const events = this.#source.settings.notifications?.events ?? EVENTS;
     return this.#receiver && events.includes(event) ? this.#queues.get(event) : undefined;
+  }
+
+  #isWanted(event: NotificationEvent): boolean {
+    return this.#queueOf(event) !== undefined || this.#scripts.get(event)!.program !== undefined;
   }
 
   #message(details: NotificationDetails): QueuedNotification {
@@ -231,7 +250,7 @@ export class Notifications implements Disposable {
     const { context } = this.#source;
     for (let wasFailing: boolean | undefined; ; ) {
       await pause(context.clock, CHECK_MILLIS, context.signal);
-      if (!this.#queueOf(event) && !this.#scripts.get(event)!.program) continue;
+      if (!this.#isWanted(event)) continue;
       this.#runAndLogErrors(() => {
         const { key, reason } = problemOf();
         if (reason === undefined && wasFailing === false) this.#forget(event);

@@ -1,5 +1,8 @@
-/** Connects the clients' webhooks to the daemon's durable requests. */
+/** Connects the clients' webhooks to the daemon's durable requests and payments. */
+import { createHash } from 'node:crypto';
+import type { Payment } from '../../core/payment.js';
 import { asciiJson } from '../../core/untrusted.js';
+import type { PublicContext } from '../../daemon/context.js';
 import type { TransportLogger } from '../../network/log.js';
 import { describeDurable } from '../../service/durable.js';
 import type { PublicParts } from '../../service/parts.js';
@@ -31,4 +34,22 @@ export function startWebhooks(
     if (owner !== undefined) webhooks.enqueue(owner, id, until);
   });
   return webhooks;
+}
+
+/** Returns the id of the message about a payment's end. A repeated report of that end has the same id. */
+export const endIdOf = ({ from, id, state, hash }: Payment): string =>
+  `payment-${createHash('sha256')
+    .update(JSON.stringify([from, id, state, hash]))
+    .digest('hex')}`;
+
+/** Posts the end of a payment to the webhook of the client `owner`. */
+export function postPaymentEnd(
+  webhooks: Webhooks,
+  { self, clock, settings }: Pick<PublicContext, 'self' | 'clock' | 'settings'>,
+  payment: Payment,
+  owner: string,
+): void {
+  const at = clock.now().getTime();
+  const body = asciiJson({ event: 'payment', party: self, payment });
+  webhooks.enqueue(owner, endIdOf(payment), at + settings.keepResultsMillis, { body, at });
 }

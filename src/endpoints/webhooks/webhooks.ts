@@ -1,7 +1,7 @@
 /**
- * Delivers the results of durable requests to the clients' webhooks. Delivery is retried until the receiver
- * accepts the result or responds with status 410, or until the result expires. Each client has its own queue
- * (a lane), so that a slow receiver does not delay other clients.
+ * Delivers the results of durable requests and payments to the clients' webhooks. Delivery is retried until
+ * the receiver accepts the result or responds with status 410, or until the result expires. Each client has
+ * its own queue (a lane), so that a slow receiver does not delay other clients.
  *
  * The journal, the daemon's store on disk, records which results are undelivered. So delivery continues after
  * a restart, although the receiver may then get a result twice.
@@ -39,13 +39,16 @@ const WARNING_MILLIS = 60_000;
 /** The HTTP status with which a receiver asks for no further attempts. */
 const GONE = 410;
 
-/** The final result of a request. */
+/** The final result of a request or a payment. */
 export interface WebhookResult {
   /** The JSON body that is posted to the client. */
   readonly body: string;
-  /** When the request ended, in milliseconds since 1970. */
+  /** When it ended, in milliseconds since 1970. */
   readonly at: number;
 }
+
+/** An undelivered result in the journal. That of a request is null, because `find` has it. */
+export const undeliveredSchema = z.strictObject({ body: z.string(), at: z.number() }).nullable();
 
 export interface WebhooksOptions {
   readonly context: Pick<PublicContext, 'journal' | 'synced' | 'clock' | 'signal'>;
@@ -71,7 +74,7 @@ const keyOf = (owner: string, id: string): string => `${owner} ${id}`;
 
 export class Webhooks {
   readonly #options: WebhooksOptions;
-  readonly #undelivered: JournalTable<null>;
+  readonly #undelivered: JournalTable<WebhookResult | null>;
   /**
    * The lanes, indexed by the client's `accessKeyId`. The client's name would not do, because a new client
    * can reuse the name of a removed one.
@@ -84,7 +87,7 @@ export class Webhooks {
    */
   constructor(options: WebhooksOptions) {
     this.#options = options;
-    this.#undelivered = options.context.journal.table('webhooks', z.null());
+    this.#undelivered = options.context.journal.table('webhooks', undeliveredSchema);
     for (const key of this.#undelivered.keys()) {
       const [owner = '', id = ''] = key.split(' ');
       const lane = this.#laneOf(owner);
@@ -97,12 +100,12 @@ export class Webhooks {
   /**
    * Queues the result of the request `id` for delivery, if its client has a webhook. `owner` is the client's
    * `accessKeyId`, and `until` is when the result expires. Call this after the result has been put into the
-   * journal.
+   * journal, or else give the `result` itself.
    */
-  enqueue(owner: string, id: string, until: number | undefined): void {
+  enqueue(owner: string, id: string, until: number | undefined, result: WebhookResult | null = null): void {
     const lane = this.#laneOf(owner);
     if (lane === undefined || this.#undelivered.has(keyOf(owner, id))) return;
-    this.#undelivered.put(keyOf(owner, id), null, until);
+    this.#undelivered.put(keyOf(owner, id), result, until);
     lane.backlog.add(id);
     this.#advance(lane);
   }
@@ -184,7 +187,7 @@ export class Webhooks {
     // reported.
     await context.synced();
     signal.throwIfAborted();
-    const ended = find(id);
+    const ended = this.#undelivered.getIfIntact(keyOf(lane.client.accessKeyId, id)) ?? find(id);
     const outcome = ended && (await post(lane.webhook, { id, body: ended.body }, clock, signal));
     signal.throwIfAborted();
     const isAccepted = typeof outcome === 'number' && outcome >= 200 && outcome < 300;

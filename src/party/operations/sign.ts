@@ -151,6 +151,9 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
     const other = items.find(({ kind }) => !kinds.includes(kind));
     if (other !== undefined)
       throw refused(`the key signs ${kinds.join(', ')} at ${party.store.party}, not ${other.kind}`);
+    const payments = items.filter(({ kind, payment }) => payment !== undefined && kind === 'ethereum');
+    if (payments.length < items.length && items.some(({ payment }) => payment !== undefined))
+      throw refused('a request with payments has a message that is not the transaction of a payment');
     checkNoSolanaPayment(party.store, inForce(stored).sharing, items);
     return signers;
   },

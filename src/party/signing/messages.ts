@@ -16,6 +16,7 @@ import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { DecodedItem } from '../operation.js';
 import type { PaymentTag } from '../payment-fields.js';
 import { rootKeyOf } from '../root-key.js';
+import { asPayment, replacedBy } from './payments.js';
 import { countRefusal } from './refusals.js';
 
 /** A message to sign, as it appears in a request. */
@@ -80,17 +81,18 @@ export async function decodeItem(
   sharing: DecodingKey,
   cluster: DecodingConfig,
 ): Promise<DecodedItem> {
-  const { kind, path, message } = item;
+  const { kind, path, message, payment } = item;
   const { publicKey, history, curve } = sharing;
   const derived = path.length === 0 ? undefined : deriveKey(rootKeyOf(sharing), path).publicKey;
   const key = signingKeyOf(publicKey, history?.chainCode, history?.network);
   const { hosts, names, payees } = cluster;
   const context = { ...catalogOf(cluster), key, path, hosts, names, payees };
   const read = await decodeMessage(kind, message, context);
-  const decoded =
-    item.original === undefined
-      ? read
-      : { ...read, signedFee: await signedFeeOf(item, item.original, derived ?? publicKey, context) };
+  const replaced = payment?.replaces && (await replacedBy(read, payment.replaces, context));
+  const original = replaced?.original ?? item.original;
+  const signedFee = original && (await signedFeeOf(item, original, derived ?? publicKey, context));
+  const shown = payment ? asPayment(read, payment, replaced, signedFee !== undefined, context) : read;
+  const decoded = original === undefined ? shown : { ...shown, signedFee };
   if (decoded.digests.some(({ digest }) => curve.mod(bytesToBigint(digest)) === 0n))
     throw refusal(
       'the digest is 0 modulo the order of the curve',

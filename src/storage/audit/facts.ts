@@ -6,8 +6,8 @@
  * - `readings`: everything else that approval rules evaluate, such as risk flags and inner calls. An inner
  *   call is a contract call inside a message, such as one payment of a batch.
  *
- * The two lists together may take at most 4 KiB. If some values do not fit, they are omitted. The record then
- * says how many values are missing, and holds a hash of the complete lists.
+ * The two lists together may take at most 4 KiB, or 1 KiB for each payment. If some values do not fit, they
+ * are omitted. The record then says how many values are missing, and holds a hash of the complete lists.
  */
 import { asciiJson } from '../../core/untrusted.js';
 import type { AuditEventOf } from './record.js';
@@ -15,6 +15,8 @@ import { hashOfContent } from './request-id.js';
 
 /** The maximum combined size of `facts` and `readings` in a record, in bytes. */
 export const MAX_FACT_BYTES = 4096;
+/** A request of many payments may take this much for each, so that the history has every one of them. */
+const BYTES_PER_PAYMENT = 1024;
 
 type RecordedFactsFields = Pick<
   AuditEventOf<'facts'>,
@@ -102,12 +104,14 @@ type FullAndKeptFacts = readonly [whole: MessageFacts, kept: MessageFacts];
 export function boundedFacts(
   all: readonly MessageFacts[],
   read: readonly RecordedDecoding[] = [],
+  payments = 0,
 ): RecordedFactsFields {
+  const most = Math.max(MAX_FACT_BYTES, payments * BYTES_PER_PAYMENT);
   const whole = countOf(read) === 0 ? undefined : [...read];
   const text = asciiJson(all) + (whole === undefined ? '' : asciiJson(whole));
-  if (text.length <= MAX_FACT_BYTES) return { facts: [...all], readings: whole };
+  if (text.length <= most) return { facts: [...all], readings: whole };
   const empty = asciiJson(all.map(() => ({}))).length;
-  const budget = new ByteBudget(MAX_FACT_BYTES - (whole === undefined ? empty : 2 * empty));
+  const budget = new ByteBudget(most - (whole === undefined ? empty : 2 * empty));
   const decodings = whole?.map(
     ({ grave: riskFlags }): RecordedDecoding =>
       riskFlags && budget.tryReserve({ grave: riskFlags }) ? { grave: riskFlags } : {},

@@ -113,7 +113,7 @@ export const passkeyDecision = { ...passkeyApproval, reason: reason.min(1).max(2
 
 export { FAILED_STATES } from '../../core/request-states.js';
 
-const transactionHash = z.string().regex(/^0x[0-9a-f]{64}$/, 'not the hash of a transaction');
+export const transactionHash = z.string().regex(/^0x[0-9a-f]{64}$/, 'not the hash of a transaction');
 /**
  * The state of an Ethereum transaction that this party sends. See `SentTransaction` in
  * core/sent-transaction.ts.
@@ -136,6 +136,21 @@ export const MAX_PREDECESSORS = 64;
  * ids of the earlier requests for the same payment, oldest first.
  */
 export const predecessorsField = z.array(digest).min(1).max(MAX_PREDECESSORS);
+
+/** The id of a payment, or an idempotency key. */
+export const callersId = z.string().regex(/^[ -~]{1,255}$/, 'not printable');
+
+/**
+ * The initiator's word that a message is the transaction of a payment (see party/payment-fields.ts). The
+ * payment's note, and the signed transaction that the message `replaces`, are given by their SHA-256.
+ */
+const paymentTag = z.strictObject({
+  id: callersId,
+  by: callersId.optional(),
+  noteHash: digest.optional(),
+  replaces: digest.optional(),
+});
+export type RecordedPaymentTag = z.output<typeof paymentTag>;
 
 /** The fields that describe a request. From format 4 on, request-id.ts computes the id from these fields. */
 export const request = {
@@ -166,8 +181,12 @@ export const request = {
   noteHash: digest.optional(),
   /** The hash of any further fields that the operation has. */
   details: digest.optional(),
-  /** The earlier requests for the same payment. If this field is set, `details` is the hash of their ids. */
+  /** The earlier requests for the same payment. `details` covers this field and the next one. */
   predecessors: predecessorsField.optional(),
+  /** Set if the messages are the transactions of payments. It has one entry for each of the `items`. */
+  payments: z.array(paymentTag).min(1).max(MAX_ITEMS).optional(),
+  /** The caller's idempotency key, as the initiator reports it. It is no input of a signing request's id. */
+  idempotencyKey: callersId.optional(),
   /**
    * The name of the key at this party, or the name of a new key. Neither this field nor `newName` is an input
    * of the request id.

@@ -20,6 +20,7 @@ import { PAYMENT_STATES } from '../../core/payment.js';
 import { hash } from '../../core/transcript.js';
 import { asciiJson } from '../../core/untrusted.js';
 import {
+  callersId,
   client,
   count,
   decider,
@@ -51,6 +52,7 @@ import {
   shortId,
   signature,
   time,
+  transactionHash,
   words,
 } from './fields.js';
 
@@ -69,7 +71,7 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
  *   requests, final states, settings, decoded fields, the attributes and holders of keys, and clients.
  * - Format 5 added `committed`, the rule and the approvers that finally allowed a request, commands without a
  *   daemon, the field `predecessors`, and sent transactions.
- * - Format 6 added `totals-ignored`.
+ * - Format 6 added `totals-ignored`, payments, and idempotency keys.
  */
 export const FORMAT_VERSION = 6;
 
@@ -130,6 +132,11 @@ export const recordSchema = z.discriminatedUnion('event', [
     /** One entry for each message, in the order of the request's `items`. */
     facts: z.array(messageFacts).max(MAX_ITEMS),
     readings: z.array(decoded).max(MAX_ITEMS).optional(),
+    /** For each of the request's `payments`: its own note, and this party's name for its recipient. */
+    payments: z
+      .array(z.strictObject({ note: z.string().min(1).max(1000).optional(), payee: z.string().optional() }))
+      .max(MAX_ITEMS)
+      .optional(),
     /**
      * Set if the decoded values exceeded the size limit of facts.ts.
      *
@@ -303,19 +310,19 @@ export const recordSchema = z.discriminatedUnion('event', [
   record('transaction', { request: id, transaction: recordedTransaction }),
   /**
    * A payment has a new state. Each party at which the payment was submitted writes this record. `request` is
-   * the signing request of its transaction, which may be a peer's. `fee` is in the chain's coin.
+   * the signing request of its transaction, which may be a peer's, and may be missing from this log. The id
+   * `payment` belongs to the account that `key` and `path` give.
    */
   record('payment', {
-    payment: z.string().max(128),
+    payment: callersId,
     key,
+    path: paths.element.optional(),
     state: z.enum(PAYMENT_STATES),
     request: id.optional(),
-    transactionHash: z
-      .string()
-      .regex(/^0x[0-9a-f]{64}$/)
-      .optional(),
+    transactionHash: transactionHash.optional(),
     fee: z.string().max(160).optional(),
-    reason: z.string().max(2_000).optional(),
+    feeAsset: reason.optional(),
+    reason: reason.optional(),
   }),
   /** All holders, including this party, have confirmed their shares of a new or reshared key. */
   record('holders', {

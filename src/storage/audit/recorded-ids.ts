@@ -4,7 +4,7 @@
  * this check reveals it. Older logs (formats 1 to 3, see record.ts) lack the fields for this check.
  */
 import type { AuditEventOf, AuditRecord } from './record.js';
-import { creationTimeOf, hashOfContent, requestId } from './request-id.js';
+import { creationTimeOf, hashOfContent, requestId, signingDetailsOf } from './request-id.js';
 
 /** The first format whose records have all the fields from which an id is computed. */
 export const FORMAT_WITH_IDS = 4;
@@ -39,7 +39,7 @@ export class RequestIdChecker {
         // case below reports an error if such a request is signed or succeeds.
         return problemOfId(record, false);
       case 'facts':
-        return (record.note && hashOfContent(record.note)) === request?.noteHash
+        return hasNotesOf(request, record)
           ? undefined
           : `has another note than the one in the id ${record.id}`;
       case 'approval-policy':
@@ -55,6 +55,12 @@ export class RequestIdChecker {
   }
 }
 
+/** Whether the notes of a `facts` record are those whose hashes the request has. */
+function hasNotesOf(request: RequestEvent | undefined, facts: AuditEventOf<'facts'>): boolean {
+  const recorded = [facts, ...(facts.payments ?? [])].map(({ note }) => note && hashOfContent(note));
+  return recorded.join() === [request, ...(request?.payments ?? [])].map((each) => each?.noteHash).join();
+}
+
 function problemOfId(asked: RequestEvent, needsNonce: boolean): string | undefined {
   const { id, nonce, made, receiver, noteHash, details, messageHash, messageBytes } = asked;
   if (nonce === undefined)
@@ -63,8 +69,11 @@ function problemOfId(asked: RequestEvent, needsNonce: boolean): string | undefin
       : undefined;
   if (requestId({ ...asked, nonce }) !== id || (messageHash ?? messageBytes) !== undefined)
     return `tells of another request than ${id}: the id does not fit its fields`;
-  if (asked.predecessors !== undefined && hashOfContent(asked.predecessors.join()) !== details)
-    return `names other predecessors than those in the id ${id}`;
+  const recorded = signingDetailsOf(asked.predecessors, asked.payments);
+  // A `rejection` record has only the hash. Any other record of a signing request must have its fields, too.
+  const needsFields = asked.operation === 'sign' && asked.event !== 'rejection';
+  if ((recorded !== undefined || needsFields) && recorded !== details)
+    return `names other predecessors or payments than those in the id ${id}`;
   return made === creationTimeOf(nonce)
     ? undefined
     : `says that ${id} was made at another time than its nonce`;

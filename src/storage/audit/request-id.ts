@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
+import type { RecordedPaymentTag } from './fields.js';
 
 /**
  * The fields that identify a request. Messages, notes and policy texts are represented by their hashes.
@@ -43,6 +44,21 @@ export function requestId(identity: RequestIdInputs): string {
   const { quorum = [], receivers = [] } = receiver === undefined ? identity : {};
   const optional = [client, key, receiver, noteHash, details].map((field) => field ?? '');
   return toHex(hash('request/3', [from, operation, nonce, optional, quorum, receivers, items]));
+}
+
+/**
+ * Returns the `details` of a signing request, or undefined if it has none. The hashed text has one line for
+ * the predecessors, and one for each payment.
+ */
+export function signingDetailsOf(
+  predecessors: readonly string[] | undefined,
+  payments: readonly RecordedPaymentTag[] | undefined,
+): string | undefined {
+  if (predecessors === undefined && payments === undefined) return undefined;
+  const lines = (payments ?? []).map(({ id, by = '', noteHash = '', replaces = '' }) =>
+    JSON.stringify([id, by, noteHash, replaces]),
+  );
+  return hashOfContent([predecessors?.join() ?? '', ...lines].join('\n'));
 }
 
 /** SHA-256, hex. */

@@ -5,13 +5,13 @@
  */
 import { escapeKeepingLetters } from '../../core/untrusted.js';
 import { statesText } from './describe-message.js';
-import type { StoredHistoryEntry } from './entry.js';
+import type { HistoryPayment, StoredHistoryEntry } from './entry.js';
 import type { PartyComparison } from './merged-entry.js';
 
 type HistoryMessage = NonNullable<StoredHistoryEntry['messages']>[number];
 
 interface CsvRow {
-  readonly entry: StoredHistoryEntry;
+  readonly entry: StoredHistoryEntry & Partial<PartyComparison>;
   readonly message: HistoryMessage | undefined;
   /** The index of the message in its request. */
   readonly at: number;
@@ -109,7 +109,28 @@ function otherFacts({ facts = {} }: CsvRow): string {
   return others.length === 0 ? '' : textCell(JSON.stringify(Object.fromEntries(others)));
 }
 
-const COLUMNS: Readonly<Record<string, (row: CsvRow) => string>> = {
+const ofPayment =
+  (name: keyof HistoryPayment, cell = textCell) =>
+  ({ message }: CsvRow): string =>
+    cell(message?.payment?.[name]);
+
+/**
+ * Whether another row has the amount of this row's payment. Without an outcome, that is the row of the
+ * transaction that this one replaces.
+ */
+const isRepeated = ({ state, replaces }: Partial<HistoryPayment> = {}): boolean =>
+  state === undefined ? replaces === true : state === 'replaced';
+
+/** Only a payment that is paid counts as `mined`, so that one condition selects all rows that have paid. */
+const TRANSACTION_STATES: Partial<Record<NonNullable<HistoryPayment['state']>, string>> = {
+  sent: 'sent',
+  paid: 'mined',
+  replaced: 'replaced',
+};
+
+type Columns = Readonly<Record<string, (row: CsvRow) => string>>;
+
+const FIRST_COLUMNS: Columns = {
   time: ofEntry('time'),
   id: ofEntry('id'),
   state: ofEntry('state'),
@@ -119,7 +140,7 @@ const COLUMNS: Readonly<Record<string, (row: CsvRow) => string>> = {
   from: ofEntry('from'),
   client: ofEntry('client'),
   payee: fact('to'),
-  amount: fact('amount', numberCell),
+  amount: ({ message, facts }) => (isRepeated(message?.payment) ? '' : numberCell(facts?.amount)),
   asset: fact('asset'),
   function: fact('function'),
   // Every inner call repeats the fee of its message. Show it only in the first row, so that a sum counts it
@@ -130,7 +151,7 @@ const COLUMNS: Readonly<Record<string, (row: CsvRow) => string>> = {
   names: fact('names'),
   otherFacts,
   lacksFacts: ({ entry }) => (entry.lacksFacts ? 'yes' : ''),
-  note: ofEntry('note'),
+  note: ({ entry, message }) => textCell(message?.payment?.note ?? entry.note),
   approvedBy: approversWho('approved'),
   rejectedBy: approversWho('rejected'),
   rule: ({ entry: { rule, rules } }) => textCell(rules?.join('; ') ?? rule),
@@ -145,18 +166,36 @@ const COLUMNS: Readonly<Record<string, (row: CsvRow) => string>> = {
   call: ({ call }) => (call === undefined ? '' : String(call + 1)),
   account: fact('account'),
   grave: ({ grave: riskFlags }) => textCell(riskFlags),
-  transactionHash: ({ entry }) => textCell(entry.transaction?.hash),
-  transactionState: ({ entry }) => textCell(entry.transaction?.state),
+  transactionHash: ({ entry, message }) =>
+    textCell(message?.payment?.transactionHash ?? entry.transaction?.hash),
+  transactionState: ({ entry, message }) =>
+    textCell(message?.payment?.state ? TRANSACTION_STATES[message.payment.state] : entry.transaction?.state),
 };
 
+const COMPARISON_COLUMNS: Columns = {
+  states: ({ entry }) => textCell(statesText(entry.states ?? {})),
+  disagreements: ({ entry }) => textCell(entry.disagreements),
+  missingLogs: ({ entry }) => textCell(entry.missingLogs),
+};
+
+/** New columns go here, so that the released ones keep their positions, in a merged history too. */
+const LAST_COLUMNS: Columns = {
+  paymentId: ofPayment('id'),
+  paymentState: ofPayment('state'),
+  payeeName: ofPayment('payee'),
+  feePaid: ofPayment('fee', numberCell),
+  feeAsset: ofPayment('feeAsset'),
+  askedBy: ofPayment('by'),
+  idempotencyKey: ofEntry('idempotencyKey'),
+};
+
+const COLUMNS = { ...FIRST_COLUMNS, ...LAST_COLUMNS };
+const MERGED_COLUMNS = { ...FIRST_COLUMNS, ...COMPARISON_COLUMNS, ...LAST_COLUMNS };
+
 export const CSV_HEAD = `${Object.keys(COLUMNS).join(',')}\r\n`;
+export const MERGED_CSV_HEAD = `${Object.keys(MERGED_COLUMNS).join(',')}\r\n`;
 
-export const MERGED_CSV_HEAD = CSV_HEAD.replace('\r', ',states,disagreements,missingLogs\r');
-
-const comparisonCells = ({ states, disagreements, missingLogs }: Partial<PartyComparison>): string =>
-  states ? `,${[statesText(states), disagreements, missingLogs].map(textCell).join(',')}` : '';
-
-const CELLS = Object.values(COLUMNS);
+const [CELLS, MERGED_CELLS] = [Object.values(COLUMNS), Object.values(MERGED_COLUMNS)];
 
 const rowsOf = (entry: StoredHistoryEntry, message: HistoryMessage | undefined, at: number): CsvRow[] =>
   message?.calls?.map(({ facts, grave: riskFlags }, call) => ({
@@ -171,5 +210,5 @@ const rowsOf = (entry: StoredHistoryEntry, message: HistoryMessage | undefined, 
 export const csvRows = (entry: StoredHistoryEntry & Partial<PartyComparison>): string =>
   (entry.messages?.length ? entry.messages : [undefined])
     .flatMap((message, at) => rowsOf(entry, message, at))
-    .map((row) => `${CELLS.map((cell) => cell(row)).join(',')}${comparisonCells(entry)}\r\n`)
+    .map((row) => `${(entry.states ? MERGED_CELLS : CELLS).map((cell) => cell(row)).join(',')}\r\n`)
     .join('');

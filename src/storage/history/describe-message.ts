@@ -2,8 +2,8 @@
  * Describes a message in words, from the decoded fields that the history stores for it. The command line and
  * the console show these descriptions.
  */
-import { printable } from '../../core/untrusted.js';
-import type { StoredHistoryEntry } from './entry.js';
+import { legible, printable, quoted, quotedText } from '../../core/untrusted.js';
+import type { HistoryPayment, StoredHistoryEntry } from './entry.js';
 
 export type RecordedMessage = NonNullable<StoredHistoryEntry['messages']>[number];
 export type RecordedDecodedFields = NonNullable<RecordedMessage['facts']>;
@@ -77,4 +77,31 @@ export function actionText(
   return words.filter(Boolean).join(' ');
 }
 
-const safe = (fact: unknown): string => printable(String(fact), Number.POSITIVE_INFINITY);
+/** Describes a payment and its outcome in one line. The state of its request says only that it was signed. */
+function paymentText(payment: HistoryPayment): string {
+  const { id, payee, by, replaces, state, replacedBy = '', transactionHash, fee, feeAsset, reason } = payment;
+  const subject = [
+    `${replaces ? 'replacement for the ' : ''}payment ${quoted(id, WHOLE)}`,
+    payee && `to ${legible(payee)}`,
+    by && `asked for by ${quoted(by)}`,
+  ];
+  const outcome = [
+    state === 'replaced'
+      ? `see the request ${safe(replacedBy.slice(0, 16))}`
+      : (state ?? 'no outcome in this history'),
+    transactionHash && `transaction ${safe(transactionHash)}`,
+    fee && `fee ${safe(fee)}${feeAsset ? ` ${safe(feeAsset)}` : ''}`,
+    reason && legible(reason, WHOLE),
+  ];
+  return `${subject.filter(Boolean).join(' ')}: ${outcome.filter(Boolean).join(', ')}`;
+}
+
+/** Returns the lines about the payment that a message belongs to, if any. */
+export const paymentLines = ({ payment }: Pick<RecordedMessage, 'payment'>): string[] =>
+  payment === undefined
+    ? []
+    : [paymentText(payment), ...(payment.note ? [`payment's note: ${quotedText(payment.note, WHOLE)}`] : [])];
+
+const WHOLE = Number.POSITIVE_INFINITY;
+
+const safe = (fact: unknown): string => printable(String(fact), WHOLE);

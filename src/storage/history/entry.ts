@@ -2,10 +2,11 @@
  * This folder builds, stores and searches the history: a list of ended requests that is derived from the
  * audit log.
  *
- * This file defines the two kinds of line in the history. Both are ASCII JSON:
+ * This file defines the three kinds of line in the history. All are ASCII JSON:
  *
  * - A request line holds all that a party knows about one ended request.
  * - An update line holds a later state of the Ethereum transaction that was sent for a request.
+ * - A payment line holds a new state of a payment. See payments.ts.
  *
  * line-builder.ts and from-logs.ts derive lines from audit records, and months.ts handles the monthly files.
  * filter.ts and search.ts find entries, merged-history.ts merges the logs of several parties, and csv.ts
@@ -15,16 +16,18 @@
 import { z } from 'zod';
 import { compiled } from '../../core/codec.js';
 import { jsonOf } from '../../core/json.js';
+import { PAYMENT_STATES } from '../../core/payment.js';
 import { END_STATES } from '../../core/request-states.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { recordedTransaction } from '../audit/fields.js';
 import { MAX_BLOCK_BYTES } from '../files/blocks.js';
 
-export const HISTORY_VERSION = 2;
 /**
- * The `version` of a request line. Only update lines have {@link HISTORY_VERSION}, because request lines have
- * not changed since version 1.
+ * Each line has the lowest version that knows all its fields. Version 2 added update lines. Version 3 added
+ * payment lines, and the payments and idempotency keys in request lines.
  */
+export const HISTORY_VERSION = 3;
+export const UPDATE_VERSION = 2;
 export const LINE_VERSION = 1;
 
 export { END_STATES };
@@ -36,6 +39,31 @@ const texts = z.array(z.string()).optional();
 const facts = z.record(z.string(), z.unknown());
 const flag = z.literal(true).optional();
 
+/** What has become of a payment. `fee` is what its transaction has cost, in the chain's coin `feeAsset`. */
+const outcomeSchema = z.strictObject({
+  state: z.enum(PAYMENT_STATES),
+  transactionHash: text,
+  fee: text,
+  feeAsset: text,
+  reason: text,
+});
+
+/** The payment that a message belongs to. It has the fields of its outcome once the log has one. */
+const paymentSchema = z.strictObject({
+  id: z.string(),
+  by: text,
+  note: text,
+  /** The name that the approval policy gave the recipient. */
+  payee: text,
+  /** Set if the message speeds up or cancels an earlier transaction. */
+  replaces: flag,
+  ...outcomeSchema.shape,
+  /** `replaced` means that another request has the payment's outcome: the request `replacedBy`. */
+  state: z.enum([...PAYMENT_STATES, 'replaced']).optional(),
+  replacedBy: text,
+});
+export type HistoryPayment = z.output<typeof paymentSchema>;
+
 /** An ended request, in the form that users see. */
 export const entrySchema = z.strictObject({
   /** `time` is when the request ended at this party, and `since` is when it arrived. */
@@ -44,6 +72,7 @@ export const entrySchema = z.strictObject({
   id: z.string(),
   from: z.string(),
   client: text,
+  idempotencyKey: text,
   operation: z.string(),
   key: text,
   keyName: text,
@@ -86,6 +115,7 @@ export const entrySchema = z.strictObject({
         grave: texts,
         /** The calls inside the message, such as the payments of a batch. */
         calls: z.array(z.strictObject({ facts, grave: z.array(z.string()) })).optional(),
+        payment: paymentSchema.optional(),
       }),
     )
     .optional(),
@@ -105,7 +135,7 @@ export const entrySchema = z.strictObject({
 export type StoredHistoryEntry = z.output<typeof entrySchema>;
 
 export const lineSchema = z.strictObject({
-  version: z.literal(LINE_VERSION),
+  version: z.literal([LINE_VERSION, HISTORY_VERSION]),
   ...entrySchema.shape,
   /**
    * The recipients of all messages and inner calls, in lower case, so that a search can match them without
@@ -134,7 +164,7 @@ export type HistoryLine = z.output<typeof lineSchema>;
 
 /** An update line, which records a new state of an earlier request's transaction. */
 const updateSchema = z.strictObject({
-  version: z.literal(HISTORY_VERSION),
+  version: z.literal(UPDATE_VERSION),
   time,
   updateOf: z.string(),
   transaction: recordedTransaction,
@@ -143,11 +173,21 @@ const updateSchema = z.strictObject({
 });
 export type TransactionUpdateLine = z.output<typeof updateSchema>;
 
-export const anyLineSchema = z.discriminatedUnion('version', [lineSchema, updateSchema]);
-export type AnyHistoryLine = HistoryLine | TransactionUpdateLine;
+const paymentLineSchema = z.strictObject({
+  version: z.literal(HISTORY_VERSION),
+  time,
+  /** The account and the id of the payment: see `nameOfPayment`. */
+  outcomeOf: z.string(),
+  /** The request whose transaction has this outcome. */
+  request: text,
+  outcome: outcomeSchema,
+  record: lineSchema.shape.record,
+  n: z.number(),
+});
+export type PaymentLine = z.output<typeof paymentLineSchema>;
 
-/** The text with which every line of a request begins. The time follows it. */
-export const LINE_START = `{"version":${LINE_VERSION},"time":"`;
+export const anyLineSchema = z.union([lineSchema, updateSchema, paymentLineSchema]);
+export type AnyHistoryLine = HistoryLine | TransactionUpdateLine | PaymentLine;
 
 export const textOf = (line: AnyHistoryLine): string => `${asciiJson(line)}\n`;
 

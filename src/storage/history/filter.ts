@@ -21,10 +21,13 @@ export const filterSchema = z.strictObject({
   person: filterText,
   payee: filterText,
   state: filterText,
+  /** The id of a payment, and an idempotency key. Both must match exactly. */
+  payment: z.string().max(255).optional(),
+  idempotencyKey: z.string().max(255).optional(),
 });
 export type RawHistoryFilter = z.output<typeof filterSchema>;
 
-/** A validated filter. Times are ISO 8601 with milliseconds, and all other strings are in lower case. */
+/** A validated filter. Times are ISO 8601 with milliseconds. Names, addresses and hex are in lower case. */
 export interface ValidatedHistoryFilter extends RawHistoryFilter {
   readonly state?: EndState | undefined;
 }
@@ -99,6 +102,11 @@ export function filterOf(written: RawHistoryFilter, now: Date): ValidatedHistory
     if (text === undefined || fits(text)) return text;
     throw invalidFilterError(name, written[name]!, what, hint);
   };
+  const exact = (name: 'payment' | 'idempotencyKey', what: string): string | undefined => {
+    const text = written[name];
+    if (text === undefined || /^[ -~]+$/.test(text)) return text;
+    throw invalidFilterError(name, text, what, 'give it exactly as it was submitted, in printable ASCII');
+  };
   const [since, until] = [timeOf(written.since, 'since', now), timeOf(written.until, 'until', now)];
   if (since !== undefined && until !== undefined && since > until)
     throw new MpcError('USAGE', `the filter since (${since}) is later than the filter until (${until})`, {
@@ -108,6 +116,8 @@ export function filterOf(written: RawHistoryFilter, now: Date): ValidatedHistory
     since,
     until,
     state: stateOf(written.state),
+    payment: exact('payment', 'not the id of a payment'),
+    idempotencyKey: exact('idempotencyKey', 'not an idempotency key'),
     id: checked(
       'id',
       (id) => /^[0-9a-f]{4,64}$/.test(id),

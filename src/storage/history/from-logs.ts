@@ -22,8 +22,9 @@ import {
   type NewUpdate,
   updateOf,
 } from './line-builder.js';
+import { type NewPaymentLine, paymentLineOf } from './payments.js';
 
-export type NewHistoryLine = NewEnd | NewUpdate;
+export type NewHistoryLine = NewEnd | NewUpdate | NewPaymentLine;
 
 /** The point at which reading resumes: the time and the audit record of the newest history line. */
 type ResumeMark = Pick<HistoryLine, 'time' | 'record'>;
@@ -112,7 +113,9 @@ function* filesAfter(
 
 function lineOf(lineBuilder: HistoryLineBuilder, record: AuditRecord): NewHistoryLine | undefined {
   try {
-    return record.event === 'transaction' ? updateOf(record) : lineBuilder.take(record);
+    if (record.event === 'transaction') return updateOf(record);
+    const line = lineBuilder.take(record);
+    return record.event === 'payment' ? paymentLineOf(record) : line;
   } catch {
     // Skip a malformed record. Records are not validated here, and an archived file may be damaged.
     return undefined;

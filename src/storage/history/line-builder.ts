@@ -13,7 +13,9 @@ import {
   LINE_VERSION,
   type StoredHistoryEntry,
   type TransactionUpdateLine,
+  UPDATE_VERSION,
 } from './entry.js';
+import { paymentLineOf, withOutcomes } from './payments.js';
 
 type RecordOf<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
 type RequestRecord = RecordOf<'requested' | 'carried' | 'rejection'>;
@@ -32,7 +34,7 @@ export type NewRequestLine = Omit<HistoryLine, 'n'>;
 export type NewUpdate = Omit<TransactionUpdateLine, 'n'>;
 
 export const updateOf = ({ time, request, transaction, n, hash }: RecordOf<'transaction'>): NewUpdate => ({
-  version: HISTORY_VERSION,
+  version: UPDATE_VERSION,
   time,
   updateOf: request,
   transaction,
@@ -44,7 +46,7 @@ export type KeyNames = (key: string) => string | undefined;
 
 /** Matches, in the text of an audit log, a record that produces a history line. */
 export const LINE_PRODUCING_RECORD =
-  /"event":"(?:done|signed|refreshed|generated|failed|undecided|rejection|transaction)"|"decision":"rejected"/;
+  /"event":"(?:done|signed|refreshed|generated|failed|undecided|rejection|transaction|payment)"|"decision":"rejected"/;
 
 /**
  * The builder remembers the ids of about this many ended requests. It remembers the full data of only about
@@ -112,6 +114,7 @@ export class HistoryLineBuilder {
     if (record.event === 'opened' || record.event === 'settings') this.#recordsFacts = record.facts === true;
     if (record.event === 'holders') this.#newKeys.set(record.key, record.name);
     if (record.event === 'unfreeze') this.#addLiftedFreeze(record);
+    if (record.event === 'payment') this.#addOutcome(record);
     if (!('id' in record)) return undefined;
     const { id } = record;
     if (record.event === 'rejection') return this.#rejected(record);
@@ -142,6 +145,7 @@ export class HistoryLineBuilder {
       id,
       from,
       client,
+      idempotencyKey: asked.idempotencyKey,
       operation,
       key,
       keyName: asked.nonce === undefined && key !== undefined ? this.#nameOf(key) : asked.keyName,
@@ -168,6 +172,16 @@ export class HistoryLineBuilder {
       draft.messages = draft.messages?.map((message) => ({ ...message, facts: { person, freeze } }));
   }
 
+  /**
+   * Adds the outcome of a payment to its request, if that is still open here. A search looks for the outcome
+   * only in the lines that follow the request's own.
+   */
+  #addOutcome(record: RecordOf<'payment'>): void {
+    const [draft, line] = [this.#open.get(record.request ?? ''), paymentLineOf(record)];
+    if (draft && line)
+      draft.messages = withOutcomes(draft, (name) => (name === line.outcomeOf ? [line] : []));
+  }
+
   /** Handles an approver's rejection of a request that is not open here. */
   #rejected(record: RecordOf<'rejection'>): NewRequestLine | undefined {
     if (this.#mayBeRejected.get(record.id) === false) return undefined;
@@ -189,12 +203,13 @@ export class HistoryLineBuilder {
       .flatMap((message) => [message, ...(message.calls ?? [])])
       .flatMap(({ facts }) => (Array.isArray(facts?.to) ? facts.to : []));
     return {
-      version: LINE_VERSION,
+      version: draft.idempotencyKey || messages?.[0]?.payment ? HISTORY_VERSION : LINE_VERSION,
       time,
       since: draft.since,
       id,
       from: draft.from,
       client: draft.client,
+      idempotencyKey: draft.idempotencyKey,
       operation: draft.operation,
       key,
       keyName: end.state === 'done' ? (draft.newName ?? draft.keyName) : draft.keyName,
@@ -223,11 +238,18 @@ export class HistoryLineBuilder {
   }
 }
 
-function messagesOf({ items, messageHash, messageBytes = 0 }: RequestRecord): StoredHistoryEntry['messages'] {
+function messagesOf({
+  items,
+  payments,
+  messageHash,
+  messageBytes = 0,
+}: RequestRecord): StoredHistoryEntry['messages'] {
   if (messageHash !== undefined) return [{ kind: 'bytes', hash: messageHash, bytes: messageBytes }];
-  return items?.map((item) => {
+  return items?.map((item, at) => {
     const [kind = '', hash = '', bytes, path] = item.split(' ');
-    return { kind, hash, bytes: Number(bytes), path };
+    const tag = payments?.[at];
+    const payment = tag && { id: tag.id, by: tag.by, replaces: tag.replaces !== undefined || undefined };
+    return { kind, hash, bytes: Number(bytes), path, payment };
   });
 }
 
@@ -238,6 +260,7 @@ function addRecordToDraft(draft: EntryDraft, record: AuditRecord): void {
     draft.note = record.note;
     draft.messages = draft.messages?.map((message, at) => ({
       ...message,
+      payment: message.payment && { ...message.payment, payee: undefined, ...record.payments?.[at] },
       facts: record.facts[at],
       grave: record.readings?.[at]?.grave,
       calls: unpackCalls(record.readings?.[at])?.map(({ facts, grave: riskFlags }) => ({

@@ -74,7 +74,12 @@ export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & P
     lines.find((line) => line[field] !== undefined)?.[field];
   const complete = lines.filter((line) => hasFacts(line) && !line.lacksFacts);
   const { messages, payees, lacksFacts, hasAllPayees } =
-    complete[0] ?? lines.find(hasFacts) ?? lines.find((line) => !line.lacksFacts) ?? main;
+    complete[0] ??
+    lines.find(hasFacts) ??
+    // The line of a party that has only heard of a rejection lacks the payments.
+    lines.find((line) => line.messages?.[0]?.payment) ??
+    lines.find((line) => !line.lacksFacts) ??
+    main;
   const topLines = lines.filter((line) => weightOf(line) === weightOf(main));
   const { by, rule, rules } = topLines.find((line) => line.rule !== undefined) ?? main;
   // Collect the approvers' decisions. Rejections come from all lines. If a rule allowed the request,
@@ -99,6 +104,7 @@ export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & P
     ...main,
     ...{ messages, payees, lacksFacts, hasAllPayees, by, rule, rules, states },
     ...{ key: first('key'), keyName: first('keyName'), note: first('note'), signatures: first('signatures') },
+    idempotencyKey: first('idempotencyKey'),
     people: unlessEmpty(people),
     transaction: reports.find(({ transaction }) => transaction)?.transaction,
     disagreements: unlessEmpty(

@@ -1,11 +1,13 @@
 /**
  * Builds one history of ended requests from the audit logs of several parties. The records arrive while the
- * logs are being verified. The data may not fit into memory, so it is sorted on the disk, twice: first by
- * request id, to merge what the parties say about each request, and then by time.
+ * logs are being verified. The data may not fit into memory, so it is sorted on the disk, three times: by
+ * payment, to find the outcome of each; by request id, to merge what the parties say about each request; and
+ * then by time.
  */
 import { setImmediate } from 'node:timers/promises';
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
+import { hasEnded } from '../../core/payment.js';
 import { asciiJson } from '../../core/untrusted.js';
 import type { AuditRecord } from '../audit/record.js';
 import { ExternalSorter } from '../files/sorter.js';
@@ -13,9 +15,49 @@ import { entryOf, type StoredHistoryEntry } from './entry.js';
 import type { ValidatedHistoryFilter } from './filter.js';
 import { HistoryLineBuilder, type NewRequestLine } from './line-builder.js';
 import { mergedLine, type PartyReport } from './merged-entry.js';
+import { type NewPaymentLine, paymentLineOf, paymentsIn, withOutcomes } from './payments.js';
 import { type HistorySearchOptions, matcherOf } from './search.js';
 
 const valueIn = <T>(text: string): T => jsonOf(text.slice(text.indexOf('{')), 'the ledger', 'FILE') as T;
+
+/** What one log says about a payment: that it is part of a `request`, or a `line` with its outcome. */
+interface PaymentReport {
+  readonly party: PartyName;
+  readonly request?: string;
+  readonly line?: NewPaymentLine;
+}
+
+/** The lines of one of a request's payments, the most authoritative first. */
+interface OutcomeReport {
+  readonly lines: readonly NewPaymentLine[];
+}
+
+/** Yields the values of a sorter's texts, grouped by their first word, and the newest first in each group. */
+function* groupsIn<T>(sorter: ExternalSorter): Generator<readonly T[]> {
+  const group: T[] = [];
+  let current: string | undefined;
+  for (const text of sorter.descending()) {
+    const [word] = text.split(' ', 1);
+    if (word !== current) yield group.splice(0);
+    current = word;
+    group.push(valueIn(text));
+  }
+  yield group;
+}
+
+/**
+ * Orders the lines of one payment. The latest line of each party comes before all earlier ones. Among those,
+ * an end comes first, because a party that is down does not learn of it.
+ */
+function byAuthority(reports: readonly PaymentReport[]): NewPaymentLine[] {
+  const withLine = reports.filter(({ line }) => line !== undefined);
+  const latest = withLine
+    .filter(({ party }, at) => at === withLine.findIndex((each) => each.party === party))
+    .map(({ line }) => line!);
+  const rank = ({ outcome, time }: NewPaymentLine): string => `${Number(hasEnded(outcome.state))} ${time}`;
+  latest.sort((one, other) => rank(other).localeCompare(rank(one)));
+  return [...new Set([...latest, ...withLine.map(({ line }) => line!)])];
+}
 
 export class MergedHistory implements Disposable {
   /** All parties that the logs name. */
@@ -37,6 +79,7 @@ export class MergedHistory implements Disposable {
     { ends: HistoryLineBuilder; open: Map<string, AuditRecord | undefined> }
   >();
   readonly #reports = new ExternalSorter();
+  readonly #payments = new ExternalSorter();
   readonly #lastNamed = new Map<string, Pick<NewRequestLine, 'key' | 'time'>>();
   #count = 0;
 
@@ -47,6 +90,8 @@ export class MergedHistory implements Disposable {
     if (event === 'holders') for (const holder of record.holders) this.parties.add(holder);
     if (event === 'command' && record.digests) this.hasCommandSignatures = true;
     if (event === 'transaction') this.#add(record.request, { party, transaction: record.transaction });
+    const outcome = event === 'payment' ? paymentLineOf(record) : undefined;
+    if (outcome) this.#addOfPayment(outcome.outcomeOf, { party, line: outcome });
     if (event === 'requested' || event === 'carried') log.open.set(record.id, log.open.get(record.id));
     if (
       event === 'signing' ||
@@ -59,6 +104,7 @@ export class MergedHistory implements Disposable {
     const { id, from, quorum = [], key, keyName, time } = line;
     log.open.delete(id);
     this.#add(id, { party, line });
+    for (const name of paymentsIn(line)) this.#addOfPayment(name, { party, request: id });
     for (const name of [from, ...quorum]) this.parties.add(name);
     const named = this.#lastNamed.get(keyName ?? '');
     if (keyName && (named?.key === undefined || (key && time >= named.time)))
@@ -77,6 +123,11 @@ export class MergedHistory implements Disposable {
         if (gate === undefined) this.#add(id, { party });
         else this.take(party, { ...gate, event: 'undecided', id, reason });
       }
+    for (const reports of groupsIn<PaymentReport>(this.#payments)) {
+      const lines = byAuthority(reports);
+      if (lines.length === 0) continue;
+      for (const id of new Set(reports.flatMap(({ request }) => request ?? []))) this.#add(id, { lines });
+    }
   }
 
   /** Yields the merged entries that match the filter, newest first. */
@@ -88,33 +139,33 @@ export class MergedHistory implements Disposable {
     if (matches === undefined) return;
     using found = new ExternalSorter();
     let count = 0;
-    for (const reports of this.#byRequest()) {
+    for (const reports of groupsIn<PartyReport | OutcomeReport>(this.#reports)) {
       if (++count % 1_000 === 0) await setImmediate();
       throwIfAborted(signal);
-      const line = mergedLine(reports);
-      if (line && matches(line))
-        found.add(`${line.time} ${line.id} ${asciiJson(entryOf({ ...line, n: 0 }))}`);
+      const line = mergedLine(reports.filter((each) => 'party' in each));
+      if (line === undefined || !matches(line)) continue;
+      const outcomes = reports.flatMap((each) => ('lines' in each ? each.lines : []));
+      const messages = withOutcomes(line, (name) => outcomes.filter(({ outcomeOf }) => outcomeOf === name));
+      found.add(`${line.time} ${line.id} ${asciiJson(entryOf({ ...line, messages, n: 0 }))}`);
     }
     for (const text of found.descending()) yield valueIn(text);
   }
 
   [Symbol.dispose](): void {
     this.#reports[Symbol.dispose]();
+    this.#payments[Symbol.dispose]();
   }
 
-  #add(id: string, report: PartyReport): void {
-    this.#reports.add(`${id} ${String(this.#count++).padStart(12, '0')} ${asciiJson(report)}`);
+  #add(id: string, report: PartyReport | OutcomeReport): void {
+    this.#reports.add(this.#textOf(id, report));
   }
 
-  *#byRequest(): Generator<readonly PartyReport[]> {
-    const reports: PartyReport[] = [];
-    let current: string | undefined;
-    for (const text of this.#reports.descending()) {
-      const [id] = text.split(' ', 1);
-      if (id !== current) yield reports.splice(0);
-      current = id;
-      reports.push(valueIn(text));
-    }
-    yield reports;
+  #addOfPayment(name: string, report: PaymentReport): void {
+    // The encoding removes the spaces and braces that the id of a payment may have.
+    this.#payments.add(this.#textOf(encodeURIComponent(name), report));
+  }
+
+  #textOf(word: string, report: object): string {
+    return `${word} ${String(this.#count++).padStart(12, '0')} ${asciiJson(report)}`;
   }
 }

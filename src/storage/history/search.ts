@@ -4,7 +4,7 @@
  * lines that contain them.
  *
  * Besides the lines of requests, the history has update lines. Each holds a later state of the Ethereum
- * transaction that was sent for a request.
+ * transaction that was sent for a request. Payment lines hold the outcomes of payments (payments.ts).
  */
 import { setImmediate } from 'node:timers/promises';
 import { asMpcError, throwIfAborted } from '../../core/errors.js';
@@ -14,8 +14,8 @@ import {
   type AnyHistoryLine,
   entryOf,
   type HistoryLine,
-  LINE_START,
   lineIn,
+  type PaymentLine,
   type StoredHistoryEntry,
   textOf,
 } from './entry.js';
@@ -23,6 +23,7 @@ import { isKeyId, type ValidatedHistoryFilter } from './filter.js';
 import { unwrittenLines } from './from-logs.js';
 import type { KeyNames } from './line-builder.js';
 import { monthFile, monthOf, monthsIn, newestLine } from './months.js';
+import { withOutcomes } from './payments.js';
 
 export interface HistorySearchOptions {
   /** The state folder. */
@@ -39,7 +40,15 @@ const NO_FACTS =
   'request';
 
 const LF = 10;
-const TIME_BYTES = 24;
+/** Matches the start of a line as the daemon writes it, and captures its time. */
+const LINE_START = /\{"version":\d,"time":"(.{24})/;
+const LINE_START_BYTES = 48;
+
+/**
+ * A search remembers the outcomes of at least this many payments. It cannot know when it has passed the
+ * first request of a payment, so it forgets those that it has met longest ago.
+ */
+const REMEMBERED_PAYMENTS = 25_000;
 
 /** Groups of search strings. A matching line contains at least one string of each group. */
 type Needles = readonly (readonly string[])[];
@@ -51,7 +60,7 @@ const fieldNeedle = (name: keyof HistoryLine | 'person', value: string): string 
  * name.
  */
 const flagNeedle = (name: 'replacesEarlier' | 'lacksFacts'): string => name.slice(name.search(/[A-Z]/));
-/** The needle for update lines: the end of the field name `updateOf`. */
+/** The needle for update lines and payment lines: the end of the field names `updateOf` and `outcomeOf`. */
 const UPDATES = [['Of":"']];
 const REPLACES = [[flagNeedle('replacesEarlier')]];
 
@@ -76,6 +85,8 @@ export async function* search(
     [
       filter.id && [fieldNeedle('id', filter.id)],
       payee && [`"${payee}"`, ...(warned.has(NO_FACTS) ? [] : [flagNeedle('lacksFacts')])],
+      filter.payment && [`"id":${JSON.stringify(filter.payment)}`],
+      filter.idempotencyKey && [`Key":${JSON.stringify(filter.idempotencyKey)}`],
       filter.person && [fieldNeedle('person', `${filter.person}"`)],
       filter.state && [fieldNeedle('state', `${filter.state}"`)],
       key &&
@@ -139,6 +150,9 @@ const matches = (line: StoredHistoryEntry, filter: ValidatedHistoryFilter): bool
   isWithin(line.time, filter) &&
   line.id.startsWith(filter.id ?? '') &&
   line.state === (filter.state ?? line.state) &&
+  line.idempotencyKey === (filter.idempotencyKey ?? line.idempotencyKey) &&
+  (filter.payment === undefined ||
+    line.messages?.some(({ payment }) => payment?.id === filter.payment) === true) &&
   (filter.person === undefined || line.people?.some(({ person }) => person === filter.person) === true);
 
 /**
@@ -159,15 +173,17 @@ async function* linesWith(
    * of their request.
    */
   const updates = new Map<string, string[]>();
+  const outcomes = new PaymentLines();
   for (const { block, path, isLater } of blocksOf(newest, times, source)) {
     await setImmediate();
     throwIfAborted(source.signal);
     // Use the needles only if the block has the original formatting. If another tool has rewritten the JSON
     // with spaces, the needles would miss matching lines.
-    const isAsWritten = /\{"version":\d,"time":"/.test(block.toString('latin1', 0, 2 * LINE_START.length));
+    const isAsWritten = LINE_START.test(block.toString('latin1', 0, LINE_START_BYTES));
     for (const text of textsWith(block, isAsWritten ? UPDATES : [], {}).reverse()) {
       const id = /"updateOf":\s*"(\w+)"/.exec(text)?.[1];
       if (id !== undefined) updates.set(id, [...(updates.get(id) ?? []), text]);
+      else outcomes.add(text);
     }
     const linesOf = function* (wanted: Needles, within: ValidatedHistoryFilter): Generator<HistoryLine> {
       if (isLater) return;
@@ -186,24 +202,53 @@ async function* linesWith(
         if (replacesEarlier && !latest.has(id)) latest.set(id, record[1]);
     for (const line of linesOf(needles(), times))
       if ((latest.get(line.id) ?? line.record[1]) === line.record[1])
-        yield updated(line, updates.get(line.id));
+        yield outcomes.applyTo(updated(line, updates.get(line.id)));
     if (updates.size > 0)
-      for (const [, id] of block.toString('latin1').matchAll(/"id":"(\w+)"/g)) updates.delete(id!);
+      for (const [, id] of block.toString('latin1').matchAll(/Z","id":"(\w+)"/g)) updates.delete(id!);
   }
 }
 
 /**
- * Returns the line with the newest state of its transaction. `texts` are the update lines of the request. An
- * update with the sequence number 0 counts as the newest: it comes from the audit log, and is not in the
- * history files yet.
+ * Parses lines, and sorts them newest first. A line with the sequence number 0 counts as the newest: it comes
+ * from the audit log, and is not in the history files yet.
  */
-function updated(line: HistoryLine, texts: readonly string[] | undefined): HistoryLine {
-  if (texts === undefined) return line;
+function newestFirst(texts: readonly string[]): AnyHistoryLine[] {
   const sequenceOf = ({ n }: AnyHistoryLine): number => n || Number.MAX_SAFE_INTEGER;
-  const [newest] = texts
+  return texts
     .flatMap((text) => lineIn(text) ?? [])
     .sort((one, other) => sequenceOf(other) - sequenceOf(one));
-  return { ...line, transaction: newest?.transaction };
+}
+
+/** Returns the line with the newest state of its transaction. `texts` are the update lines of the request. */
+const updated = (line: HistoryLine, texts: readonly string[] | undefined): HistoryLine =>
+  texts === undefined
+    ? line
+    : { ...line, transaction: newestFirst(texts).find((each) => 'updateOf' in each)?.transaction };
+
+/** The payment lines that a search has passed. They are parsed only if a request needs them. */
+class PaymentLines {
+  /** The lines by the name of their payment, which is still in JSON. */
+  #newer = new Map<string, string[]>();
+  #older = new Map<string, string[]>();
+
+  /** Ignores any other line. */
+  add(text: string): void {
+    const name = /"outcomeOf":\s*("(?:[^"\\]|\\.)*")/.exec(text)?.[1];
+    if (name === undefined) return;
+    if (this.#newer.size >= REMEMBERED_PAYMENTS) [this.#older, this.#newer] = [this.#newer, new Map()];
+    this.#newer.set(name, [...this.#textsOf(name), text]);
+  }
+
+  applyTo(line: HistoryLine): HistoryLine {
+    if (line.messages?.[0]?.payment === undefined) return line;
+    const linesOf = (name: string): PaymentLine[] =>
+      newestFirst(this.#textsOf(JSON.stringify(name))).filter((each) => 'outcomeOf' in each);
+    return { ...line, messages: withOutcomes(line, linesOf) };
+  }
+
+  #textsOf(name: string): readonly string[] {
+    return this.#newer.get(name) ?? this.#older.get(name) ?? [];
+  }
 }
 
 /**
@@ -274,6 +319,6 @@ function textsWith(block: Buffer, needles: Needles, times: ValidatedHistoryFilte
 }
 
 function mayBeWithin(block: Buffer, start: number, times: ValidatedHistoryFilter): boolean {
-  const head = block.toString('latin1', start, start + LINE_START.length + TIME_BYTES);
-  return !head.startsWith(LINE_START) || isWithin(head.slice(LINE_START.length), times);
+  const head = LINE_START.exec(block.toString('latin1', start, start + LINE_START_BYTES));
+  return head?.index !== 0 || isWithin(head[1]!, times);
 }

@@ -2,7 +2,8 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { hexToBytes, parseEther, parseGwei, serializeTransaction } from 'viem';
+import { type Hex, hexToBytes, parseEther, parseGwei, serializeTransaction } from 'viem';
+import { ethereum } from '#src/content/ethereum/transaction.js';
 import { toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -15,6 +16,7 @@ import { decodeFrame } from '#src/protocol/session/frames.js';
 import { PAYEE, policyFile } from '../../support/approvals/approvals.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
+  assertAgreement,
   type DaemonSettings,
   DaemonsWithKey,
   nobody,
@@ -70,6 +72,7 @@ interface Transaction {
   /** With the gas limit of these tests, the fee is `gwei` ten-thousandths of an ETH. */
   readonly gwei?: number;
   readonly original?: RequestItem['original'];
+  readonly payment?: RequestItem['payment'];
 }
 
 /** Starts the daemons, with one rule for each of `limits`. The party `dishonest` applies no rules. */
@@ -102,14 +105,16 @@ async function start(limits: object | object[] = { perDay: '1' }, dishonest?: Pa
   const contentOf = (
     eth: string,
     quorum: string[],
-    { nonce = next++, gwei = 1, original }: Transaction = {},
+    { nonce = next++, gwei = 1, original, payment }: Transaction = {},
   ) => {
     const fields = { type: 'eip1559', chainId: 1, to: PAYEE, gas: 100_000n, nonce } as const;
     const transaction = { ...fields, value: parseEther(eth), maxFeePerGas: parseGwei(String(gwei)) };
     const message = hexToBytes(serializeTransaction(transaction));
     return signContent(sharing, {
       nonce: newNonce({ clock, random: daemons.at(quorum[0]!).context.random }),
-      items: [{ kind: 'ethereum', path: [], message, ...(original && { original }) }],
+      items: [
+        { kind: 'ethereum', path: [], message, ...(original && { original }), ...(payment && { payment }) },
+      ],
       ...{ quorum: quorum.toSorted(), receivers: [quorum[0]!] },
     });
   };
@@ -310,6 +315,34 @@ test('a higher fee with another quorum adds only its excess', async () => {
   assert.deepEqual(await used(), ['1', '1', '1']);
   assert.deepEqual(await used(PARTIES, 'fee'), ['0.0009', '0.0009', '0.0009']);
   assert.equal(await pay('1', AC, { nonce: 0, gwei: 11 }), 'REJECTED');
+});
+
+test("a payment's speed-up adds only its excess fee, also at a party that has not seen the original", async () => {
+  const { daemons, contentOf, ask, pay, used } = await start({ perDay: '1', feesPerDay: '0.001' });
+  const first = contentOf('1', AB, { nonce: 0, gwei: 6, payment: { id: 'rent' } });
+  const { signatures } = await ask(first);
+  const signer = { next: () => signatures![0]!, publicKey: new Uint8Array() };
+  const replaces = hexToBytes((await ethereum.signed!.write(first.items[0]!.message, signer)) as Hex);
+  const payment = { id: 'rent', by: 'ann', replaces };
+  await settled();
+  assert.equal(await pay('1', BC.toReversed(), { nonce: 1, gwei: 9, payment }), 'CONTENT');
+  assert.equal(await pay('1', BC.toReversed(), { nonce: 0, gwei: 9, payment }), 'signed');
+  assert.deepEqual(await used(), ['1', '1', '1']);
+  assert.deepEqual(await used(PARTIES, 'fee'), ['0.0009', '0.0009', '0.0009']);
+  for (const self of BC)
+    assert.match(
+      recordsOf(daemons, self, 'requested').at(-1)!,
+      /"payments":\[{"id":"rent","by":"ann","replaces"/,
+    );
+  await assertAgreement(daemons);
+});
+
+test('a payment among other messages is refused', async () => {
+  const { contentOf, ask } = await start();
+  const [plain, tagged] = [contentOf('0.1', AB), contentOf('0.1', AB, { payment: { id: 'rent' } })];
+  await assert.rejects(ask({ ...plain, items: [...plain.items, ...tagged.items] }), {
+    message: /not the transaction of a payment/,
+  });
 });
 
 test('a forged original, or that of another transaction, gives no discount', async () => {

@@ -183,8 +183,8 @@ test('the request, the history, its CSV export and the console show whether a tr
     await becomes(id, state);
     const [entry, ...others] = (await pair.run('history', { id }, nobody())).requests;
     assert.deepEqual([entry?.state, entry?.transaction, others], ['done', { hash, nonce, state }, []]);
-    assert.ok(CSV_HEAD.endsWith(',grave,transactionHash,transactionState\r\n'));
-    assert.ok(csvRows(entry!).endsWith(`,${hash},${state}\r\n`));
+    assert.ok(CSV_HEAD.includes(',grave,transactionHash,transactionState,'));
+    assert.ok(csvRows(entry!).endsWith(`,${hash},${state},,,,,,,\r\n`));
     const line = `transaction ${hash}, nonce ${nonce}: ${state}`;
     assert.ok(detailLines(entry!).join().includes(line));
     assert.deepEqual(historyDetailsOf(pair.alice.context, entry!).sending, [line]);

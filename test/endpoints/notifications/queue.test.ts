@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { NotificationSource } from '#src/endpoints/notifications/events.js';
-import type { Notification } from '#src/endpoints/notifications/message.js';
+import { chatText, type Notification } from '#src/endpoints/notifications/message.js';
 import { Notifications } from '#src/endpoints/notifications/notifications.js';
 import { MAX_QUEUED } from '#src/endpoints/notifications/queue.js';
 import type { ChatWebhook } from '#src/endpoints/notifications/receiver.js';
@@ -64,6 +64,48 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
   const freeze = (): void => notifications.onAuditRecord({ event: 'freeze', key: KEY, by: 'operator' });
   return { notifications, stored, state, posts, warnings, pass, wait, freeze };
 }
+
+test('the end of a payment is posted once, with its hash, unless the settings leave its event out', async () => {
+  const paid = {
+    ...{ id: '@channel', state: 'paid', key: KEY, from: '0xa', chain: 1, asset: 'USDC', amount: '250.5' },
+    ...{
+      to: '0xb',
+      payee: 'Acme Ltd',
+      party: 'bob',
+      by: 'ann',
+      since: '',
+      hash: '0xc',
+      fee: '0.1',
+      feeAsset: 'ETH',
+    },
+  } as const;
+  const ends = [
+    paid,
+    paid,
+    { ...paid, state: 'failed', reason: 'reverted' },
+    { ...paid, state: 'undecided' },
+  ] as const;
+  const [all, few] = [start(), start(undefined, ['payment-failed'])];
+  for (const { notifications, pass } of [all, few]) {
+    for (const payment of ends) notifications.onPaymentEnd(payment);
+    await pass(3);
+  }
+  assert.deepEqual(
+    [all, few].map(({ posts }) => posts.map(({ event }) => event)),
+    [['paid', 'payment-failed', 'payment-undecided'], ['payment-failed']],
+  );
+  assert.deepEqual(chatText(all.posts[0]!).split('\n'), [
+    'Payment made at `alice`',
+    'Payment: `250.5 USDC to 0xb (Acme Ltd) on chain 1`',
+    'Payment id: `＠channel`',
+    'Transaction: `0xc`',
+    'Fee: `0.1 ETH`',
+    `Key: \`${KEY}\``,
+    'Requested by: `bob`',
+    'Asked for by (unverified): `ann`',
+  ]);
+  assert.match(chatText(few.posts[0]!), /^Payment failed at .*Transaction: `0xc`.*Reason: `reverted`/s);
+});
 
 test('a burst of 10,000 requests produces a few messages and a summary, and does not delay a freeze notification', async () => {
   const { posts, pass, wait, freeze, stored } = start();

@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the note is not compared with its hash',
     file: 'storage/audit/recorded-ids',
-    edits: [['=== request?.noteHash', '!== 0']],
+    edits: [['return hasNotesOf(request, record)', 'return true']],
     test: 'approvals/rewritten-logs',
     named: 'detects approvals that were moved to a different request',
   },

@@ -76,6 +76,8 @@ function sentence(record: AuditRecord, words: OperationWords): string {
       return `${record.person} has rejected the request${because(record)}`;
     case 'transaction':
       return `the transaction of the request ${record.request.slice(0, 8)} is ${record.transaction.state}`;
+    case 'payment':
+      return `the payment “${record.payment}” is ${record.state}${because(record)}`;
     case 'holders':
       return `the key ${record.name ?? record.key.slice(0, 8)} is held by ${list(record.holders)}`;
     case 'terms':

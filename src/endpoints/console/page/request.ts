@@ -7,7 +7,7 @@ import { type DomContent, element } from './elements.js';
 import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotices } from './messages.js';
 import { addressOf } from './page.js';
 import { plainOf, type TextSegment } from './segments.js';
-import { readable, renderSegments } from './text.js';
+import { amount, readable, renderSegments } from './text.js';
 import { count, fact, list, shortId, time } from './words.js';
 
 export type ConsoleRequest = ConsoleState['requests'][number];
@@ -59,12 +59,17 @@ export function content(request: ConsoleRequest, messages: RequestMessages | und
         '.',
       ),
     ),
+    totalLine(request),
     messages === undefined
       ? element('p', { class: 'quiet' }, 'Decoding…')
       : messagesOf(messages, request.isSpelt),
     facts.length === 0 ? undefined : element('dl', {}, facts),
   ];
 }
+
+const totalLine = ({ total }: ConsoleRequest): DomContent =>
+  total &&
+  notice('plain', 'Total: ', element('strong', {}, readable(total.replace(/(?<=^| and )[\d.]+/g, amount))));
 
 const earlierRejections = (request: ConsoleRequest): DomContent =>
   request.earlierRejections?.map(({ id, person, time: when, reason }) =>

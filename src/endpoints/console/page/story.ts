@@ -42,11 +42,22 @@ const SENDING: Readonly<Record<NonNullable<HistoryRow['transaction']>['state'], 
   withdrawn: 'plain',
 };
 
+const PAYING: Readonly<Record<NonNullable<HistoryRow['paymentStates']>[number], Tone>> = {
+  waiting: 'caution',
+  sent: 'caution',
+  paid: 'good',
+  failed: 'bad',
+  undecided: 'caution',
+  replaced: 'plain',
+};
+
 export const stateLabel = (state: HistoryRow['state']): string =>
   state === 'undecided' ? 'Outcome unknown' : capital(state);
 
-export const stateBadges = ({ state, transaction }: HistoryRow): DomContent => [
-  badge(stateLabel(state), STATES[state]),
+export const stateBadges = ({ state, transaction, paymentStates }: HistoryRow): DomContent => [
+  // For the request of a payment, a green "Done" would read as paid.
+  paymentStates && state === 'done' ? badge('Signed', 'plain') : badge(stateLabel(state), STATES[state]),
+  paymentStates?.map((each) => [' ', badge(`Payment ${each}`, PAYING[each])]),
   transaction && [' ', badge(capital(transaction.state), SENDING[transaction.state])],
 ];
 
@@ -148,6 +159,14 @@ function steps(details: HistoryDetails): DomContent {
     details.sending.map((line) =>
       step(SENDING[details.transaction?.state ?? 'queued'], capital(line), undefined),
     ),
+    details.payments.map(({ state, lines: [outcome = '', note] }) =>
+      step(
+        state ? PAYING[state] : 'plain',
+        readable(capital(outcome)),
+        undefined,
+        note && readable(capital(note)),
+      ),
+    ),
   ];
 }
 
@@ -180,11 +199,12 @@ function endOf({ state, operation, quorum, receivers, unneeded }: HistoryDetails
 const codes = (name: string, values: readonly (string | undefined)[] = []): DomContent =>
   values.map((value) => value && fact(name, element('code', {}, value)));
 
-const record = ({ id, key, code, hashes, signatures }: HistoryDetails): HTMLElement =>
+const record = ({ id, idempotencyKey, key, code, hashes, signatures }: HistoryDetails): HTMLElement =>
   element(
     'dl',
     {},
     codes('request', [id]),
+    codes('idempotency key', [idempotencyKey]),
     codes('key id', [key]),
     codes('code', [code]),
     codes('SHA-256', hashes),

@@ -89,11 +89,12 @@ function textOf(context: PublicContext, entry: StoredHistoryEntry): string {
       rule,
       rules,
       note,
+      entry.idempotencyKey,
       entry.transaction?.hash,
       entry.transaction?.state,
     ],
     people.map((each) => [each.person, each.reason]),
-    messages.map(({ kind, facts, calls }) => [kind, facts, calls]),
+    messages.map(({ kind, facts, calls, payment }) => [kind, facts, calls, payment]),
     payeeNames(context, entry),
     storedCopyOf(context, entry)?.messages.map(({ summary }) => summary),
   ]).join('\n');

@@ -21,9 +21,10 @@ import {
   actionText,
   namedValues,
   payeesOf,
+  paymentLines,
   type RecordedMessage,
 } from '../../../storage/history/describe-message.js';
-import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
+import type { HistoryPayment, StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { withBatchTitle } from '../batch-title.js';
 import { hasOwnEscapes } from '../escapes.js';
 
@@ -43,6 +44,8 @@ export interface HistoryRow
    */
   readonly isSpelt: boolean;
   readonly people: NonNullable<StoredHistoryEntry['people']>;
+  /** Set if the request signs payments: the states that they have, as far as the history knows them. */
+  readonly paymentStates: readonly NonNullable<HistoryPayment['state']>[] | undefined;
 }
 
 export interface ShownMessage {
@@ -65,6 +68,8 @@ export interface HistoryDetails extends HistoryRow, Omit<StoredHistoryEntry, key
   readonly messages: readonly ShownMessage[];
   /** The status of the Ethereum transaction that the daemon sends for this request, as lines of text. */
   readonly sending: readonly string[];
+  /** The payments of the request with their outcomes, as lines of text. */
+  readonly payments: readonly { readonly state: HistoryPayment['state']; readonly lines: string[] }[];
   readonly hashes: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -153,6 +158,9 @@ export function rowOf(
     key,
     keyName: keyNameOf(context, entry),
     transaction: entry.transaction,
+    paymentStates: entry.messages?.[0]?.payment && [
+      ...new Set(entry.messages.flatMap(({ payment }) => payment?.state ?? [])),
+    ],
     note: note && legibleLines(note),
     title: escapeUntruncated(summary),
     marks: summaryMarks(summary, marks),
@@ -201,6 +209,9 @@ export function historyDetailsOf(context: PublicContext, entry: StoredHistoryEnt
   return {
     ...entry,
     sending: transaction ? transactionLines(transaction) : [],
+    payments: (entry.messages ?? []).flatMap(({ payment }) =>
+      payment ? { state: payment.state, lines: paymentLines({ payment }) } : [],
+    ),
     ...rowOf(context, entry, undefined, kept),
     reason: entry.reason && escapeUntruncated(entry.reason),
     isKept: kept !== undefined,
