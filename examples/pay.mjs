@@ -1,22 +1,22 @@
-// Makes a payment on Ethereum, ready to be sent: node examples/pay.mjs secp256k1 ADDRESS 0.05 The key signs
-// `ethereum`. Every approver reads who gets how much, and the highest fee. Export ECDSA_MPC_URL and
-// ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what `ecdsa-mpc dev` prints.
-import { connect } from 'ecdsa-mpc';
-import { accountOf } from 'ecdsa-mpc/viem';
-import { parseEther, parseGwei } from 'viem';
+// Pays on Ethereum or one of its chains, exactly once:
+//   node examples/pay.mjs secp256k1 ADDRESS 0.05 ETH invoice-2041
+// The key signs `ethereum`, and the daemon has a node. Running this again with the same id pays nothing more.
+// Export ECDSA_MPC_URL and ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what
+// `ecdsa-mpc dev --node URL` prints.
+import { connect, MpcError } from 'ecdsa-mpc';
 
-const [name, to, amount] = process.argv.slice(2);
+const [name, to, amount, asset, id] = process.argv.slice(2);
+// To fail over, pass a list with the address and the secret of each party.
 const service = await connect({ url: process.env.ECDSA_MPC_URL, secret: process.env.ECDSA_MPC_SECRET });
-const account = accountOf(await service.key(name));
-const signed = await account.signTransaction({
-  type: 'eip1559',
-  chainId: 1,
-  // With a connection to the chain, viem's wallet client fills in these four fields, and sends the payment.
-  nonce: 0,
-  gas: 21_000n,
-  maxFeePerGas: parseGwei('30'),
-  maxPriorityFeePerGas: parseGwei('1'),
-  to,
-  value: parseEther(amount),
-});
-console.log(signed);
+const key = await service.key(name);
+try {
+  const onChange = ({ state, reason }) => console.error(reason ? `${state}: ${reason}` : state);
+  const { hash } = await key.pay({ id, to, amount, asset }, { onChange });
+  console.log(hash);
+} catch (error) {
+  if (!(error instanceof MpcError)) throw error;
+  console.error(error.message);
+  // After any other error the payment may still be made, so a new id could pay twice.
+  if (error.payment?.state === 'failed') console.error('Nothing was paid. To try again, take a new id.');
+  process.exitCode = error.exitStatus;
+}

@@ -12,7 +12,7 @@ import { clusterSchema } from '../dist/config/cluster.js';
 import { OPERATION_NAMES } from '../dist/config/operations.js';
 import { settingsSchema } from '../dist/config/settings.js';
 import { RISK_FLAGS } from '../dist/content/risk-flags.js';
-import { ERROR_CODES } from '../dist/core/errors.js';
+import { ERROR_CODES, UNDECIDED_PAYMENT } from '../dist/core/errors.js';
 import { STEPS } from '../dist/party/events.js';
 import { operationOf } from '../dist/party/operations/table.js';
 import { operationResult, resultSchemaOf } from '../dist/service/operation-result.js';
@@ -167,11 +167,9 @@ const exitStatus = () =>
     ['exit status', 'code', 'meaning'],
     [
       ['0', '', 'done'],
-      ...Object.entries(ERROR_CODES).map(([code, { exit, meaning }]) => [
-        String(exit),
-        `\`${code}\``,
-        meaning,
-      ]),
+      ...[...Object.entries(ERROR_CODES), ['UNDECIDED', UNDECIDED_PAYMENT]]
+        .sort(([, a], [, b]) => a.exit - b.exit)
+        .map(([code, { exit, meaning }]) => [String(exit), `\`${code}\``, meaning]),
     ],
   );
 

@@ -71,7 +71,7 @@ const RESERVED: readonly (readonly [module: RegExp, ...owners: string[]])[] = [
     'cli/private-key-file.ts',
     'cli/exported-key.ts',
   ],
-  [/^(commander|listr2|read)$/, 'cli'],
+  [/^(commander|csv-parse\/sync|listr2|read)$/, 'cli'],
   [/^prom-client$/, 'endpoints/metrics.ts'],
   [/^(viem|ethers|bitcoinjs-lib)/, 'library'],
   [/^(hono|@hono)(\/.*)?$/, 'endpoints/http', 'endpoints/console'],
@@ -163,6 +163,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'service/ethereum/chain-queries.ts',
     // The SDK may be connected to a newer daemon, which can send additional fields.
     'library/https.ts',
+    'library/payment-answers.ts',
   ],
   // A schema with `.readonly()` throws if it gets a byte string instead of a list. Invalid input from a peer
   // would then look like a bug in ecdsa-mpc.

@@ -20,14 +20,14 @@ export function askDryRun(
 /** Prints the answer. Then throws `REJECTED` if the request would be denied, which sets the exit status. */
 export function reportDryRun(answer: DryRunAnswer, { json }: Pick<SharedOptions, 'json'>): void {
   if (json) printJson(answer);
-  else for (const line of linesOf(answer)) printFolded(line);
+  else for (const line of dryRunLines(answer)) printFolded(line);
   if (answer.decision === 'rejected')
     throw new MpcError('REJECTED', 'the request would be denied', { hint: answer.hint });
 }
 
 const STATES = { allows: 'applies', waits: 'applies', refuses: 'does not apply' } as const;
 
-function* linesOf(answer: DryRunAnswer): Generator<string> {
+export function* dryRunLines(answer: DryRunAnswer): Generator<string> {
   const { from, client, key, keyName, messages, summary, rules, assumptions } = answer;
   const requester = client === undefined ? from : `the client ${client} of ${from}`;
   const name = keyName ?? key;

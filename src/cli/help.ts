@@ -1,6 +1,6 @@
 /** Shared parts of the help: each command's examples, and the table of exit statuses. */
 import type { Command } from 'commander';
-import { ERROR_CODES, type ErrorCode, exitStatus } from '../core/errors.js';
+import { ERROR_CODES, type ErrorCode, exitStatus, UNDECIDED_PAYMENT } from '../core/errors.js';
 
 /**
  * Returns the table of exit statuses, with one line for each error code. It is generated from
@@ -15,6 +15,7 @@ export function exitStatusTable(): string {
       .forEach((code, index) => {
         lines.push(line(index === 0 ? status : '', ERROR_CODES[code].meaning));
       });
+  lines.splice(-1, 0, line(UNDECIDED_PAYMENT.exit, UNDECIDED_PAYMENT.meaning));
   return lines.join('\n');
 }
 

@@ -11,7 +11,7 @@ import { ceremonyOptions, SELF_VARIABLE } from './options.js';
 
 /** The groups of commands in the top-level help. A command that is missing here is listed last. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Signing commands': ['sign', 'requests', 'approve', 'reject', 'history'],
+  'Signing commands': ['pay', 'payments', 'balances', 'sign', 'requests', 'approve', 'reject', 'history'],
   'Key commands': ['keys', 'keygen', 'import', 'refresh', 'reshare', 'backup'],
   'Daemon commands': ['init', 'certs', 'serve', 'status', 'reload', 'passphrase', 'console', 'audit'],
   'Access commands': ['approvals', 'notifications', 'clients', 'contracts'],
@@ -35,7 +35,7 @@ function programHelp(program: Command): string {
   const groups = Object.entries(GROUPS).map(([title, names]) => `${title}:${rows(names)}`);
   const listed = Object.values(GROUPS).flat();
   const rest = rows([...summaries.keys()].filter((name) => !listed.includes(name)));
-  return `Usage: ecdsa-mpc ${program.usage()}\n\n${program.description()}\n\n${groups.join('\n\n')}${rest}\n\n${ENDING}`;
+  return `Usage: ecdsa-mpc ${program.usage()}\n\n${program.description()}\n\n${groups.join('\n')}${rest}\n\n${ENDING}`;
 }
 
 export const HELP_CONFIGURATION: HelpConfiguration = {
@@ -66,6 +66,7 @@ const EXAMPLES = `Examples:
   $ ecdsa-mpc --self=bob --message="Sign this message"
   $ ecdsa-mpc keygen                create a key with the other parties
   $ ecdsa-mpc sign --message "first of March" --quorum alice,bob
+  $ ecdsa-mpc pay 250 USDC --to "Acme Ltd" --id invoice-2041
   $ ecdsa-mpc backup verify backup-alice.hex`;
 
 const ENVIRONMENT = `Environment:

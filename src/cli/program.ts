@@ -23,6 +23,7 @@ import { keygenCommand } from './commands/keygen.js';
 import { keysCommand } from './commands/keys.js';
 import { notificationsCommand } from './commands/notifications.js';
 import { passphraseCommand } from './commands/passphrase.js';
+import { balancesCommand, payCommand, paymentsCommand } from './commands/payments.js';
 import { refreshCommand } from './commands/refresh.js';
 import { reloadCommand } from './commands/reload.js';
 import { approveCommand, rejectCommand, requestsCommand } from './commands/requests.js';
@@ -57,6 +58,9 @@ export function buildProgram(context: CommandContext): Command {
     keygenCommand(context),
     keysCommand(context),
     signCommand(context),
+    payCommand(context),
+    paymentsCommand(program, context),
+    balancesCommand(context),
     importCommand(context),
     refreshCommand(context),
     reshareCommand(context),

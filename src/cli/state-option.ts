@@ -20,6 +20,7 @@ export function stateFilter(
   program: Command,
   command: Command,
   description: string,
+  names = STATE_NAMES,
 ): () => string | undefined {
   const values: string[] = [];
   program.on('option:state', (value: string) => values.push(value));
@@ -30,11 +31,11 @@ export function stateFilter(
   command.hook('preAction', (_command, chosen) => {
     if (chosen !== command) return;
     const [states, folders] = [true, false].map((isState) =>
-      values.filter((value) => STATE_NAMES.includes(value.toLowerCase()) === isState),
+      values.filter((value) => names.includes(value.toLowerCase()) === isState),
     ) as [string[], string[]];
     if (states.length > 1 || folders.length > 1)
       throw new MpcError('USAGE', '--state is given too often, or names no state', {
-        hint: `give one state of requests and one state folder at most; see \`ecdsa-mpc ${command.name()} --help\``,
+        hint: `give one state to list and one state folder at most; see \`ecdsa-mpc ${command.name()} --help\``,
       });
     // The root command has kept the last value, which may be a request state instead of a folder.
     program.setOptionValue('state', folders[0]);

@@ -6,6 +6,7 @@ import type { PartyName } from '../core/errors.js';
 
 const OF_ONE_PARTY = [
   ...['status', 'requests', 'keys', 'keygen', 'refresh', 'reshare', 'serve', 'console', 'clients', 'history'],
+  ...['payments', 'balances'],
   ...[
     'approvals (?:show|install|explain|setup|add-person|propose)',
     'audit show',

@@ -60,6 +60,15 @@ export const ERROR_CODES = {
   INTERRUPTED: { exit: 130, meaning: 'interrupted by the user' },
 } as const;
 
+/**
+ * The exit status of `UNDECIDED` for a payment. The usual one is also that of a timeout. A script must tell
+ * them apart, because waiting longer ends an open payment, but not an undecided one.
+ */
+export const UNDECIDED_PAYMENT = {
+  exit: 6,
+  meaning: 'a payment is undecided: the token has not reported the transfer',
+} as const;
+
 export type ErrorCode = keyof typeof ERROR_CODES;
 
 /** Exit status of the process for an error code. */

@@ -3,7 +3,7 @@
  * a lost response must not end the wait.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MpcError } from '../core/errors.js';
+import { type ErrorCode, MpcError } from '../core/errors.js';
 
 /** The default for how long a daemon may be unreachable. An upgrade takes less time than this. */
 export const MAX_UNREACHABLE_MILLIS = 5 * 60_000;
@@ -20,7 +20,29 @@ const PAUSES_MILLIS = [250, 500, 1000, 2000];
  */
 const MIN_POLL_INTERVAL_MILLIS = 100;
 
+const unansweredErrors = new WeakSet<MpcError>();
+
+/** Marks an error that does not come from a daemon: its response was lost, or another server responded. */
+export function unanswered(error: MpcError): MpcError {
+  unansweredErrors.add(error);
+  return error;
+}
+
+export const isUnanswered = (error: MpcError): boolean => unansweredErrors.has(error);
+
+const TEMPORARY: readonly ErrorCode[] = ['UNREACHABLE', 'TIMEOUT', 'PEER_LEFT', 'INTERRUPTED'];
+
+/** Whether a call may succeed later, or at another party. Over HTTPS, these errors have the status 503. */
+export const isTemporary = ({ code }: MpcError): boolean => TEMPORARY.includes(code);
+
+/** Whether the daemon itself is gone or is stopping, as opposed to its peers or its node. */
+export const isAway = (error: MpcError): boolean =>
+  isUnanswered(error) ||
+  (isTemporary(error) && /^(the|this) daemon( of \S+)? is stopping/.test(error.message));
+
 export interface PollOptions {
+  /** What may still happen if the daemon stays unreachable. The error's message begins with it. */
+  readonly outlook: string;
   readonly signal: AbortSignal | undefined;
   /** How long consecutive failures may continue before the wait fails. */
   readonly awayMillis: number;
@@ -36,14 +58,13 @@ export interface PollOptions {
 }
 
 /**
- * Calls `ask` repeatedly until it returns the final result of the request `id`. If `ask` throws an error for
- * which `isLost` is true, polling continues. Any other error is rethrown. Throws `UNREACHABLE` if the daemon
- * is unreachable for too long, and the abort reason if the signal is aborted.
+ * Calls `ask` repeatedly until it returns a final result. If `ask` throws an error for which `isLost` is
+ * true, polling continues. Any other error is rethrown. Throws `UNREACHABLE` if the daemon is unreachable for
+ * too long, and the abort reason if the signal is aborted.
  */
 export async function pollUntilEnded<T>(
-  id: string,
   ask: () => Promise<T | undefined>,
-  { signal, awayMillis, isLost, hint, away }: PollOptions,
+  { outlook, signal, awayMillis, isLost, hint, away }: PollOptions,
 ): Promise<T> {
   let [failures, awaySince] = [0, 0];
   for (;;) {
@@ -62,10 +83,7 @@ export async function pollUntilEnded<T>(
         away?.();
       }
       if (performance.now() - awaySince >= awayMillis)
-        throw new MpcError('UNREACHABLE', `the request ${id} may still be signed: ${cause.message}`, {
-          hint,
-          cause,
-        });
+        throw new MpcError('UNREACHABLE', `${outlook}: ${cause.message}`, { hint, cause });
       pause = PAUSES_MILLIS[failures] ?? PAUSES_MILLIS.at(-1)!;
       failures += 1;
     }

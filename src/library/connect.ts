@@ -9,12 +9,13 @@
  * control socket instead, by passing `{ socket }`.
  *
  * This folder is the SDK. `https.ts` and `socket.ts` are its two transports, and `endpoint.ts` defines their
- * common interface. `viem.ts`, `ethers.ts`, `bitcoinjs.ts`, `solana.ts` and `x509.ts` are adapters for other
- * libraries.
+ * common interface. `failover.ts` combines several parties, and `payments.ts` makes payments. `viem.ts`,
+ * `ethers.ts`, `bitcoinjs.ts`, `solana.ts` and `x509.ts` are adapters for other libraries.
  */
 
 import { fromHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
+import type { Payment } from '../core/payment.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
 import type { CurveName } from '../crypto/curve/names.js';
 import { signatureOf } from '../crypto/signatures/described.js';
@@ -40,11 +41,23 @@ import type {
   SdkSignResult,
   SignParams,
 } from './endpoint.js';
+import { FailoverEndpoint, type Party } from './failover.js';
 import { HttpsEndpoint } from './https.js';
 import { ENDPOINTS } from './key-kinds.js';
+import type {
+  Balance,
+  FollowOptions,
+  PaidPayment,
+  PaymentDryRun,
+  PaymentFilter,
+  PaymentOrder,
+} from './payment-types.js';
+import { Account } from './payments.js';
 import { socketEndpoint } from './socket.js';
 
 export { MpcError } from '../core/errors.js';
+export type { Payment, PaymentState } from '../core/payment.js';
+export { PaymentError } from '../core/payment-error.js';
 export { Signature } from '../crypto/curve/ecdsa.js';
 export { SchnorrSignature } from '../crypto/schnorr/signature.js';
 export type {
@@ -56,6 +69,15 @@ export type {
   RequestFilter,
   RequestState,
 } from './endpoint.js';
+export type {
+  Balance,
+  FollowOptions,
+  PaidPayment,
+  PaymentDryRun,
+  PaymentFilter,
+  PaymentOrder,
+  PlannedPayment,
+} from './payment-types.js';
 
 /**
  * The path of a daemon's control socket, which is the local socket that the `ecdsa-mpc` commands use. A
@@ -123,21 +145,35 @@ interface SignOverload<Options = Omit<SignOptions, 'detach'> & { readonly detach
 }
 type DetachedOverload = SignOverload<DetachOptions, DetachedRequest>;
 
+type Address = SocketAddress | HttpsAddress | ApiAddress;
+
 /**
  * Creates a client for the daemon at `address`. Throws `USAGE` if the address is invalid. The daemon is not
  * contacted until you call a method of the returned {@link Service}.
+ *
+ * With a list of several parties, payments, reads of keys, and signatures without `idempotencyKey` and
+ * `detach` move on when a party is unreachable. All other calls always go to the first party.
  */
-export async function connect(address: SocketAddress | HttpsAddress | ApiAddress): Promise<Service> {
+export async function connect(address: Address | readonly Address[]): Promise<Service> {
+  const parties = Array.from(Array.isArray(address) ? address : [address], partyAt);
+  checkArgument(parties.length > 0, 'the list of parties is empty', 'give [{ url, secret }, …]');
+  return new Service(parties.length === 1 ? parties[0]!.endpoint : new FailoverEndpoint(parties));
+}
+
+function partyAt(address: Address): Party {
   const hint = 'give { url, secret }, { url, accessKeyId, secretAccessKey } or { socket }';
   checkArgument(isObject(address), 'the address of the daemon is not an object', hint);
   const { socket } = address as Partial<SocketAddress>;
-  if (socket === undefined) return new Service(new HttpsEndpoint(address as HttpsAddress | ApiAddress));
+  if (socket === undefined) {
+    const endpoint = new HttpsEndpoint(address as HttpsAddress | ApiAddress);
+    return { name: endpoint.base, endpoint };
+  }
   checkArgument(typeof socket === 'string' && /^[^\0]+$/.test(socket), 'the socket is not a path', hint);
-  return new Service(socketEndpoint(socket));
+  return { name: socket, endpoint: socketEndpoint(socket) };
 }
 
 /**
- * A client for one daemon. Use it to get keys and to manage durable requests. A durable request survives
+ * A client for a cluster. Use it to get keys and to manage durable requests. A durable request survives
  * restarts of the daemon. To create one, sign with the option `idempotencyKey` or `detach`.
  */
 export class Service {
@@ -215,16 +251,18 @@ export class Service {
 
 /**
  * A key that the cluster holds (a "stored key"), or a key that is derived from a stored key. Provides the
- * public key and addresses, and requests signatures.
+ * public key and addresses, requests signatures, and makes payments.
  */
 export class Key {
   readonly #endpoint: Endpoint;
   readonly #details: PublicKeyDetails;
+  readonly #account: Account;
 
   /** Do not call this constructor directly. Use {@link Service.key}. */
   constructor(endpoint: Endpoint, facts: PublicKeyDetails) {
     this.#endpoint = endpoint;
     this.#details = facts;
+    this.#account = new Account(endpoint, facts.keyId, facts.path);
     ENDPOINTS.set(this, endpoint);
   }
 
@@ -372,6 +410,69 @@ export class Key {
     options: SignOptions | DetachOptions = {},
   ): Promise<Signature[] | DetachedRequest> {
     return this.#requestSignatures(messages, options);
+  }
+
+  /** Submits a payment, and returns it without waiting. It may be in any state, also `failed`. */
+  pay(order: PaymentOrder, options: WaitOptions & { readonly detach: true }): Promise<Payment>;
+  /**
+   * Pays from the key's Ethereum address, and resolves only when the chain has made the payment. Repeating
+   * the call with the same `id` never pays twice, at whichever party.
+   *
+   * Throws a {@link PaymentError} if the payment has failed (`REJECTED`), is undecided (`UNDECIDED`), or is
+   * open and cannot be followed (`UNREACHABLE`). Take a new id only if its `payment.state` is `failed`.
+   */
+  pay(order: PaymentOrder, options?: FollowOptions): Promise<PaidPayment>;
+  async pay(order: PaymentOrder, options: FollowOptions = {}): Promise<Payment> {
+    return (await this.#account.pay([order], options))[0]!;
+  }
+
+  /** Submits up to 1,000 payments, and returns them without waiting. They may be in any state. */
+  payAll(
+    orders: readonly PaymentOrder[],
+    options: WaitOptions & { readonly detach: true },
+  ): Promise<Payment[]>;
+  /**
+   * Like {@link pay}, for up to 1,000 payments. If one of them is wrong, none is submitted. Waits until all
+   * have ended, and throws unless all are paid: the error's `payments` then has the state of each.
+   */
+  payAll(orders: readonly PaymentOrder[], options?: FollowOptions): Promise<PaidPayment[]>;
+  async payAll(orders: readonly PaymentOrder[], options: FollowOptions = {}): Promise<Payment[]> {
+    return [...(await this.#account.pay(orders, options))];
+  }
+
+  /** Returns the transactions, fees and rules that the payments would have. Creates nothing. */
+  async dryRunPayment(orders: PaymentOrder | readonly PaymentOrder[]): Promise<PaymentDryRun> {
+    return await this.#account.dryRun([orders].flat());
+  }
+
+  /** Returns a payment in its present state. Throws `USAGE` if the id is unknown. */
+  payment(id: string): Promise<Payment> {
+    return this.#account.run('payment', id);
+  }
+
+  /** Waits until a payment is paid. Throws like {@link pay}, and `USAGE` if the id is unknown. */
+  waitForPayment(id: string, options: FollowOptions = {}): Promise<PaidPayment> {
+    return this.#account.wait(id, options);
+  }
+
+  /** Lists the key's payments, the latest first. */
+  payments(filter: PaymentFilter = {}): Promise<Payment[]> {
+    return this.#account.list(filter);
+  }
+
+  /** Asks to replace a sent payment's transaction with one that has higher fees. Does not wait for that. */
+  speedUpPayment(id: string): Promise<Payment> {
+    return this.#account.run('speed-up-payment', id);
+  }
+
+  /** Asks to cancel a payment. Until its state is `failed`, it may still be paid. */
+  cancelPayment(id: string): Promise<Payment> {
+    return this.#account.run('cancel-payment', id);
+  }
+
+  /** Returns the balances of the key's Ethereum address, on each chain that has a node. */
+  balances(): Promise<Balance[]> {
+    return this.#account.balances();
   }
 
   async #requestSignatures(

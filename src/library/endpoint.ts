@@ -6,11 +6,19 @@
 
 import type { REQUEST_STATES } from '../core/request-states.js';
 import type { SentTransaction } from '../core/sent-transaction.js';
+import type { PaymentAnswers } from './payment-types.js';
 
 export interface Endpoint {
-  publicKey(key: string | undefined, path: string | undefined): Promise<PublicKeyDetails>;
+  publicKey(
+    key: string | undefined,
+    path: string | undefined,
+    signal?: AbortSignal,
+  ): Promise<PublicKeyDetails>;
   /** Returns one page of the keys whose ids sort after `after`. */
-  keys(after: string): Promise<{ readonly keys: readonly { keyId: string; kinds: readonly string[] }[] }>;
+  keys(
+    after: string,
+    signal?: AbortSignal,
+  ): Promise<{ readonly keys: readonly { keyId: string; kinds: readonly string[] }[] }>;
   sign(params: SignParams, signal: AbortSignal | undefined): Promise<SdkSignResult>;
   /** Creates a durable request, and returns without waiting for its result. */
   detach(params: SignParams, signal: AbortSignal | undefined): Promise<DetachedRequest>;
@@ -20,8 +28,15 @@ export interface Endpoint {
   /** Returns one page of the durable requests. */
   requests(
     filter: RequestFilter,
+    signal?: AbortSignal,
   ): Promise<{ readonly requests: LastingRequest[]; readonly more?: true | undefined }>;
-  cancel(id: string, reason: string | undefined): Promise<unknown>;
+  cancel(id: string, reason: string | undefined, signal?: AbortSignal): Promise<unknown>;
+  /** Runs one of the daemon's commands for payments. */
+  payments<N extends keyof PaymentAnswers>(
+    command: N,
+    params: object,
+    signal?: AbortSignal,
+  ): Promise<PaymentAnswers[N]>;
 }
 
 /**

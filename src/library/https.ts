@@ -13,7 +13,7 @@ import { REQUEST_STATES } from '../core/request-states.js';
 import { TRANSACTION_STATES } from '../core/sent-transaction.js';
 import { printable } from '../core/untrusted.js';
 import { CURVE_NAMES } from '../crypto/curve/names.js';
-import { MAX_UNREACHABLE_MILLIS, pollUntilEnded } from '../endpoints/poll.js';
+import { isUnanswered, MAX_UNREACHABLE_MILLIS, pollUntilEnded, unanswered } from '../endpoints/poll.js';
 import { checkArgument } from './arguments.js';
 import {
   type ApiAddress,
@@ -27,12 +27,16 @@ import {
   type SignParams,
   WAIT_AGAIN,
 } from './endpoint.js';
+import { PAYMENT_ANSWERS } from './payment-answers.js';
+import type { PaymentAnswers } from './payment-types.js';
 
 /**
  * The maximum size of a response. A response with 64 signatures is 30 KiB, and a page of requests is up to
  * 400 KiB.
  */
 const MAX_ANSWER_BYTES = 1024 * 1024;
+/** The same for payments. The dry run of 1,000 payments with long notes takes several MiB. */
+const MAX_PAYMENTS_ANSWER_BYTES = 16 * 1024 * 1024;
 /**
  * How long the daemon may delay a response while it waits for approvals (long polling). After a response has
  * been lost, the SDK switches from `usual` to `short`, in case a proxy has timed out during the delay.
@@ -105,6 +109,7 @@ interface HttpCall {
   readonly path: string;
   readonly body?: object;
   readonly signal?: AbortSignal | undefined;
+  readonly maxBytes?: number;
 }
 
 interface HttpReply {
@@ -115,21 +120,13 @@ interface HttpReply {
 }
 
 /**
- * The errors that do not come from a daemon: either the daemon's response was lost, or another server
- * responded.
- */
-const lostResponseErrors = new WeakSet<MpcError>();
-/**
  * The errors with which a daemon says that it is temporarily unable to answer. Such an error does not mean
  * that a durable request has ended.
  */
 const busyErrors = new WeakSet<MpcError>();
 
-function lostResponseError(message: string, hint: string, cause?: unknown): MpcError {
-  const error = new MpcError('UNREACHABLE', message, { hint, cause });
-  lostResponseErrors.add(error);
-  return error;
-}
+const lostResponseError = (message: string, hint: string, cause?: unknown): MpcError =>
+  unanswered(new MpcError('UNREACHABLE', message, { hint, cause }));
 
 /**
  * Calls a daemon over HTTPS. Every method throws the daemon's error if the call fails, `UNREACHABLE` if no
@@ -140,7 +137,7 @@ export class HttpsEndpoint implements Endpoint {
    * The origin and path of the daemon's URL, without a trailing slash. It contains no credentials, because it
    * appears in error messages.
    */
-  readonly #base: string;
+  readonly base: string;
   readonly #authorization: string;
   readonly #ca: string | undefined;
 
@@ -156,17 +153,26 @@ export class HttpsEndpoint implements Endpoint {
     );
     const path = parsed.pathname.replace(/\/+$/, '');
     // Drop a path of just `/v1`. That is the prefix of the daemon's own routes, and not the path of a proxy.
-    this.#base = parsed.origin + (path === '/v1' ? '' : path);
+    this.base = parsed.origin + (path === '/v1' ? '' : path);
     this.#authorization = `Bearer ${tokenOf(address)}`;
     this.#ca = ca;
   }
 
-  publicKey(key: string | undefined, path: string | undefined): Promise<PublicKeyDetails> {
-    return this.#call(publicKeyDetails, { method: 'POST', path: '/v1/public-key', body: { key, path } });
+  publicKey(
+    key: string | undefined,
+    path: string | undefined,
+    signal?: AbortSignal,
+  ): Promise<PublicKeyDetails> {
+    return this.#call(publicKeyDetails, {
+      method: 'POST',
+      path: '/v1/public-key',
+      body: { key, path },
+      signal,
+    });
   }
 
-  keys(after: string): Promise<z.output<typeof keyList>> {
-    return this.#call(keyList, { method: 'POST', path: '/v1/keys', body: { after } });
+  keys(after: string, signal?: AbortSignal): Promise<z.output<typeof keyList>> {
+    return this.#call(keyList, { method: 'POST', path: '/v1/keys', body: { after }, signal });
   }
 
   async sign(params: SignParams, signal: AbortSignal | undefined): Promise<SdkSignResult> {
@@ -199,12 +205,29 @@ export class HttpsEndpoint implements Endpoint {
     return this.#call(durableRequest, { method: 'POST', path: '/v1/request-state', body: { id }, signal });
   }
 
-  requests(filter: RequestFilter): Promise<z.output<typeof durableList>> {
-    return this.#call(durableList, { method: 'POST', path: '/v1/lasting-requests', body: filter });
+  requests(filter: RequestFilter, signal?: AbortSignal): Promise<z.output<typeof durableList>> {
+    return this.#call(durableList, { method: 'POST', path: '/v1/lasting-requests', body: filter, signal });
   }
 
-  cancel(id: string, reason: string | undefined): Promise<unknown> {
-    return this.#call(cancelled, { method: 'POST', path: '/v1/cancel', body: { id, reason } });
+  cancel(id: string, reason: string | undefined, signal?: AbortSignal): Promise<unknown> {
+    return this.#call(cancelled, { method: 'POST', path: '/v1/cancel', body: { id, reason }, signal });
+  }
+
+  /** The id goes into the body, because URL parsers and proxies change `..` and `a/b` in a path. */
+  payments<N extends keyof PaymentAnswers>(
+    command: N,
+    params: object,
+    signal?: AbortSignal,
+  ): Promise<PaymentAnswers[N]> {
+    const query = new URLSearchParams(
+      Object.entries(params).filter(([, value]) => typeof value === 'string'),
+    );
+    // `POST /v1/payments` makes a payment, so the list has only its GET route.
+    const call: HttpCall =
+      command === 'payments'
+        ? { method: 'GET', path: `/v1/payments?${query}` }
+        : { method: 'POST', path: `/v1/${command}`, body: params };
+    return this.#call(PAYMENT_ANSWERS[command], { ...call, signal, maxBytes: MAX_PAYMENTS_ANSWER_BYTES });
   }
 
   /**
@@ -218,38 +241,44 @@ export class HttpsEndpoint implements Endpoint {
       const answer = await this.#call(progress, { method: 'GET', path, signal });
       return 'request' in answer ? undefined : answer;
     };
-    return pollUntilEnded(id, ask, {
+    return pollUntilEnded(ask, {
+      outlook: `the request ${id} may still be signed`,
       signal,
       awayMillis: isDurable ? MAX_UNREACHABLE_MILLIS : PROXY_OUTAGE_MILLIS,
       hint: isDurable
         ? WAIT_AGAIN
         : 'repeat the call: within ten minutes of its end, the daemon answers with that request',
-      isLost: (error) => lostResponseErrors.has(error) || (isDurable && busyErrors.has(error)),
+      isLost: (error) => isUnanswered(error) || (isDurable && busyErrors.has(error)),
       away: () => {
         seconds = WAIT_SECONDS.short;
       },
     });
   }
 
-  async #call<T>(schema: z.ZodType<T>, { method, path, body, signal }: HttpCall): Promise<T> {
+  async #call<T>(
+    schema: z.ZodType<T>,
+    { method, path, body, signal, maxBytes = MAX_ANSWER_BYTES }: HttpCall,
+  ): Promise<T> {
     const headers = {
       authorization: this.#authorization,
       ...(body && { 'content-type': 'application/json' }),
     };
     const options = { method, headers, ca: this.#ca || undefined, signal, timeout: IDLE_TIMEOUT_MILLIS };
-    const reply = await exchange(this.#base + path, options, body && JSON.stringify(body)).catch((cause) => {
-      signal?.throwIfAborted();
-      throw lostResponseError(
-        `no answer from ${this.#base} (${printable(cause.message || String(cause.code), 100)})`,
-        'see that a daemon serves applications there, and that its authority is trusted',
-        cause,
-      );
-    });
-    const value = jsonOf(reply.text, `the answer from ${this.#base}`, 'UNREACHABLE');
+    const reply = await exchange(this.base + path, options, body && JSON.stringify(body), maxBytes).catch(
+      (cause) => {
+        signal?.throwIfAborted();
+        throw lostResponseError(
+          `no answer from ${this.base} (${printable(cause.message || String(cause.code), 100)})`,
+          'see that a daemon serves applications there, and that its authority is trusted',
+          cause,
+        );
+      },
+    );
+    const value = jsonOf(reply.text, `the answer from ${this.base}`, 'UNREACHABLE');
     const { data: answer } = schema.safeParse(value);
     if (reply.status < 300 && answer !== undefined) return answer;
     const { data: error } = failure.safeParse(value);
-    if (reply.status < 400 || error === undefined) throw unexpectedReplyError(this.#base, reply);
+    if (reply.status < 400 || error === undefined) throw unexpectedReplyError(this.base, reply);
     const thrown = new MpcError(error.code, error.message, {
       hint: error.hint,
       culprits: error.culprits,
@@ -289,12 +318,17 @@ const bodyOf = ({ items, ...params }: SignParams): object => ({
 });
 
 /** Sends one HTTP request, and returns the response. Rejects with the underlying network error. */
-function exchange(url: string, options: RequestOptions, body: string | undefined): Promise<HttpReply> {
+function exchange(
+  url: string,
+  options: RequestOptions,
+  body: string | undefined,
+  maxBytes: number,
+): Promise<HttpReply> {
   return new Promise((resolve, reject) => {
     let isAnswered = false;
     const sent = (url.startsWith('http:') ? plainRequest : request)(url, options, (response) => {
       isAnswered = true;
-      resolve(replyOf(response));
+      resolve(replyOf(response, maxBytes));
     });
     sent.on('timeout', () => sent.destroy(new Error(`silent for ${IDLE_TIMEOUT_MILLIS / 1000} seconds`)));
     sent.on('error', (error: NodeJS.ErrnoException) => {
@@ -302,18 +336,18 @@ function exchange(url: string, options: RequestOptions, body: string | undefined
       // that case. This is safe: if a `sign` call arrives twice, the daemon reuses the outcome of the first
       // one.
       if (!isAnswered && sent.reusedSocket && error.code === 'ECONNRESET')
-        resolve(exchange(url, options, body));
+        resolve(exchange(url, options, body, maxBytes));
       else reject(error);
     });
     sent.end(body);
   });
 }
 
-async function replyOf(response: IncomingMessage): Promise<HttpReply> {
+async function replyOf(response: IncomingMessage, maxBytes: number): Promise<HttpReply> {
   const { statusCode: status = 0, headers } = response;
   const body = new CollectedBytes();
   for await (const chunk of response) {
-    if (body.length + chunk.length > MAX_ANSWER_BYTES) return { status, headers, text: '' };
+    if (body.length + chunk.length > maxBytes) return { status, headers, text: '' };
     body.add(chunk);
   }
   return { status, headers, text: new TextDecoder().decode(body.take()) };

@@ -28,6 +28,7 @@ test('help loads only the command-line code', async () => {
     'core/duration',
     'core/errors',
     'core/json',
+    'core/payment',
     'core/request-states',
     'core/saved-text',
     'core/similar',
@@ -103,6 +104,7 @@ test('everyday commands and the SDK load no protocol and no decoder', async () =
     'cli/actions/status': ['crypto/curve/curve', 'content/content'],
     'cli/actions/keys': ['crypto/curve/curve', 'content/content'],
     'cli/actions/sign': ['crypto/curve/curve', 'content/content'],
+    'cli/actions/pay': ['crypto/curve/curve', 'content/content'],
     'library/connect': ['content/content'],
   };
   for (const [entry, names] of Object.entries(unneeded)) {

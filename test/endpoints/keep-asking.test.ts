@@ -20,7 +20,8 @@ function waitAt(
     if (answer instanceof MpcError) throw answer;
     return answer;
   };
-  return pollUntilEnded('abc', ask, {
+  return pollUntilEnded(ask, {
+    outlook: 'the request abc may still be signed',
     signal: undefined,
     awayMillis,
     isLost: (error) => error === lost,

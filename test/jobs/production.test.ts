@@ -15,6 +15,7 @@ import { Approver } from '../support/approvals/approvers.js';
 import { WEB_DOMAIN, writeWebCertificate } from '../support/network/web-certificate.js';
 import { LAUNCHER, REPOSITORY, withoutMachineCas } from '../support/processes/command.js';
 import { OPEN_TRANSFERS } from '../support/processes/open-transfers-env.js';
+import { startAnvil } from '../support/programs/anvil.js';
 import { seriousViolations } from '../support/programs/axe.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
 import { assertShows } from '../support/programs/guide.js';
@@ -111,9 +112,9 @@ async function approve({ page }: Approver, picture: string): Promise<void> {
   await page.getByRole('dialog').waitFor({ state: 'detached' });
 }
 
-test('the production guide leads to a payment approved on phones, with 24 commands and no file edits', {
+test('the production guide leads to a payment approved on phones, with 28 commands and no file edits', {
   skip: NO_BROWSER,
-}, async () => {
+}, async (context) => {
   const guide = readFileSync(join(REPOSITORY, 'docs/deploy/production.md'), 'utf8');
   const blocks = Array.from(guide.matchAll(/^```\n(.*?)\n^```/gms), ([, text]) => text!);
   const next = (words: string): string => {
@@ -214,7 +215,16 @@ test('the production guide leads to a payment approved on phones, with 24 comman
   for (const party of PARTIES) copy(`${party}/backups/${party}`, `copies/${party}`);
   shows(await type('.', next('backup verify')).ends());
 
-  const payment = type('alice', next('sign'));
+  const anvil = await startAnvil(1);
+  context.after(anvil.stop);
+  await ended(atEach(next('nodes add').replace('https://node.example.com', anvil.url)));
+  const [address] = /0x\w{40}/.exec(await type('alice', next('balances')).ends())!;
+  await anvil.fund(address, 6n * 10n ** 16n);
+  const balance = async (): Promise<bigint> =>
+    BigInt(await anvil.call<string>('eth_getBalance', /0x\w{40}/.exec(payee!)![0], 'latest'));
+  const before = await balance();
+
+  const payment = type('alice', next('pay'));
   await ann.page.goto(await linkTo('sign'));
   await ann.page.getByRole('heading', { name: /0\.05 ETH.*Acme Ltd/ }).waitFor();
   await ann.page.getByText('0 of 2 approvals').waitFor();
@@ -224,9 +234,10 @@ test('the production guide leads to a payment approved on phones, with 24 comman
   await assertReachable(ann.page, 'Reject…');
   await look(ann.page, '6-approved');
   await second(bea, await linkTo('sign'), 'charlie');
-  assert.match(await payment.ends(), /0x02f8[0-9a-f]+70997970c51812dc/);
+  shows(await payment.ends());
+  assert.equal((await balance()) - before, 5n * 10n ** 16n);
   await ann.page.getByText(/^Signed by/).waitFor();
   await look(ann.page, '8-signed');
 
-  assert.deepEqual([blocks, faults, typed.length], [[], [], 24]);
+  assert.deepEqual([blocks, faults, typed.length], [[], [], 28]);
 });

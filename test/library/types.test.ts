@@ -13,7 +13,7 @@ import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
 // @ts-ignore This library has no types for CommonJS under node16.
 import { Psbt } from 'bitcoinjs-lib';
-import { connect, type LastingRequest, MpcError, type Signature, type SignOptions } from 'ecdsa-mpc';
+import { connect, type LastingRequest, MpcError, type Payment, PaymentError, type Signature, type SignOptions } from 'ecdsa-mpc';
 import { signPsbt } from 'ecdsa-mpc/bitcoinjs';
 import { KeySigner } from 'ecdsa-mpc/ethers';
 import { signerOf } from 'ecdsa-mpc/solana';
@@ -41,6 +41,13 @@ const { id } = await key.sign({ message: 'hello' }, { ...options, detach: true }
 const signatures: Signature[] = await service.wait(id, { signal: AbortSignal.timeout(1000) });
 const waiting: LastingRequest[] = await service.requests({ state: 'waiting' });
 if ((await service.request(id)).state === 'waiting') await service.cancel(id, { reason: 'too late' });
+
+const order = { id: 'invoice-17', amount: '250', asset: 'USDC', to: 'Acme Ltd' };
+const paid: { state: 'paid'; hash: string } = await key.pay(order, { onChange: ({ reason }) => reason?.length });
+// @ts-expect-error A detached payment may be open.
+const open: { state: 'paid' } = await key.pay(order, { detach: true });
+const all: Payment[] = await key.payAll([order]).catch((error) => (error instanceof PaymentError ? [...error.payments] : []));
+await connect([{ url, secret }, { socket: 'control.sock' }]);
 
 const signer: Signer = new KeySigner(key, new JsonRpcProvider(), { blind: true });
 new Contract('0x', [], new NonceManager(signer));

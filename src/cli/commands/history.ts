@@ -15,7 +15,7 @@ const EXAMPLES = `  $ ecdsa-mpc history --self bob --key treasury --since 7d
   $ ecdsa-mpc history --self bob --since 2026-11 --until 2026-11 --csv > november.csv
   $ ecdsa-mpc history --merge logs/alice logs/bob logs/charlie --csv > ledger.csv`;
 
-function limitOption(text: string): number {
+export function limitOption(text: string): number {
   if (text === 'all') return Number.POSITIVE_INFINITY;
   if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('write a number from 1 on, or "all"');
   return Number(text);

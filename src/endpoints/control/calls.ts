@@ -30,10 +30,11 @@ type CallParams = Readonly<Record<string, unknown>>;
 
 const fieldsOf = (line: unknown): CallParams => (typeof line === 'object' ? { ...line } : {});
 
-/** Whether the response to the command `line` may have to wait for approval by other parties. */
+/** Whether the response to the command `line` may have to wait for other parties. */
 export function mayWait(line: unknown): boolean {
   const { do: name, wait } = fieldsOf(line);
-  return name === 'request-state' ? Boolean(wait) : typeof name === 'string' && isOperation(name);
+  if (name === 'request-state' || name === 'payment') return Boolean(wait);
+  return name === 'pay' || (typeof name === 'string' && isOperation(name));
 }
 
 export const isEmergency = (line: unknown): boolean =>

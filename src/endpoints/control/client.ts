@@ -10,6 +10,7 @@ import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
 import { COMMANDS, type CommandName, type CommandParams, type CommandResult } from '../../service/schemas.js';
 import { displayPath } from '../../storage/files/files.js';
+import { unanswered } from '../poll.js';
 import { LineSplitter } from './lines.js';
 import { classifyConnectError, isListening, MAX_REQUEST_BYTES, socketOf } from './socket.js';
 
@@ -68,7 +69,7 @@ export async function ask<T>(
     throw new MpcError('USAGE', `the command has more than ${MAX_REQUEST_BYTES} bytes`, {
       hint: `a daemon signs messages of at most 1 MiB: ${TOO_LARGE_HINT}; or stop the daemons and run \`sign\` at all parties of the quorum`,
     });
-  if (socketOf(path) === undefined) throw noDaemon(path);
+  if (socketOf(path) === undefined) throw unanswered(noDaemon(path));
   const socket = connect({ path });
   let last: unknown;
   try {
@@ -100,7 +101,7 @@ function connected(path: string, socket: Socket, signal: AbortSignal | undefined
   })
     .catch((cause) => {
       if (cause instanceof MpcError) throw cause;
-      throw classifyConnectError(path, cause) === 'busy' ? busy(path) : noDaemon(path);
+      throw unanswered(classifyConnectError(path, cause) === 'busy' ? busy(path) : noDaemon(path));
     })
     .finally(() => stopListening());
 }
@@ -132,8 +133,8 @@ function sendAndReadResponse(
         reject(error instanceof RangeError ? unexpectedResponse(error) : error);
       }
     });
-    socket.once('error', (cause) => reject(disconnectedError(cause)));
-    socket.once('close', () => reject(disconnectedError()));
+    socket.once('error', (cause) => reject(unanswered(disconnectedError(cause))));
+    socket.once('close', () => reject(unanswered(disconnectedError())));
     socket.write(request);
   }).finally(() => stopListening());
 }

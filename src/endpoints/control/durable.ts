@@ -28,7 +28,8 @@ export function waitForEnd(options: WaitForEndOptions, id: string): Promise<Requ
   };
   // Keep polling after a thrown `UNREACHABLE` (`isLost`), which means that the daemon cannot be reached. An
   // error of the durable request itself is not thrown here: `request-state` returns it in its result.
-  return pollUntilEnded(id, ask, {
+  return pollUntilEnded(ask, {
+    outlook: `the request ${id} may still be signed`,
     signal,
     hint,
     away,

@@ -4,6 +4,7 @@
  */
 
 import { asMpcError, type ErrorCode, INTERNAL_ERROR_MESSAGE } from '../../core/errors.js';
+import { isUnknownPayment } from '../../core/payment-error.js';
 import { isEnd } from '../../daemon/requests/states.js';
 import type { ClientRequest } from '../../service/clients/requests.js';
 import { AuthenticationError } from './authenticate.js';
@@ -71,6 +72,7 @@ export function describeHttpError(
   // A cancelled request gets status 409. The usual status for `INTERRUPTED` is 503, which would tell the
   // client to retry the request that it has just cancelled.
   const isWithdrawn = ended?.state === 'cancelled' && code === 'INTERRUPTED';
-  const status = error instanceof AuthenticationError ? 401 : isWithdrawn ? 409 : (STATUSES[code] ?? 500);
+  const usual = isUnknownPayment(error) ? 404 : (STATUSES[code] ?? 500);
+  const status = error instanceof AuthenticationError ? 401 : isWithdrawn ? 409 : usual;
   return { status, body: { code, message, hint, culprits, request, ...ended } };
 }

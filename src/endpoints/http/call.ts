@@ -94,11 +94,11 @@ export async function bodyOf(
 
 const decoder = new TextDecoder();
 
-export function parseBodyParams(call: ApiCall): CallParams {
+export function parseBodyParams(call: ApiCall, maxStructureBytes = MAX_JSON_STRUCTURE_BYTES): CallParams {
   const body = call.get('body');
   let marks = 0;
   for (let i = 0; i < body.length; i += 1) if (JSON_STRUCTURE_BYTES.has(body[i]!)) marks += 1;
-  if (marks > MAX_JSON_STRUCTURE_BYTES) fail(400, 'the request has too many parts');
+  if (marks > maxStructureBytes) fail(400, 'the request has too many parts');
   const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
   if (value === undefined)
     throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/develop/rest-api.md' });

@@ -1,6 +1,7 @@
 /** The OpenAPI 3.1 description of the REST API, generated from the schemas of its commands. */
 
 import { z } from 'zod';
+import { PAYMENT_STATES } from '../../core/payment.js';
 import { REQUEST_STATES } from '../../daemon/requests/states.js';
 import { itemParams } from '../../party/operations/sign.js';
 import { operationOf } from '../../party/operations/table.js';
@@ -8,10 +9,12 @@ import { keyField } from '../../party/request-fields.js';
 import { clientBackupField, clientBackupParams } from '../../service/clients/backups.js';
 import { commonCallFieldsSchema, idempotencyKeyField } from '../../service/durable-schemas.js';
 import { operationResult } from '../../service/operation-result.js';
+import { paymentSchema } from '../../service/payment-schemas.js';
 import { COMMANDS, type CommandName } from '../../service/schemas.js';
 import { transactionField } from '../../storage/audit/fields.js';
 import { MAX_BATCH } from './ethereum/calls.js';
 import { FORWARDED_METHODS, OWN_METHODS } from './ethereum/methods.js';
+import { onePaymentBody, paymentsBody } from './payments.js';
 
 /**
  * The operations on keys at `POST /v1/NAME`, each with its OpenAPI summary. These operations wait for
@@ -38,6 +41,12 @@ const POSTED = {
   cancel: ['cancelRequestWithReason', 'Cancel a request of this client, with a reason'],
   approve: ['approveRequest', 'Approve a request on behalf of this party'],
   reject: ['rejectRequest', 'Reject a request on behalf of this party'],
+  pay: ['submitPayments', 'Submit payments; the status is 200 whatever their states'],
+  'pay-dry-run': ['dryRunPayments', 'Get the transactions, fees and rules of payments, without making them'],
+  payment: ['queryPayment', 'The same as getPayment, with its parameters in the body'],
+  'speed-up-payment': ['speedUpPaymentByBody', 'The same as speedUpPayment, with the id in the body'],
+  'cancel-payment': ['cancelPaymentByBody', 'The same as cancelPayment, with the id in the body'],
+  balances: ['queryBalances', 'The same as getBalances, with its parameters in the body'],
 } as const satisfies Partial<Record<CommandName, readonly [operationId: string, summary: string]>>;
 
 /** The parameter schemas of the commands for which an API client has fewer options than the operator. */
@@ -182,6 +191,87 @@ const ethereum = {
   },
 };
 
+const account = [
+  parameter('key', 'query', 'name or id of the key; optional if only one key signs Ethereum transactions'),
+  parameter('path', 'query', 'path of a derived key, such as 0/5'),
+];
+const paymentId = parameter('id', 'path', 'your id of the payment, percent-encoded');
+const waitForPayment = parameter(
+  'wait',
+  'query',
+  'how long to wait for the end, up to a minute, such as 30s',
+);
+const payment = named('Payment');
+const paymentList = {
+  type: 'object',
+  properties: { payments: { type: 'array', items: payment } },
+  required: ['payments'],
+};
+const paymentResponses = { 200: answer(payment), default: failed };
+
+const replacement = (operationId: string, summary: string) => ({
+  post: { operationId, summary, parameters: [paymentId, ...account], responses: paymentResponses },
+});
+
+function paymentPaths(): object {
+  const error = { code: { enum: ['REJECTED', 'UNDECIDED'] }, message: text, hint: text };
+  const unpaid = [paymentList, schemaOf(paymentSchema) as typeof paymentList].map((schema) => ({
+    ...schema,
+    properties: { ...error, ...schema.properties },
+    required: ['code', 'message', ...schema.required],
+  }));
+  return {
+    '/v1/payments': {
+      post: {
+        operationId: 'createPayment',
+        summary: 'Make one payment or several; repeating the call never pays twice',
+        parameters: [waitForPayment],
+        requestBody: body({ anyOf: [onePaymentBody, paymentsBody].map((each) => schemaOf(each, 'input')) }),
+        responses: {
+          200: {
+            description: 'all are paid; with `dryRun`, what would happen',
+            ...json({ anyOf: [payment, paymentList, schemaOf(COMMANDS['pay-dry-run'].result)] }),
+          },
+          202: { description: 'a payment is still open', ...json({ anyOf: [payment, paymentList] }) },
+          402: { description: 'a payment has failed or is undecided', ...json({ anyOf: unpaid }) },
+          default: failed,
+        },
+      },
+      get: {
+        operationId: 'listPayments',
+        summary: 'List payments, the latest first, at most 100 per page',
+        parameters: [
+          ...account,
+          parameter('state', 'query', 'only payments in this state', {
+            type: 'string',
+            enum: PAYMENT_STATES,
+          }),
+          parameter('after', 'query', '`next` of the previous page'),
+        ],
+        responses: { 200: answer(schemaOf(COMMANDS.payments.result)), default: failed },
+      },
+    },
+    '/v1/payments/{id}': {
+      get: {
+        operationId: 'getPayment',
+        summary: 'Get a payment in any state; returns 404 if the id is unknown',
+        parameters: [
+          paymentId,
+          ...account,
+          waitForPayment,
+          parameter('while', 'query', 'wait only while the payment has this state', {
+            type: 'string',
+            enum: ['waiting', 'sent'],
+          }),
+        ],
+        responses: paymentResponses,
+      },
+    },
+    '/v1/payments/{id}/speed-up': replacement('speedUpPayment', 'Send a payment again with higher fees'),
+    '/v1/payments/{id}/cancel': replacement('cancelPayment', 'Try to cancel a payment'),
+  };
+}
+
 export function openApi(version: string): object {
   const result = named('Result');
   const operations = Object.entries(OPERATIONS).map(([name, summary]) => {
@@ -205,6 +295,16 @@ export function openApi(version: string): object {
     paths: {
       ...Object.fromEntries(operations),
       ...posted,
+      ...paymentPaths(),
+      '/v1/balances': {
+        ...posted['/v1/balances'],
+        get: {
+          operationId: 'getBalances',
+          summary: "Get an account's address, and its balances on each chain that has a node",
+          parameters: account,
+          responses: { 200: answer(schemaOf(COMMANDS.balances.result)), default: failed },
+        },
+      },
       '/v1/requests/{id}': {
         get: {
           operationId: 'getRequest',
@@ -296,6 +396,7 @@ export function openApi(version: string): object {
         Result: schemaOf(operationResult.extend({ transaction: transactionField.optional() })),
         Accepted: ACCEPTED,
         Failure: FAILURE,
+        Payment: schemaOf(paymentSchema),
       },
       securitySchemes: {
         bearer: { type: 'http', scheme: 'bearer', description: 'ACCESS_KEY_ID.SECRET_ACCESS_KEY' },

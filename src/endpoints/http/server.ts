@@ -5,7 +5,8 @@
  *
  * This folder contains that endpoint and the monitoring endpoint (`monitor.ts`), which both use
  * `http-server.ts`. For the REST API, `call.ts` parses calls, `answers.ts` builds responses, `replay.ts`
- * rejects replayed calls, `jwks.ts` serves key sets, and `openapi.ts` describes the API.
+ * rejects replayed calls, `jwks.ts` serves key sets, `payments.ts` has the routes for payments, and
+ * `openapi.ts` describes the API.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -41,6 +42,7 @@ import { describeKmsError } from './kms/errors.js';
 import { attemptOf } from './kms/retries.js';
 import { answerKms, TARGET_HEADER } from './kms.js';
 import { openApi } from './openapi.js';
+import { addPaymentRoutes, PAYMENT_PATHS } from './payments.js';
 import { ReplayGuard } from './replay.js';
 
 /** The maximum body size. It is enough for a 1 MiB message in base64, plus the other fields. */
@@ -261,6 +263,7 @@ function appOf(
     const answer = await ethereum.answer({ ...call.env, session, chain, query, body });
     return answer === '' ? call.body(null, 204) : call.body(answer, 200, JSON_TYPE);
   });
+  addPaymentRoutes(app, replays);
   app.post('/v1/:command', async (call) => {
     const session = call.get('session');
     const command = call.req.param('command');
@@ -281,6 +284,7 @@ function appOf(
   for (const path of ['/v1/keys/:key', JWKS]) app.all(path, methodNotAllowed(READS));
   app.all('/v1/requests/:id', methodNotAllowed(`${READS}, DELETE`));
   for (const path of ['/v1/keys', '/v1/requests']) app.all(path, methodNotAllowed(`${READS}, POST`));
+  for (const [path, methods] of Object.entries(PAYMENT_PATHS)) app.all(path, methodNotAllowed(methods));
   app.all('/v1/:command', (call) =>
     isForClients(call.req.param('command')) ? methodNotAllowed('POST')(call) : call.notFound(),
   );

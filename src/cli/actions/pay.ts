@@ -1,0 +1,212 @@
+/** `ecdsa-mpc pay`: submits one payment or a file of them, and follows them to their end. */
+import { MpcError } from '../../core/errors.js';
+import { hasEnded } from '../../core/payment.js';
+import { quotedId, unpaidError } from '../../core/payment-error.js';
+import { quotedText, terminalSafe } from '../../core/untrusted.js';
+import { parse } from '../../service/parse.js';
+import {
+  MAX_PAYMENTS,
+  type OrderParams,
+  orderSchema,
+  type PaymentResult,
+} from '../../service/payment-schemas.js';
+import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
+import { dryRunLines } from '../dry-run.js';
+import type { CommandContext } from '../options.js';
+import type { PaymentFile, RowProblem } from '../payments/file.js';
+import { type AccountOptions, type PaymentRun, withPayments } from '../payments/follow.js';
+import { contentOf, countOf, paymentLines, tallyOf, totalLines, totalsOf } from '../payments/text.js';
+import { printJson, printLine } from '../ui.js';
+
+export interface PayOptions extends AccountOptions {
+  readonly id?: string;
+  readonly to?: string;
+  readonly chain?: number;
+  readonly file?: string;
+  readonly dryRun?: boolean;
+}
+
+type DryRun = PaymentResult<'pay-dry-run'>;
+
+/** The daemon names one wrong payment in each answer, and checks all the others again for the next. */
+const MAX_DRY_RUNS = 10;
+
+export const payOne = (
+  amount: string,
+  asset: string,
+  options: PayOptions,
+  context: CommandContext,
+): Promise<void> =>
+  withPayments(options, context, async (run) => {
+    const { id, to, chain, note } = options;
+    const orders = [orderOf({ id, amount, asset, to, chain, note: note || undefined })];
+    if (options.dryRun) return showDryRun(run, await run.ask('pay-dry-run', { payments: orders }));
+    const began = Date.now();
+    let payments = await run.submit(orders);
+    const payment = payments[0]!;
+    const earlier = `Already submitted at ${payment.party}, ${payment.since}: it is not paid twice`;
+    run.say([`Payment of ${contentOf(payment)}`, ...(Date.parse(payment.since) < began ? [earlier] : [])]);
+    run.showState(payment);
+    if (!options.detach) payments = await run.follow(payments, orders);
+    else if (!hasEnded(payment.state)) run.say([followHint(run, ` --id ${shellWord(payment.id)} --wait`)]);
+    const error = unpaidError(payments);
+    if (error !== undefined) throw error;
+  });
+
+function orderOf(fields: object): OrderParams {
+  try {
+    return parse(orderSchema, fields);
+  } catch (error) {
+    const message = (error as MpcError).message
+      .replace(/^the field (?=id|to|note)/, '--')
+      .replace('field ', '');
+    throw new MpcError('USAGE', message, { hint: 'see `ecdsa-mpc pay --help`' });
+  }
+}
+
+const shellWord = (text: string): string =>
+  /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+
+function followHint({ self, options: { key, path } }: PaymentRun, flags: string): string {
+  const account = `${key ? ` --key ${shellWord(key)}` : ''}${path ? ` --path ${shellWord(path)}` : ''}`;
+  return `To follow: ecdsa-mpc payments${flags}${account} --self ${self}`;
+}
+
+export const payFile = (path: string, options: PayOptions, context: CommandContext): Promise<void> =>
+  withPayments(options, context, async (run) => {
+    const { MAX_PAYMENT_FILE_BYTES, readPaymentFile } = await import('../payments/file.js');
+    const hint = `${READ_HINT}; it may have 4 MiB, and ${MAX_PAYMENTS} payments`;
+    const name = displayPath(path);
+    const file = readPaymentFile(readBytes(path, { hint }, MAX_PAYMENT_FILE_BYTES), name, options);
+    if (file.ignored.length > 0)
+      run.say([`Ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}`]);
+    const dryRun = await checkRows(run, file, name);
+    if (options.dryRun) return showDryRun(run, dryRun);
+    checkVerdicts(dryRun);
+    run.say(planLines(dryRun));
+
+    const orders = file.rows.map(({ order }) => order);
+    let payments = await run.submit(orders).catch((error: unknown) => {
+      const problem = problemOf(error, file);
+      throw problem === undefined ? error : wrongRows(run, name, [problem], error as MpcError);
+    });
+    const known = new Set(dryRun.known.map(({ id }) => id));
+    for (const payment of payments)
+      if (hasEnded(payment.state) && !(payment.state === 'paid' && known.has(payment.id)))
+        run.showState(payment);
+    if (!options.detach) payments = await run.follow(payments, orders);
+    if (options.json)
+      printJson({
+        event: 'payments',
+        party: run.self,
+        payments,
+        known: [...known],
+        totals: totalsOf(payments),
+      });
+    run.say([`${countOf(payments.length)}: ${tallyOf(payments)}`]);
+    if (!payments.every(({ state }) => hasEnded(state))) run.say([followHint(run, '')]);
+    const error = unpaidError(payments);
+    if (error !== undefined) throw error;
+  });
+
+/**
+ * Returns the dry run of a file. If a row is wrong, prints all the wrong rows that it can find, and throws.
+ */
+async function checkRows(run: PaymentRun, file: PaymentFile, name: string): Promise<DryRun> {
+  const problems = [...file.problems];
+  let { rows } = file;
+  let refusal: MpcError | undefined;
+  for (let runs = 0; runs < MAX_DRY_RUNS && rows.length > 0; runs += 1)
+    try {
+      const dryRun = await run.ask('pay-dry-run', { payments: rows.map(({ order }) => order) });
+      if (problems.length === 0) return dryRun;
+      break;
+    } catch (error) {
+      const problem = problemOf(error, file);
+      if (problem === undefined && problems.length === 0) throw error;
+      if (problem === undefined) break;
+      refusal ??= error as MpcError;
+      problems.push(problem);
+      rows = rows.filter(({ row }) => row !== problem.row);
+    }
+  throw wrongRows(run, name, problems, file.problems.length === 0 ? refusal : undefined);
+}
+
+/** Returns the row that the daemon has refused. A node that is down is not the row's fault. */
+function problemOf(error: unknown, { rows }: PaymentFile): RowProblem | undefined {
+  if (!(error instanceof MpcError) || error.exitStatus === 3) return undefined;
+  const { message } = error;
+  const named = rows.find(({ order: { id } }) =>
+    [`"${id}"`, quotedId(id)].some((shown) => message.startsWith(`payment ${shown}: `)),
+  );
+  return named && { row: named.row, message };
+}
+
+/** Prints the problems of several rows, and returns the error. It keeps the code of the daemon's `refusal`. */
+function wrongRows(
+  run: PaymentRun,
+  name: string,
+  found: readonly RowProblem[],
+  refusal?: MpcError,
+): MpcError {
+  const problems = found.toSorted((a, b) => a.row - b.row);
+  const lines = problems.map(({ row, message }) => `${name}, row ${row}: ${message}`);
+  if (run.options.json) for (const problem of problems) printJson({ event: 'wrong-row', ...problem });
+  if (lines.length > 1) process.stderr.write(lines.map((line) => `${terminalSafe(line)}\n`).join(''));
+  const count = new Set(problems.map(({ row }) => row)).size;
+  const what = lines.length === 1 ? lines[0] : `${name} has ${count} wrong ${count === 1 ? 'row' : 'rows'}`;
+  const hint = (lines.length === 1 && refusal?.hint) || 'correct the file, and repeat the command';
+  return new MpcError(refusal?.code ?? 'USAGE', `${what}; nothing was sent`, { hint });
+}
+
+function checkVerdicts({ requests }: DryRun): void {
+  const denied = requests.find(({ verdict }) => verdict.decision === 'rejected');
+  if (denied === undefined) return;
+  const [first, ...others] = denied.payments;
+  const what = `payment ${quotedId(first!.id)}${others.length === 0 ? '' : ` and ${others.length} more`}`;
+  const reasons = denied.verdict.rules.flatMap(({ rule, reasons }) =>
+    reasons.map((why) => `${rule}: ${why}`),
+  );
+  throw new MpcError('REJECTED', [`${what} would be denied, so nothing was sent`, ...reasons].join('; '), {
+    hint: denied.verdict.hint,
+  });
+}
+
+/** Says which payments are new, with their totals, and what has become of the others. */
+function planLines({ known, requests }: DryRun): string[] {
+  const planned = requests.flatMap(({ payments }) => payments);
+  const waiting = requests.filter(({ verdict }) => verdict.decision === 'waiting').length;
+  const approvals =
+    waiting === 0 ? '' : `, for which approvers get ${waiting} request${waiting === 1 ? '' : 's'}`;
+  return [
+    ...(known.length === 0
+      ? []
+      : [`Already submitted, and not paid twice: ${countOf(known.length)} (${tallyOf(known)})`]),
+    planned.length === 0 ? 'Nothing is new' : `New: ${countOf(planned.length)}${approvals}`,
+    ...totalLines(totalsOf(planned)),
+  ];
+}
+
+function showDryRun(run: PaymentRun, dryRun: DryRun): void {
+  const planned = dryRun.requests.flatMap(({ payments }) => payments);
+  if (run.options.json) printJson({ ...dryRun, totals: totalsOf(planned) });
+  else {
+    const isSingle = planned.length + dryRun.known.length === 1;
+    if (isSingle) run.say(dryRun.known.flatMap(paymentLines));
+    for (const { payments, verdict } of dryRun.requests) {
+      for (const payment of payments) {
+        const { id, from, nonce, gas, fee, maxFee, feeAsset, transaction } = payment;
+        run.say([
+          `${quotedId(id)} would pay ${contentOf(payment)}`,
+          `  fee about ${fee} ${feeAsset}, at most ${maxFee} ${feeAsset}`,
+        ]);
+        if (!isSingle && !run.options.verbose) continue;
+        run.say([`  from ${from}, nonce ${nonce}, gas ${gas}`]);
+        printLine(`  unsigned transaction ${transaction}`);
+      }
+      run.say([...dryRunLines({ ...verdict, messages: [] })]);
+    }
+    run.say([...(isSingle && planned.length === 1 ? [] : planLines(dryRun)), 'Nothing was sent']);
+  }
+  checkVerdicts(dryRun);
+}

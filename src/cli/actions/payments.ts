@@ -1,0 +1,112 @@
+/** `ecdsa-mpc payments`, its subcommands, and `ecdsa-mpc balances`. */
+import { MpcError } from '../../core/errors.js';
+import { hasEnded, type Payment, type PaymentState } from '../../core/payment.js';
+import { quotedId, unpaidError } from '../../core/payment-error.js';
+import { legible, printable } from '../../core/untrusted.js';
+import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
+import { type AccountOptions, type PaymentRun, printPayment, withPayments } from '../payments/follow.js';
+import { contentOf, paymentLines, stateLines } from '../payments/text.js';
+import { printJson } from '../ui.js';
+
+export interface PaymentsOptions extends AccountOptions {
+  readonly id?: string;
+  readonly wait?: boolean;
+  readonly limit?: number;
+}
+
+export const list = (
+  state: PaymentState | undefined,
+  options: PaymentsOptions,
+  context: CommandContext,
+): Promise<void> =>
+  withPayments(options, context, async (run) => {
+    const { limit = options.json ? Number.POSITIVE_INFINITY : DEFAULT_HISTORY_LIMIT } = options;
+    const found: Payment[] = [];
+    let after: string | undefined;
+    do {
+      const page = await run.ask('payments', { state, after });
+      found.push(...page.payments);
+      after = page.next;
+    } while (after !== undefined && found.length < limit);
+    const [payments, more] = [found.slice(0, limit), after !== undefined || found.length > limit];
+    if (options.json) return printJson({ event: 'payments', party: run.self, payments, more });
+    if (payments.length === 0) run.say([`No payments${state === undefined ? '' : ` are ${state}`}`]);
+    for (const payment of payments) {
+      const [summary, ...details] = stateLines(payment);
+      const shown = hasEnded(payment.state) ? [] : details;
+      run.say([
+        `${payment.since.slice(0, 19)}Z  ${quotedId(payment.id)} ${summary}`,
+        ...[contentOf(payment), ...shown].map((line) => `  ${line}`),
+      ]);
+    }
+    if (more) run.say(['There are earlier payments: add --limit all']);
+  });
+
+export const show = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
+  withPayments(options, context, async (run) => {
+    const { payment } = await run.ask('payment', { id });
+    if (options.wait) return checkPaid(await untilEnded(run, payment));
+    if (options.json) printPayment(payment);
+    run.say(paymentLines(payment));
+  });
+
+export const speedUp = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
+  withPayments(options, context, async (run) => {
+    const { payment } = await run.ask('speed-up-payment', { id });
+    run.showState(payment);
+    checkReplacement(payment, 'speed-up');
+    if (options.wait) checkPaid(await run.follow([payment]));
+  });
+
+export const cancel = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
+  withPayments(options, context, async (run) => {
+    let { payment } = await run.ask('cancel-payment', { id });
+    run.showState(payment);
+    checkReplacement(payment, 'cancellation');
+    if (options.wait) payment = (await run.follow([payment]))[0]!;
+    if (!hasEnded(payment.state))
+      run.say(['It is cancelled only once it has failed. Until then it may be paid.']);
+    else if (payment.state !== 'failed')
+      throw new MpcError('USAGE', `it is too late to cancel payment ${quotedId(id)}: it is ${payment.state}`);
+  });
+
+function untilEnded(run: PaymentRun, payment: Payment): Promise<Payment[]> {
+  run.say([`Payment of ${contentOf(payment)}`]);
+  run.showState(payment);
+  return run.follow([payment]);
+}
+
+function checkPaid(payments: readonly Payment[]): void {
+  const error = unpaidError(payments);
+  if (error !== undefined) throw error;
+}
+
+function checkReplacement({ id, state, replacement }: Payment, what: string): void {
+  if (replacement?.state === 'failed' && !hasEnded(state))
+    throw new MpcError(
+      'REJECTED',
+      `the ${what} has failed: ${legible(replacement.reason ?? 'it was refused', 1000)}`,
+      {
+        hint: `payment ${quotedId(id)} goes on, and may still be paid`,
+      },
+    );
+}
+
+export const balances = (options: AccountOptions, context: CommandContext): Promise<void> =>
+  withPayments(options, context, async (run) => {
+    const answer = await run.ask('balances', {});
+    const { key, keyName, path, address, balances } = answer;
+    if (options.json) printJson(answer);
+    run.say([
+      `${address}, key ${keyName ?? key}${path === undefined ? '' : ` at ${path}`}`,
+      ...balances.map(({ chain, chainName, asset, amount, problem = '' }) => {
+        const where = `${printable(asset)} on ${legible(chainName)} (chain ${chain})`;
+        return amount === undefined ? `  ${where} is unknown: ${legible(problem)}` : `  ${amount} ${where}`;
+      }),
+      ...(balances.length === 0 ? ['No chain has a node: add one with `ecdsa-mpc nodes add URL`'] : []),
+    ]);
+    if (balances.some(({ amount }) => amount === undefined))
+      throw new MpcError('UNREACHABLE', 'a balance is unknown', {
+        hint: 'check the nodes: `ecdsa-mpc nodes`',
+      });
+  });

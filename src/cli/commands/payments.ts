@@ -1,0 +1,177 @@
+/** Flags and help of `ecdsa-mpc pay`, `payments` and `balances`. */
+
+import { existsSync } from 'node:fs';
+import { Command, InvalidArgumentError } from 'commander';
+import { MpcError } from '../../core/errors.js';
+import { PAYMENT_STATES, type PaymentState } from '../../core/payment.js';
+import { didYouMean } from '../../core/similar.js';
+import type { PayOptions } from '../actions/pay.js';
+import type { PaymentsOptions } from '../actions/payments.js';
+import { addExamples } from '../help.js';
+import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
+import { stateFilter } from '../state-option.js';
+import { limitOption } from './history.js';
+
+const actions = () => import('../actions/payments.js');
+
+const usage = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
+
+/** Refuses a second value, which would silently replace the first. */
+function once(text: string, before: unknown): string {
+  if (before !== undefined) throw new InvalidArgumentError('give this option once');
+  return text;
+}
+
+function chainOption(text: string, before: unknown): number {
+  if (/^[1-9]\d{0,14}$/.test(once(text, before))) return Number(text);
+  throw new InvalidArgumentError('write a chain id, such as 1 for Ethereum; `ecdsa-mpc nodes` lists them');
+}
+
+const withAccount = (command: Command): Command =>
+  command
+    .option(
+      '--key <key>',
+      'key name or id prefix; optional if only one key signs Ethereum transactions',
+      once,
+    )
+    .option('--path <path>', 'use the derived key at this path, such as 0/5', once);
+
+const PAY_EXAMPLES = `  $ ecdsa-mpc pay 250 USDC --to "Acme Ltd" --id invoice-2041 --note "March"
+  $ ecdsa-mpc pay 0.5 ETH --to "Acme Ltd" --id invoice-2042 --chain 1 --dry-run
+  $ ecdsa-mpc pay --file payroll.csv`;
+
+export function payCommand(context: CommandContext): Command {
+  const command = new Command('pay')
+    .summary('pay a coin or token on Ethereum or its chains, exactly once')
+    .description(
+      'Make a payment, and follow it until it is paid or has failed. One id is paid at most once, so it is safe ' +
+        'to repeat the command, also at another party. --timeout and Ctrl-C stop only the waiting. The exit ' +
+        'status is 0 if it is paid, 4 if it has failed or is refused, 6 if it is undecided, and 3 or 130 if it ' +
+        'may still be open.',
+    )
+    .argument('[amount]', 'exact decimal number, such as 250.5')
+    .argument('[asset]', "symbol of the chain's coin, or of a listed token")
+    .option('--to <recipient>', "address, or a name in the approval policy's lists", once)
+    .option('--id <id>', 'your own id for the payment, such as the number of the invoice', once)
+    .option(
+      '--file <file>',
+      'pay the rows of a CSV file with the columns id, to, amount, asset, and optionally chain and note',
+      once,
+    )
+    .option(
+      '--chain <id>',
+      'chain id; needed if the asset is on several chains that have a node',
+      chainOption,
+    )
+    .option('--note <text>', 'comment shown to approvers, at most 500 characters', once);
+  withAccount(command)
+    .option('--dry-run', 'show the transaction, its fee and the rule that would decide, and send nothing')
+    .option('--detach', 'exit once the payment is submitted; follow it with `payments ID --wait`')
+    .action(async (amount: string | undefined, asset: string | undefined, _options, self: Command) => {
+      const options = self.optsWithGlobals<PayOptions>();
+      const { file, to, id } = options;
+      if (file !== undefined) {
+        if ([amount, to, id].some((each) => each !== undefined))
+          throw usage(
+            'with --file, each row has its own amount, asset, recipient and id',
+            'give only the file',
+          );
+        return await (await import('../actions/pay.js')).payFile(file, options, context);
+      }
+      if (amount === undefined || asset === undefined || to === undefined)
+        throw usage(
+          'pay needs an amount, an asset and --to, or --file',
+          'say for example: ecdsa-mpc pay 250 USDC --to "Acme Ltd" --id invoice-2041',
+        );
+      if (id === undefined)
+        throw usage('--id is missing', 'give an id such as the number of the invoice: it makes a retry safe');
+      await (await import('../actions/pay.js')).payOne(amount, asset, options, context);
+    });
+  return addExamples(command, PAY_EXAMPLES);
+}
+
+const STATES = 'waiting, sent, paid, failed or undecided';
+
+const PAYMENTS_EXAMPLES = `  $ ecdsa-mpc payments --state waiting
+  $ ecdsa-mpc payments invoice-2041 --wait
+  $ ecdsa-mpc payments speed-up invoice-2041
+  $ ecdsa-mpc payments --id cancel          the payment whose id is "cancel"`;
+
+export function paymentsCommand(program: Command, context: CommandContext): Command {
+  const command = new Command('payments')
+    .summary('list payments; follow, speed up or cancel one')
+    .usage('[options] [id]')
+    .description(
+      'List the payments of all parties, the latest first. With an id, show that payment. With --wait, follow ' +
+        'it and exit as `pay` does.',
+    )
+    .argument('[id]', 'id of a payment')
+    .option('--id <id>', 'the id, if it begins with a hyphen or is the name of a subcommand', once)
+    .option('--wait', 'follow the payment until it has ended, even across daemon restarts');
+  const stateOf = stateFilter(program, command, `list only the payments that are ${STATES}`, PAYMENT_STATES);
+  withAccount(command)
+    .option(
+      '--limit <count>',
+      `maximum number of payments, or "all" (default: ${DEFAULT_HISTORY_LIMIT} as text, and all as JSON)`,
+      limitOption,
+    )
+    .addCommand(
+      replacementCommand('speed-up', 'speedUp', context)
+        .summary('send a payment again with higher fees')
+        .description(
+          'Replace the transaction of a sent payment with one that has the same nonce and higher fees. The ' +
+            'rules decide on it like on any transaction. The chain takes at most one of the two.',
+        ),
+    )
+    .addCommand(
+      replacementCommand('cancel', 'cancel', context)
+        .summary('cancel a payment, unless the chain makes it first')
+        .description(
+          'End a waiting payment. For a sent payment, replace its transaction with one that pays nothing, ' +
+            'which the rules must allow. The payment is cancelled only once it has failed. With --wait, the ' +
+            'exit status is 0 only then.',
+        ),
+    )
+    .action(async (given: string | undefined, _options, self: Command) => {
+      const options = self.optsWithGlobals<PaymentsOptions>();
+      const [state, folder] = [stateOf()?.toLowerCase() as PaymentState | undefined, options.state];
+      if (folder !== undefined && !/[/.]/.test(folder) && !existsSync(folder))
+        throw usage(
+          `--state ${folder} is neither a payment state nor a folder`,
+          `${didYouMean(folder, PAYMENT_STATES)}use one of ${STATES}`,
+        );
+      if (given === undefined && options.id === undefined && !options.wait)
+        return await (await actions()).list(state, options, context);
+      const id = idOf(given, options);
+      if (state !== undefined || options.limit !== undefined)
+        throw usage('--state and --limit are for the list of payments', 'leave them out, or the id');
+      await (await actions()).show(id, options, context);
+    });
+  return addExamples(command, PAYMENTS_EXAMPLES);
+}
+
+function idOf(given: string | undefined, { id }: PaymentsOptions): string {
+  if ((given === undefined) !== (id === undefined)) return (given ?? id)!;
+  throw usage('the command needs the id of one payment', 'list the ids: ecdsa-mpc payments');
+}
+
+function replacementCommand(name: string, action: 'speedUp' | 'cancel', context: CommandContext): Command {
+  const command = new Command(name)
+    .argument('[id]', 'id of the payment')
+    .action(async (given: string | undefined, _options, self: Command) => {
+      const options = self.optsWithGlobals<PaymentsOptions>();
+      const id = idOf(given, options);
+      await (await actions())[action](id, options, context);
+    });
+  return addExamples(command, `  $ ecdsa-mpc payments ${name} invoice-2041 --wait`);
+}
+
+export function balancesCommand(context: CommandContext): Command {
+  const command = withAccount(new Command('balances'))
+    .summary("show a key's Ethereum address and what it holds")
+    .description(
+      "Show a key's address, and its balance of the coin and the listed tokens on each chain that has a node.",
+    )
+    .action(async (_options, self: Command) => (await actions()).balances(self.optsWithGlobals(), context));
+  return addExamples(command, '  $ ecdsa-mpc balances --key treasury');
+}

@@ -1,0 +1,255 @@
+/**
+ * Reads the payments of a CSV file, as spreadsheets save it. Whatever could mean two things is refused, with
+ * the number that its row has in the spreadsheet.
+ */
+import { isUtf8 } from 'node:buffer';
+import { CsvError, parse as parseCsv } from 'csv-parse/sync';
+import { MpcError } from '../../core/errors.js';
+import { savedBytes } from '../../core/saved-text.js';
+import { similarNames } from '../../core/similar.js';
+import { quoted, quotedText } from '../../core/untrusted.js';
+import { parse } from '../../service/parse.js';
+import { MAX_PAYMENTS, type OrderParams, orderSchema } from '../../service/payment-schemas.js';
+import { amountReader, isScientific } from './amounts.js';
+
+/** This is enough for {@link MAX_PAYMENTS} rows with the longest notes, in UTF-16. */
+export const MAX_PAYMENT_FILE_BYTES = 4 * 1024 * 1024;
+/** The limit on all rows. A spreadsheet saves every empty row that has been formatted. */
+const MAX_ROWS = 20_000;
+/** The header is among the first rows, below a title at most. */
+const HEADER_ROWS = 20;
+const MAX_COLUMNS = 1_024;
+
+/** The headers of each column, in lower case and without spaces or marks. The column's own name wins. */
+const HEADERS = {
+  id: ['paymentid', 'invoice', 'invoiceid', 'invoiceno', 'invoicenumber'],
+  to: ['recipient', 'payee', 'address', 'recipientaddress', 'toaddress'],
+  amount: [],
+  asset: ['token', 'currency', 'symbol'],
+  chain: ['chainid', 'network'],
+  note: ['notes', 'memo', 'description', 'comment'],
+} as const;
+type Column = keyof typeof HEADERS;
+const COLUMNS = Object.keys(HEADERS) as Column[];
+const REQUIRED: readonly Column[] = ['id', 'to', 'amount', 'asset'];
+/** These headers would choose the account that pays, so they must not be ignored like other columns. */
+const ACCOUNT_HEADERS = ['key', 'path', 'from'];
+
+const FORM_HINT =
+  'begin the file with the header id,to,amount,asset; the columns chain and note are optional';
+
+export interface RowProblem {
+  readonly row: number;
+  readonly message: string;
+}
+
+export interface PaymentFile {
+  /** The rows without a problem. */
+  readonly rows: readonly { readonly row: number; readonly order: OrderParams }[];
+  readonly problems: readonly RowProblem[];
+  /** The headers of the columns that have no effect. */
+  readonly ignored: readonly string[];
+}
+
+type Cells = readonly string[];
+
+/**
+ * Parses a file. `defaults` apply to rows without a chain or a note. Throws `USAGE` if the file as a whole
+ * cannot be used.
+ */
+export function readPaymentFile(
+  bytes: Uint8Array,
+  name: string,
+  defaults: Pick<OrderParams, 'chain' | 'note'> = {},
+): PaymentFile {
+  const refuse = (message: string, hint: string): never => {
+    throw new MpcError('USAGE', `${name} ${message}`, { hint });
+  };
+  if (/^(504b0304|d0cf11e0)/.test(Buffer.from(bytes.subarray(0, 4)).toString('hex')))
+    refuse('is a workbook, not a CSV file', 'save its sheet as CSV');
+  const [, declared, text = ''] = /^(?:"?sep=([^\n])"?[,;\t]*\n)?(.*)$/is.exec(textOf(bytes))!;
+  const { delimiter, headerAt, lacks } = findHeader(text, declared ? [declared] : [',', ';', '\t', '|']);
+  if (lacks.length > 0) refuse(`has no header with the column ${lacks.join(', ')}`, FORM_HINT);
+
+  const table = tableOf(text, delimiter, refuse);
+  const header = table[headerAt]!;
+  const at = positionsOf(header, refuse);
+  const cell = (cells: Cells, column: Column): string => cells[at[column]] ?? '';
+  const filled = table.flatMap((cells, index) => (cells.some(Boolean) ? [{ row: index + 1, cells }] : []));
+  const body = filled.filter(({ row }) => row > headerAt + 1);
+  if (body.length === 0) refuse('has no payments', 'write one in each row below the header');
+  if (body.length > MAX_PAYMENTS)
+    refuse(`has ${body.length} payments, and the limit is ${MAX_PAYMENTS}`, 'split the file');
+
+  const readAmount = amountReader(
+    body.map(({ cells }) => cell(cells, 'amount').slice(0, 200)),
+    delimiter,
+  );
+  const isSplit = splitAmountTest(header, at, body);
+  const rows: { row: number; order: OrderParams }[] = [];
+  // Sorting a sheet can move its header below some payments, which must not be taken for a title.
+  const problems: RowProblem[] = filled
+    .filter(
+      ({ row, cells }) => row <= headerAt && cell(cells, 'to') && /^[\d.,]+$/.test(cell(cells, 'amount')),
+    )
+    .map(({ row }) => ({ row, message: 'a payment is above the header: move the header to the top' }));
+  const rowOfId = new Map<string, number>();
+
+  for (const { row, cells } of body) {
+    const [id = '', payee = '', amount = '', asset, chain, note] = COLUMNS.map((column) =>
+      cell(cells, column),
+    );
+    // Web pages and macOS write spaces and accents in a name differently, though they look the same.
+    const to = payee.normalize().replaceAll('\u00a0', ' ');
+    const found = [...cellProblems((column) => cell(cells, column))];
+    if (rowOfId.has(id)) found.push(`the id ${quoted(id, 128)} is also in row ${rowOfId.get(id)}`);
+    else if (id !== '') rowOfId.set(id, row);
+    const read = readAmount(amount.slice(0, 200));
+    if (delimiter === ',' && isSplit(cells)) {
+      const whole = quoted(`${amount},${cells[at.amount + 1]}`, 40);
+      found.splice(
+        0,
+        found.length,
+        `${whole} is ambiguous: write one amount without a comma, or ${amount}.0`,
+      );
+    } else if (cells.slice(header.length).some(Boolean))
+      found.push(
+        `the row has more cells than the header: put quotes around a cell that contains the delimiter`,
+      );
+    else if (amount !== '' && 'problem' in read) found.push(read.problem);
+    if (found.length === 0 && 'amount' in read)
+      try {
+        const fields = { chain: chain ? Number(chain) : defaults.chain, note: note || defaults.note };
+        rows.push({ row, order: parse(orderSchema, { id, to, asset, ...read, ...fields }) });
+      } catch (error) {
+        found.push((error as MpcError).message.replace(/^the field /, 'the column '));
+      }
+    problems.push(...found.map((message) => ({ row, message })));
+  }
+  const used = Object.values(at);
+  return { rows, problems, ignored: header.filter((title, index) => title !== '' && !used.includes(index)) };
+}
+
+/** Decodes UTF-8 and UTF-16, and takes all other bytes for Windows-1252, in which Excel saves plain CSV. */
+function textOf(saved: Uint8Array): string {
+  const bytes = savedBytes(saved);
+  // Without `stream`, some versions of Node.js decode Windows-1252 as Latin-1, which lacks € and the quotes.
+  return new TextDecoder(isUtf8(bytes) ? 'utf-8' : 'windows-1252').decode(bytes, { stream: true });
+}
+
+const plain = (title: string): string => title.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '');
+
+/** Returns the positions of the cells that name `column`. */
+function candidatesFor(header: Cells, column: Column): number[] {
+  const among = (names: readonly string[]): number[] =>
+    header.flatMap((title, index) => (names.includes(plain(title)) ? [index] : []));
+  const exact = among([column]);
+  return exact.length > 0 ? exact : among(HEADERS[column]);
+}
+
+const CSV_OPTIONS = { record_delimiter: '\n', relax_column_count: true, trim: true } as const;
+
+/** Returns the delimiter and the row that lack the fewest required columns. */
+function findHeader(
+  text: string,
+  delimiters: readonly string[],
+): { readonly delimiter: string; readonly headerAt: number; readonly lacks: readonly Column[] } {
+  let best = { delimiter: ',', headerAt: 0, lacks: REQUIRED };
+  for (const delimiter of delimiters) {
+    const first: Cells[] = [];
+    try {
+      const keep = (cells: string[]): undefined => void first.push(cells);
+      parseCsv(text.slice(0, 64 * 1024), {
+        ...CSV_OPTIONS,
+        delimiter,
+        to_line: HEADER_ROWS,
+        on_record: keep,
+      });
+    } catch {
+      // Quotes are misplaced if the delimiter is wrong. If it is right, `tableOf` names the row.
+    }
+    for (const [headerAt, cells] of first.entries()) {
+      const lacks = REQUIRED.filter((column) => candidatesFor(cells, column).length === 0);
+      if (lacks.length < best.lacks.length) best = { delimiter, headerAt, lacks };
+    }
+  }
+  return best;
+}
+
+type Refuse = (message: string, hint: string) => never;
+
+function tableOf(text: string, delimiter: string, refuse: Refuse): Cells[] {
+  let table: string[][];
+  try {
+    table = parseCsv(text, { ...CSV_OPTIONS, delimiter, to: MAX_ROWS + 1 });
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error;
+    return refuse(
+      `has a misplaced or unclosed quote in row ${Number(error.records) + 1}`,
+      'put the whole cell in double quotes, and write each quote inside it twice',
+    );
+  }
+  if (table.length > MAX_ROWS || table.some((cells) => cells.length > MAX_COLUMNS))
+    refuse(
+      `has more than ${MAX_ROWS} rows or ${MAX_COLUMNS} columns, and the limit is ${MAX_PAYMENTS} payments`,
+      'split the file, or delete its empty rows and columns',
+    );
+  return table.map((cells) => cells.map((each) => each.trim()));
+}
+
+/** Returns the position of each column, or -1 if the file lacks it. */
+function positionsOf(header: Cells, refuse: Refuse): Readonly<Record<Column, number>> {
+  const positions = COLUMNS.map((column) => {
+    const [first = -1, second] = candidatesFor(header, column);
+    if (second !== undefined)
+      refuse(
+        `has two columns for ${column}: ${quotedText(header[first]!, 40)} and ${quotedText(header[second]!, 40)}`,
+        `name only the right one ${column}`,
+      );
+    return [column, first] as const;
+  });
+  const at = Object.fromEntries(positions) as Record<Column, number>;
+  for (const title of header) {
+    const column = `has the column ${quotedText(title, 40)}`;
+    if (ACCOUNT_HEADERS.includes(plain(title)))
+      refuse(`${column}, but one account pays all its rows`, 'remove the column, and use --key and --path');
+    if (at.chain < 0 && similarNames(plain(title), ['chain']).length > 0)
+      refuse(column, 'name it chain if it has the chain id, and otherwise something less similar');
+  }
+  return at;
+}
+
+function* cellProblems(cell: (column: Column) => string): Generator<string> {
+  const empty = REQUIRED.filter((column) => cell(column) === '');
+  if (empty.length > 0) yield `there is nothing in the column ${empty.join(', ')}`;
+  // A changed id would pay again, because it is no longer the id of the earlier payment.
+  for (const column of ['id', 'to'] as const)
+    if (isScientific(cell(column)) || /^(=|#+$|#[A-Z/0]+[!?]$|#N\/A$)/.test(cell(column)))
+      yield `the spreadsheet has damaged ${quoted(cell(column), 40)} in the column ${column}: ` +
+        'format the column as text, and enter the value again';
+  if (!/^([1-9]\d{0,14})?$/.test(cell('chain')))
+    yield `the chain ${quoted(cell('chain'), 40)} is not a chain id, such as 1 for Ethereum`;
+}
+
+/**
+ * Returns a test for an amount whose comma has no quotes around it. `1,250` then is the amount 1, and a
+ * number in a cell where none belongs: beyond the header's end, in the note, or in another column of text.
+ */
+function splitAmountTest(
+  header: Cells,
+  at: Readonly<Record<Column, number>>,
+  body: readonly { readonly cells: Cells }[],
+): (cells: Cells) => boolean {
+  const next = at.amount + 1;
+  const isTail = (text = ''): boolean => /^\d+(\.\d+)?$/.test(text);
+  const takesNumbers =
+    next === at.id ||
+    next === at.chain ||
+    (!Object.values(at).includes(next) &&
+      Boolean(header[next]) &&
+      body.every(({ cells }) => isTail(cells[next])));
+  return (cells) =>
+    /^\d+$/.test(cells[at.amount] ?? '') &&
+    isTail(cells[next]) &&
+    (cells.length > header.length || (!takesNumbers && /^\d{1,3}(\.|$)/.test(cells[next]!)));
+}

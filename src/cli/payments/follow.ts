@@ -1,0 +1,158 @@
+/** One run of a command for payments: its calls to the daemon, its output, and its wait for their end. */
+import { anyOf } from '../../core/abort-signal.js';
+import { formatDuration } from '../../core/duration.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { hasEnded, type Payment } from '../../core/payment.js';
+import { quotedId, stillOpenError } from '../../core/payment-error.js';
+import { folded, WIDTH } from '../../core/untrusted.js';
+import { runCommand } from '../../endpoints/control/client.js';
+import { followPayments } from '../../endpoints/follow-payments.js';
+import { isAway, MAX_UNREACHABLE_MILLIS, pollUntilEnded } from '../../endpoints/poll.js';
+import type { OrderParams, PaymentCommand } from '../../service/payment-schemas.js';
+import type { CommandParams, CommandResult } from '../../service/schemas.js';
+import { whenDaemonIsUp } from '../daemon.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { asParty, requireSelf } from '../party-command.js';
+import { printJson, printLine } from '../ui.js';
+import { stateLines } from './text.js';
+
+export interface AccountOptions extends SharedOptions {
+  readonly key?: string;
+  readonly path?: string;
+}
+
+/** How long the daemon may delay an answer. A change that leaves the state as it is shows after this time. */
+const WAIT_MILLIS = 2_000;
+
+const REPEAT = 'it is safe to repeat this command, also at another party: one id is paid at most once';
+
+/** Runs a command. `--timeout` limits all of it, and never ends a payment. */
+export async function withPayments(
+  options: AccountOptions,
+  context: CommandContext,
+  body: (run: PaymentRun) => Promise<void>,
+): Promise<void> {
+  const self = requireSelf(options);
+  using ending = anyOf(context.signal);
+  const giveUp = (millis: number): void =>
+    ending.abort(new MpcError('TIMEOUT', `stopped waiting after ${formatDuration(millis)}`));
+  const timer =
+    options.timeout === undefined ? undefined : setTimeout(giveUp, options.timeout, options.timeout);
+  try {
+    await asParty(self, options, () => body(new PaymentRun(self, options, context, ending.signal)));
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+export class PaymentRun {
+  readonly #context: CommandContext;
+  readonly #signal: AbortSignal;
+  #socket: Promise<string> | undefined;
+  /** The lines that were printed last about a payment's state. */
+  #shown = '';
+
+  constructor(
+    readonly self: PartyName,
+    readonly options: AccountOptions,
+    context: CommandContext,
+    signal: AbortSignal,
+  ) {
+    this.#context = context;
+    this.#signal = signal;
+  }
+
+  /** Runs a command of the daemon for the account of `--key` and `--path`. */
+  async ask<N extends PaymentCommand>(
+    name: N,
+    params: Omit<CommandParams<N>, 'key' | 'path'>,
+  ): Promise<CommandResult<N>> {
+    const { key, path } = this.options;
+    const client = { socket: await this.#findDaemon(), signal: this.#signal };
+    return await runCommand(client, name, { key, path, ...params } as CommandParams<N>);
+  }
+
+  /** Submits payments. If the daemon goes away before it answers, submits them again when it is back. */
+  async submit(payments: OrderParams[]): Promise<Payment[]> {
+    await this.#findDaemon();
+    const outlook = payments.length === 1 ? 'the payment may go on' : 'the payments may go on';
+    try {
+      const ask = async (): Promise<Payment[]> => (await this.ask('pay', { payments })).payments;
+      return await pollUntilEnded(ask, { ...this.#polling(REPEAT), outlook, isLost: isAway });
+    } catch (error) {
+      if (!this.#signal.aborted) throw error;
+      const cause: MpcError = this.#signal.reason;
+      throw new MpcError(cause.code, `${cause.message}; ${outlook}`, { hint: REPEAT, cause });
+    }
+  }
+
+  /**
+   * Prints the changes of the payments until all have ended, and returns them. `orders` are submitted again
+   * if the daemon does not know them.
+   */
+  async follow(submitted: readonly Payment[], orders?: OrderParams[]): Promise<Payment[]> {
+    const latest = new Map(submitted.map((payment) => [payment.id, payment]));
+    const hint = orders === undefined ? 'repeat this command to wait again' : REPEAT;
+    const changed = (payment: Payment): void => {
+      latest.set(payment.id, payment);
+      // Of many payments, the steps between waiting and the end would bury the ends.
+      if (submitted.length === 1 || this.options.json || payment.state !== 'sent') this.showState(payment);
+    };
+    let current: string | undefined;
+    const ask = async (id: string, state: 'waiting' | 'sent'): Promise<Payment> => {
+      const wait = id === current ? WAIT_MILLIS : WAIT_MILLIS / 4;
+      current = id;
+      const { payment } = await this.ask('payment', { id, wait, while: state });
+      // A payment that has not moved for a whole wait holds up the command, so say what it waits for.
+      if (payment.state === state && wait === WAIT_MILLIS && !this.options.json) this.showState(payment);
+      return payment;
+    };
+    const repeat = orders && (async () => (await this.ask('pay', { payments: orders })).payments);
+    try {
+      return await followPayments(submitted, { ...this.#polling(hint), ask, repeat, changed });
+    } catch (error) {
+      const payments = [...latest.values()];
+      if (!this.#signal.aborted || payments.every(({ state }) => hasEnded(state))) throw error;
+      // `main.ts` prints an error of an interrupted command only if its cause is the interruption.
+      const cause: MpcError = this.#signal.reason;
+      throw stillOpenError(cause.code, cause.message, payments, { hint, cause });
+    }
+  }
+
+  /** Prints the state of a payment, unless that is what was printed last. */
+  showState(payment: Payment): void {
+    const [state, ...details] = stateLines(payment);
+    const lines = [`${quotedId(payment.id)} ${state}`, ...details.map((line) => `  ${line}`)];
+    if (this.options.json) printPayment(payment);
+    else if (lines.join() !== this.#shown) this.say(lines);
+    this.#shown = lines.join();
+  }
+
+  /** Prints text that `--json` leaves out. */
+  say(lines: readonly string[]): void {
+    if (!this.options.json) printLines(lines);
+  }
+
+  #findDaemon(): Promise<string> {
+    const access = { self: this.self, options: this.options, context: this.#context };
+    this.#socket ??= whenDaemonIsUp(access, (socket) => socket);
+    return this.#socket;
+  }
+
+  #polling(hint: string) {
+    const away = (): void =>
+      void process.stderr.write(`[${this.self}] Waiting for the daemon to come back\n`);
+    const awayMillis = this.options.connectTimeout ?? MAX_UNREACHABLE_MILLIS;
+    return { signal: this.#signal, hint, away, awayMillis };
+  }
+}
+
+export const printPayment = (payment: Payment): void => printJson({ event: 'payment', ...payment });
+
+/** Prints lines that contain users' text. A long line is folded, for the reason given at `printFolded`. */
+export function printLines(lines: readonly string[]): void {
+  for (const line of lines) {
+    const indent = /^ */.exec(line)![0];
+    folded(line.trimStart(), indent, `${indent}  > `, 1.5 * WIDTH).forEach(printLine);
+  }
+}

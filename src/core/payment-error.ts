@@ -1,0 +1,74 @@
+/** The error for payments that are not paid. The command line, the REST API and the SDK all report it. */
+import { MpcError, type MpcErrorDetails, UNDECIDED_PAYMENT } from './errors.js';
+import { hasEnded, type Payment } from './payment.js';
+import { legible, quoted } from './untrusted.js';
+
+export const quotedId = (id: string): string => quoted(id, Number.POSITIVE_INFINITY);
+
+/** Says that a payment has been accepted and is not paid: it has failed, is undecided, or is still open. */
+export class PaymentError extends MpcError {
+  /** The payment that the error is about, as it was last seen. */
+  readonly payment: Payment;
+  /** All payments of the call, in its order. Some of them may be paid. */
+  readonly payments: readonly Payment[];
+
+  constructor(
+    code: MpcError['code'],
+    message: string,
+    details: MpcErrorDetails & { readonly payment: Payment; readonly payments: readonly Payment[] },
+  ) {
+    super(code, message, details);
+    this.payment = details.payment;
+    this.payments = details.payments;
+  }
+
+  override get exitStatus(): number {
+    return this.code === 'UNDECIDED' ? UNDECIDED_PAYMENT.exit : super.exitStatus;
+  }
+}
+
+/** The ends of a payment other than `paid`, the one that needs most attention first. */
+const UNPAID = [
+  {
+    state: 'undecided',
+    code: 'UNDECIDED',
+    verb: 'is undecided',
+    hint: 'look its transaction up on the chain, and ask the recipient before you pay again',
+  },
+  {
+    state: 'failed',
+    code: 'REJECTED',
+    verb: 'has failed',
+    hint: 'a failed payment is never made, and its id is used up: to try again, take a new id',
+  },
+] as const;
+
+/** Returns `UNDECIDED` if one of the payments is undecided, or else `REJECTED` if one has failed. */
+export function unpaidError(payments: readonly Payment[]): PaymentError | undefined {
+  for (const { state, code, verb, hint } of UNPAID) {
+    const [payment, ...others] = payments.filter((each) => each.state === state);
+    if (payment === undefined) continue;
+    const reason = payment.reason === undefined ? '' : `: ${legible(payment.reason, 1000)}`;
+    const more = others.length === 0 ? '' : `, like ${others.length} more`;
+    const message = `payment ${quotedId(payment.id)} ${verb}${more}${reason}`;
+    return new PaymentError(code, message, { hint, payment, payments });
+  }
+  return undefined;
+}
+
+/** Returns the error for a caller that stops following open payments, for the given `reason`. */
+export function stillOpenError(
+  code: MpcError['code'],
+  reason: string,
+  payments: readonly Payment[],
+  details: MpcErrorDetails,
+): PaymentError {
+  const [payment = payments[0]!, ...others] = payments.filter(({ state }) => !hasEnded(state));
+  const verb = others.length === 0 ? 'goes on' : `and ${others.length} more go on`;
+  const message = `${reason}; payment ${quotedId(payment.id)} ${verb}`;
+  return new PaymentError(code, message, { ...details, payment, payments });
+}
+
+/** Whether a party has answered that it does not know a payment. Such a payment has not failed. */
+export const isUnknownPayment = (error: unknown): boolean =>
+  error instanceof MpcError && error.code === 'USAGE' && error.message.startsWith('there is no payment ');

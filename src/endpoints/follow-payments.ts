@@ -1,0 +1,62 @@
+/** Follows payments until they have ended, for the command line and the SDK. */
+import { isDeepStrictEqual } from 'node:util';
+import { MpcError } from '../core/errors.js';
+import { hasEnded, type Payment } from '../core/payment.js';
+import { isUnknownPayment, quotedId, stillOpenError } from '../core/payment-error.js';
+import { isTemporary, MAX_UNREACHABLE_MILLIS, type PollOptions, pollUntilEnded } from './poll.js';
+
+export interface FollowPaymentsOptions extends Pick<PollOptions, 'signal' | 'hint' | 'away'> {
+  /** Returns a payment when it has left the state `state`, or after some time. */
+  readonly ask: (id: string, state: 'waiting' | 'sent') => Promise<Payment>;
+  /** Submits all the payments again. Undefined if the caller only watches them. */
+  readonly repeat?: (() => Promise<readonly Payment[]>) | undefined;
+  readonly changed?: ((payment: Payment) => void) | undefined;
+  /** How long the daemon may be unreachable. Default: five minutes. */
+  readonly awayMillis?: number | undefined;
+}
+
+/**
+ * Returns the payments when all have ended. Throws the abort reason if the signal is aborted, and a
+ * `PaymentError` with the code `UNREACHABLE` if they cannot be followed any longer.
+ */
+export async function followPayments(
+  submitted: readonly Payment[],
+  { ask, repeat, changed, signal, hint, away, awayMillis = MAX_UNREACHABLE_MILLIS }: FollowPaymentsOptions,
+): Promise<Payment[]> {
+  const payments = [...submitted];
+  const update = (payment: Payment, at: number): void => {
+    if (isDeepStrictEqual(payment, payments[at])) return;
+    payments[at] = payment;
+    changed?.(payment);
+  };
+  const poll = async (at: number): Promise<true | undefined> => {
+    const { id, state } = payments[at]!;
+    if (state !== 'waiting' && state !== 'sent') return true;
+    try {
+      update(await ask(id, state), at);
+    } catch (error) {
+      // After a fail-over, the new party may never have heard of a payment. Repeating the call is safe.
+      if (repeat === undefined || !isUnknownPayment(error)) throw error;
+      (await repeat()).forEach(update);
+    }
+    return hasEnded(payments[at]!.state) || undefined;
+  };
+  const isLost = (error: MpcError): boolean => isTemporary(error) || isUnknownPayment(error);
+  try {
+    for (const [at, { id }] of submitted.entries())
+      await pollUntilEnded(() => poll(at), {
+        outlook: `the state of ${quotedId(id)} is unknown`,
+        signal,
+        hint,
+        away,
+        awayMillis,
+        isLost,
+      });
+    return payments;
+  } catch (cause) {
+    signal?.throwIfAborted();
+    if (!(cause instanceof MpcError)) throw cause;
+    // The code of a refusal, such as `REJECTED`, must not reach the caller, who would take it for a failure.
+    throw stillOpenError('UNREACHABLE', cause.message, payments, { hint, cause });
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * The routes of the REST API for payments (docs/develop/payments.md). They run the daemon's payment commands,
+ * and answer with the payment itself.
+ */
+import type { Hono } from 'hono';
+import { z } from 'zod';
+import { MpcError } from '../../core/errors.js';
+import { hasEnded, type Payment } from '../../core/payment.js';
+import { unpaidError } from '../../core/payment-error.js';
+import type { CallParams } from '../../service/clients/clients.js';
+import { MAX_WAIT_MILLIS } from '../../service/clients/permissions.js';
+import { parse } from '../../service/parse.js';
+import {
+  MAX_PAYMENTS,
+  orderSchema,
+  PAYMENT_COMMANDS,
+  type PaymentCommand,
+  type PaymentResult,
+} from '../../service/payment-schemas.js';
+import { type ApiCall, type ApiEnv, fail, parseBodyParams, queryOf, waitOf } from './call.js';
+import type { ReplayGuard } from './replay.js';
+
+/**
+ * The limit on the structure of a body with payments (see `parseBodyParams`). A payment with all fields takes
+ * 13, and the rest is for commas and colons in notes.
+ */
+const MAX_STRUCTURE_BYTES = 32 * MAX_PAYMENTS;
+
+const dryRun = z.boolean().optional().describe('only say what would happen');
+export const accountBody = PAYMENT_COMMANDS.balances.params;
+export const onePaymentBody = orderSchema.extend({ ...accountBody.shape, dryRun });
+export const paymentsBody = PAYMENT_COMMANDS.pay.params.extend({ dryRun });
+
+/** The commands that replace a transaction, by the last part of their route. */
+const REPLACEMENTS = { 'speed-up': 'speed-up-payment', cancel: 'cancel-payment' } as const;
+
+/** The paths of this file, with the methods that each allows. */
+export const PAYMENT_PATHS = {
+  '/v1/payments': 'GET, HEAD, POST',
+  '/v1/payments/:id': 'GET, HEAD',
+  '/v1/payments/:id/speed-up': 'POST',
+  '/v1/payments/:id/cancel': 'POST',
+  '/v1/balances': 'GET, HEAD, POST',
+} as const;
+
+/** Adds the routes. They must come before `POST /v1/:command`, which would take the same paths. */
+export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void {
+  const run = async <N extends PaymentCommand>(call: ApiCall, command: N, params: CallParams) => {
+    const session = call.get('session');
+    // A replayed speed-up would raise the fee again. The other commands only read, or are bound to their id.
+    if (command === 'speed-up-payment' || command === 'cancel-payment')
+      replays.of(session, call.get('signed')).use();
+    const { wait } = params;
+    const bounded = typeof wait === 'number' ? { ...params, wait: Math.min(wait, MAX_WAIT_MILLIS) } : params;
+    return (await session.run(command, bounded)) as PaymentResult<N>;
+  };
+
+  app.post('/v1/payments', async (call) => {
+    queryOf(call, ['wait']);
+    const { clock } = call.get('session');
+    const end = clock.millis() + Math.min(waitOf(call), MAX_WAIT_MILLIS);
+    const body = paramsOf(call);
+    const isList = body.payments !== undefined;
+    const { key, path, dryRun, ...rest } = isList ? parse(paymentsBody, body) : parse(onePaymentBody, body);
+    const params = { key, path, payments: 'payments' in rest ? rest.payments : [rest] };
+    if (dryRun) return call.json(await run(call, 'pay-dry-run', params));
+    const payments: Payment[] = [];
+    for (const payment of (await run(call, 'pay', params)).payments) {
+      const wait = hasEnded(payment.state) ? 0 : Math.floor(end - clock.millis());
+      // The payment exists, so an error of the wait, as in a stopping daemon, must not look like a refusal.
+      const later =
+        wait > 0 && (await run(call, 'payment', { key, path, id: payment.id, wait }).catch(ignore));
+      payments.push(later ? later.payment : payment);
+    }
+    return answerSubmitted(call, isList ? { payments } : payments[0]!, payments);
+  });
+  app.get('/v1/payments', async (call) => {
+    const [key, path, state, after] = queryOf(call, ['key', 'path', 'state', 'after']);
+    return call.json(await run(call, 'payments', { key, path, state, after }));
+  });
+  app.get('/v1/payments/:id', async (call) => {
+    const [key, path, , state] = queryOf(call, ['key', 'path', 'wait', 'while']);
+    const params = { key, path, id: call.req.param('id'), wait: waitOf(call), while: state };
+    return call.json((await run(call, 'payment', params)).payment);
+  });
+  for (const [action, command] of Object.entries(REPLACEMENTS))
+    app.post(`/v1/payments/:id/${action}`, async (call) => {
+      const [key, path] = queryOf(call, ['key', 'path']);
+      const body = call.get('body').length === 0 ? {} : parse(accountBody, parseBodyParams(call));
+      const account = { key: agreed('key', key, body.key), path: agreed('path', path, body.path) };
+      return call.json((await run(call, command, { ...account, id: call.req.param('id') })).payment);
+    });
+  app.get('/v1/balances', async (call) => {
+    const [key, path] = queryOf(call, ['key', 'path']);
+    return call.json(await run(call, 'balances', { key, path }));
+  });
+  for (const command of Object.keys(PAYMENT_COMMANDS) as PaymentCommand[])
+    if (command !== 'payments')
+      app.post(`/v1/${command}`, async (call) => {
+        // A query such as `?dryRun=true` or `?key=…` must not be ignored by a call that pays.
+        queryOf(call, []);
+        return call.json(await run(call, command, paramsOf(call)));
+      });
+}
+
+const ignore = (): undefined => undefined;
+
+function paramsOf(call: ApiCall): CallParams {
+  const params = parseBodyParams(call, MAX_STRUCTURE_BYTES);
+  // The schema would first describe the faults of every entry, which takes long for a long list.
+  if (Array.isArray(params.payments) && params.payments.length > MAX_PAYMENTS)
+    throw new MpcError('USAGE', `the call has more than ${MAX_PAYMENTS} payments`, { hint: 'split it' });
+  return params;
+}
+
+const agreed = (name: string, query: string | undefined, body: string | undefined): string | undefined =>
+  query !== undefined && body !== undefined && query !== body
+    ? fail(400, `the query and the body differ in ${name}`)
+    : (query ?? body);
+
+/**
+ * Answers with 200 only if all payments are paid, and with 202 while one is open. Otherwise the answer is an
+ * error with the payments in it, so that a caller who reads only the status never takes them for paid.
+ */
+function answerSubmitted(call: ApiCall, body: object, payments: readonly Payment[]): Response {
+  if (!payments.every(({ state }) => hasEnded(state))) return call.json(body, 202);
+  const error = unpaidError(payments);
+  if (error === undefined) return call.json(body);
+  const { code, message, hint } = error;
+  return call.json({ code, message, hint, ...body }, 402);
+}

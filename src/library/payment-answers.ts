@@ -1,0 +1,56 @@
+/**
+ * The schemas with which both transports parse answers about payments. They accept unknown fields, because a
+ * newer daemon may send more.
+ */
+import { z } from 'zod';
+import { PAYMENT_STATES } from '../core/payment.js';
+import type { PaymentAnswers } from './payment-types.js';
+
+const text = z.string();
+const content = { id: text, from: text, chain: z.int(), asset: text, amount: text, to: text };
+const payment = z.looseObject({
+  ...content,
+  state: z.enum(PAYMENT_STATES),
+  key: text,
+  party: text,
+  since: text,
+});
+const payments = z.array(payment);
+const one = z.object({ payment });
+
+const planned = z.looseObject({
+  ...content,
+  nonce: z.int(),
+  gas: z.int(),
+  fee: text,
+  maxFee: text,
+  feeAsset: text,
+  transaction: text,
+});
+const rule = z.looseObject({
+  rule: text,
+  state: z.enum(['allows', 'waits', 'refuses']),
+  description: text,
+  reasons: z.array(text),
+});
+const verdict = z.looseObject({
+  decision: z.enum(['approved', 'waiting', 'rejected']),
+  summary: text,
+  rules: z.array(rule),
+});
+
+export const PAYMENT_ANSWERS: { readonly [N in keyof PaymentAnswers]: z.ZodType<PaymentAnswers[N]> } = {
+  // An empty list would count as "all are paid".
+  pay: z.object({ payments: payments.min(1) }),
+  'pay-dry-run': z.object({
+    known: payments,
+    requests: z.array(z.object({ payments: z.array(planned), verdict })),
+  }),
+  payment: one,
+  payments: z.object({ payments, next: text.optional() }),
+  'speed-up-payment': one,
+  'cancel-payment': one,
+  balances: z.object({
+    balances: z.array(z.looseObject({ chain: z.int(), chainName: text, asset: text })),
+  }),
+};

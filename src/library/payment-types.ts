@@ -1,0 +1,93 @@
+/** The SDK's public types for payments (docs/develop/payments.md). */
+import type { Payment, PaymentState } from '../core/payment.js';
+
+/** What to pay. */
+export interface PaymentOrder {
+  /**
+   * Your own id, such as the number of an invoice: 1 to 128 printable ASCII characters. One id gives at most
+   * one payment from an account, however often and at whichever party you submit it.
+   */
+  readonly id: string;
+  /** An exact decimal number as a string, such as `'250.5'`. */
+  readonly amount: string;
+  /** The symbol of the chain's coin, or of a listed token. */
+  readonly asset: string;
+  /** An address, or a name in the approval policy's lists. */
+  readonly to: string;
+  /** The chain id. It is needed if the asset is on several chains that have a node. */
+  readonly chain?: number | undefined;
+  /** A note for the approvers, of at most 500 characters. */
+  readonly note?: string | undefined;
+}
+
+/** A payment that the chain has made. */
+export interface PaidPayment extends Payment {
+  readonly state: 'paid';
+  readonly hash: string;
+}
+
+export interface FollowOptions {
+  /** Abort this signal to stop waiting. The payment goes on. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called with each payment as it is at first, and again whenever it has changed. */
+  readonly onChange?: ((payment: Payment) => void) | undefined;
+}
+
+export interface PaymentFilter {
+  readonly state?: PaymentState | undefined;
+  /** List at most this many payments. Default: all. */
+  readonly limit?: number | undefined;
+}
+
+/** A transaction that a payment would have. */
+export interface PlannedPayment
+  extends Pick<Payment, 'id' | 'from' | 'chain' | 'asset' | 'amount' | 'to' | 'payee'> {
+  readonly nonce: number;
+  readonly gas: number;
+  /** The fee at the present prices, and the most that the transaction could cost, in `feeAsset`. */
+  readonly fee: string;
+  readonly maxFee: string;
+  readonly feeAsset: string;
+  /** The unsigned transaction, in hex with `0x`. */
+  readonly transaction: string;
+}
+
+export interface PaymentDryRun {
+  /** The payments whose ids are known. They would not be made again. */
+  readonly known: readonly Payment[];
+  /** The signing requests that would be created, each with the verdict of the rules. */
+  readonly requests: readonly {
+    readonly payments: readonly PlannedPayment[];
+    readonly verdict: {
+      readonly decision: 'approved' | 'waiting' | 'rejected';
+      /** The decision as a sentence. */
+      readonly summary: string;
+      readonly rules: readonly {
+        readonly rule: string;
+        readonly state: 'allows' | 'waits' | 'refuses';
+        readonly description: string;
+        readonly reasons: readonly string[];
+      }[];
+    };
+  }[];
+}
+
+/** A balance has either an `amount`, or the `problem` that kept the node from giving it. */
+export interface Balance {
+  readonly chain: number;
+  readonly chainName: string;
+  readonly asset: string;
+  readonly amount?: string | undefined;
+  readonly problem?: string | undefined;
+}
+
+/** The parts of the answers to the daemon's payment commands that the SDK reads. */
+export interface PaymentAnswers {
+  readonly pay: { readonly payments: readonly Payment[] };
+  readonly 'pay-dry-run': PaymentDryRun;
+  readonly payment: { readonly payment: Payment };
+  readonly payments: { readonly payments: readonly Payment[]; readonly next?: string | undefined };
+  readonly 'speed-up-payment': { readonly payment: Payment };
+  readonly 'cancel-payment': { readonly payment: Payment };
+  readonly balances: { readonly balances: readonly Balance[] };
+}

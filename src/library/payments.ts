@@ -1,0 +1,129 @@
+/** Implements the methods of `Key` that make and follow the payments of its Ethereum account. */
+import { MpcError } from '../core/errors.js';
+import type { Payment } from '../core/payment.js';
+import { quotedId, unpaidError } from '../core/payment-error.js';
+import { followPayments } from '../endpoints/follow-payments.js';
+import { isTemporary } from '../endpoints/poll.js';
+import { parse } from '../service/parse.js';
+import { orderSchema } from '../service/payment-schemas.js';
+import { checkArgument, checkOptions, checkText, isObject, signalOf } from './arguments.js';
+import type { Endpoint } from './endpoint.js';
+import type {
+  Balance,
+  FollowOptions,
+  PaidPayment,
+  PaymentDryRun,
+  PaymentFilter,
+  PaymentOrder,
+} from './payment-types.js';
+
+/** How long the daemon may delay an answer. A change that leaves the state as it is shows after this time. */
+const WAIT_MILLIS = 5_000;
+
+const REPEAT = 'repeat the call with the same id, at any party: that never pays twice';
+
+export class Account {
+  readonly #endpoint: Endpoint;
+  readonly #account: { readonly key: string; readonly path: string | undefined };
+
+  constructor(endpoint: Endpoint, key: string, path: string | undefined) {
+    this.#endpoint = endpoint;
+    this.#account = { key, path };
+  }
+
+  async pay(
+    orders: readonly PaymentOrder[],
+    options: FollowOptions & { readonly detach?: boolean | undefined },
+  ): Promise<readonly Payment[]> {
+    checkFollowOptions(options, ['detach']);
+    const { detach = false } = options;
+    checkArgument(typeof detach === 'boolean', 'detach is neither true nor false', 'give { detach: true }');
+    const [params, signal] = [{ ...this.#account, payments: parseOrders(orders) }, signalOf(options)];
+    const submit = async (): Promise<readonly Payment[]> =>
+      (await this.#endpoint.payments('pay', params, signal)).payments;
+    const submitted = await submit().catch((cause: unknown) => {
+      signal?.throwIfAborted();
+      if (!(cause instanceof MpcError && isTemporary(cause))) throw cause;
+      const hint = `${cause.hint === undefined ? '' : `${cause.hint}; then `}${REPEAT}`;
+      throw new MpcError('UNREACHABLE', cause.message, { hint, culprits: cause.culprits, cause });
+    });
+    return detach ? submitted : await this.#untilPaid(submitted, options, submit);
+  }
+
+  async wait(id: string, options: FollowOptions): Promise<PaidPayment> {
+    checkFollowOptions(options, []);
+    return (await this.#untilPaid([await this.run('payment', id, signalOf(options))], options))[0]!;
+  }
+
+  dryRun(orders: readonly PaymentOrder[]): Promise<PaymentDryRun> {
+    return this.#endpoint.payments('pay-dry-run', { ...this.#account, payments: parseOrders(orders) });
+  }
+
+  async run(
+    command: 'payment' | 'speed-up-payment' | 'cancel-payment',
+    id: string,
+    signal?: AbortSignal,
+  ): Promise<Payment> {
+    checkArgument(typeof id === 'string', 'the id is not a string', 'give the id that you gave to `pay`');
+    return (await this.#endpoint.payments(command, { ...this.#account, id }, signal)).payment;
+  }
+
+  async list(filter: PaymentFilter): Promise<Payment[]> {
+    checkOptions(filter, ['state', 'limit']);
+    const { state, limit = Number.POSITIVE_INFINITY } = filter;
+    checkText(state, 'state');
+    checkArgument(typeof limit === 'number' && limit >= 1, 'the limit is not valid', 'give 1 or more');
+    // A payment can be on two pages if they come from two parties.
+    const all = new Map<string, Payment>();
+    let after: string | undefined;
+    do {
+      const page = await this.#endpoint.payments('payments', { ...this.#account, state, after });
+      for (const payment of page.payments) all.set(`${payment.from} ${payment.id}`, payment);
+      after = page.next;
+    } while (after !== undefined && all.size < limit);
+    return [...all.values()].slice(0, limit);
+  }
+
+  async balances(): Promise<Balance[]> {
+    return [...(await this.#endpoint.payments('balances', this.#account)).balances];
+  }
+
+  async #untilPaid(
+    submitted: readonly Payment[],
+    options: FollowOptions,
+    repeat?: () => Promise<readonly Payment[]>,
+  ): Promise<PaidPayment[]> {
+    const [signal, changed] = [signalOf(options), options.onChange];
+    for (const payment of submitted) changed?.(payment);
+    const ask = async (id: string, state: string): Promise<Payment> => {
+      const params = { ...this.#account, id, wait: WAIT_MILLIS, while: state };
+      return (await this.#endpoint.payments('payment', params, signal)).payment;
+    };
+    const ended = await followPayments(submitted, { ask, repeat, changed, signal, hint: REPEAT });
+    const error = unpaidError(ended);
+    if (error !== undefined) throw error;
+    return ended as PaidPayment[];
+  }
+}
+
+function checkFollowOptions(options: FollowOptions, others: readonly string[]): void {
+  checkOptions(options, ['signal', 'onChange', ...others]);
+  const isFunction = options.onChange === undefined || typeof options.onChange === 'function';
+  checkArgument(isFunction, 'onChange is not a function', 'give (payment) => …');
+}
+
+/** Returns copies of the orders, so that the caller cannot change what a repeated call sends. */
+function parseOrders(orders: readonly PaymentOrder[]): PaymentOrder[] {
+  const hint = 'give { id, amount, asset, to }, and optionally chain and note';
+  checkArgument(Array.isArray(orders) && orders.length > 0, 'there is no list of payments', hint);
+  return Array.from(orders, (order: PaymentOrder) => {
+    checkArgument(isObject(order), 'the payment is not an object', hint);
+    try {
+      return parse(orderSchema, Object.fromEntries(Object.entries(order).filter(([, v]) => v !== undefined)));
+    } catch (cause) {
+      const name = typeof order.id === 'string' ? `payment ${quotedId(order.id.slice(0, 128))}: ` : '';
+      const problem = (cause as MpcError).message.replace(/^the daemon does not understand[^:]*: /, '');
+      throw new MpcError('USAGE', name + problem, { hint });
+    }
+  });
+}

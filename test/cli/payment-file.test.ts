@@ -1,0 +1,143 @@
+// Tests how `pay --file` reads what spreadsheets save, and that it guesses no amount.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { sumOf } from '#src/cli/payments/amounts.js';
+import { readPaymentFile } from '#src/cli/payments/file.js';
+import { savedForms } from '../support/input/saved-forms.js';
+
+const read = (saved: string | Buffer) => readPaymentFile(Buffer.from(saved), 'payroll.csv');
+const problemsOf = (text: string): string[] =>
+  read(text).problems.map(({ row, message }) => `${row}: ${message}`);
+
+const PLAIN = 'id,to,amount,asset,note\na-1,Müller GmbH,1250.5,USDC,"rent, 5"" €"\na-2,Acme Ltd,3,ETH,\n';
+
+test('a payment file is read alike in every form that spreadsheets save', () => {
+  const forms: [string, string | Buffer][] = [
+    ...savedForms(PLAIN),
+    ['Windows-1252', Buffer.from(PLAIN.replace('€', '\x80'), 'latin1')],
+    [
+      'semicolons',
+      'id;to;amount;asset;note\na-1;Müller GmbH;1.250,5;USDC;"rent, 5"" €"\na-2;Acme Ltd;3;ETH\n',
+    ],
+    [
+      'tabs',
+      '\tid\tto\tnote\tamount\tasset\n\ta-1\tMüller GmbH\t"rent, 5"" €"\t1\u00a0250,5\tUSDC\n\ta-2\tAcme Ltd\t\t3\tETH',
+    ],
+    ['a line for Excel', `\ufeffsep=,\r\n${PLAIN}`],
+    ['a title, and empty rows and columns', `Payroll,,\n,,\n${PLAIN.replaceAll('\n', ',,\n,,,\n')}`],
+    ['other headers', PLAIN.replace(/.*/, ' Payment ID ,"Recipient",AMOUNT,Token,Memo')],
+    ['quoted thousands', PLAIN.replace('1250.5', '"1,250.5"')],
+    ['a name from a Mac', PLAIN.normalize('NFD').replace('e L', 'e\u00a0L')],
+  ];
+  for (const [name, saved] of forms) {
+    const { rows, problems } = read(saved);
+    assert.deepEqual(problems, [], name);
+    assert.deepEqual(
+      rows.map(({ order: { id, to, amount, asset, note } }) => [id, to, amount, asset, note]),
+      [
+        ['a-1', 'Müller GmbH', '1250.5', 'USDC', 'rent, 5" €'],
+        ['a-2', 'Acme Ltd', '3', 'ETH', undefined],
+      ],
+      name,
+    );
+  }
+});
+
+test('an amount that could mean two numbers is refused with its row', () => {
+  const first = (delimiter: string, ...amounts: string[]): string => {
+    const lines = [
+      ['id', 'to', 'amount', 'asset'],
+      ...amounts.map((each, at) => [at, 'x', `"${each}"`, 'ETH']),
+    ];
+    const { rows, problems } = read(lines.map((cells) => cells.join(delimiter)).join('\n'));
+    return problems.find(({ row }) => row === 2)?.message ?? rows[0]!.order.amount;
+  };
+  for (const [delimiter, ...amounts] of [
+    [',', '1,250'],
+    [',', '1,250', '3.5'],
+    [';', '1,250', '3,5'],
+    [';', '1.250'],
+    ['\t', '1.250', '7'],
+    [',', '1.250', '3,5'],
+    [',', '1.250', '1.000.000'],
+  ] as const)
+    assert.match(first(delimiter, ...amounts), /is ambiguous: write 1250,/, amounts.join(' '));
+  assert.equal(first(',', '1.250'), '1.250');
+  assert.equal(first(';', '1.250', '3.5'), '1.250');
+  assert.equal(first(';', '0,125'), '0.125');
+  assert.equal(first(';', '1234,567'), '1234.567');
+  assert.equal(first(',', '1,250,000'), '1250000');
+  assert.equal(first(';', "1'250.50"), '1250.50');
+  assert.match(first(',', '1,25', '3.5'), /the other way round than "3.5"/);
+  for (const amount of ['-5', '$5', '1,2,3', '12 50', '5.', '0x10'])
+    assert.match(first(',', amount), /not a number/);
+  assert.match(first(',', '0.00'), /is zero/);
+  assert.match(first(',', '1.23E+11'), /may be rounded/);
+});
+
+test('an amount that an unquoted comma has split is not read as its first part', () => {
+  for (const text of [
+    'id,to,asset,amount\na,x,ETH,1,250',
+    'id,to,asset,amount,note\na,x,ETH,1,250',
+    'id,to,asset,amount,chain\na,x,ETH,1,250,',
+    'id,to,amount,asset\na,x,1,250,ETH',
+    'id,to,asset,amount,name\na,x,ETH,1,250\nb,x,ETH,1,Bea',
+  ])
+    assert.match(problemsOf(text).join(), /^2: "1,250" is ambiguous[^:]*:[^:]*$/, text);
+  assert.deepEqual(problemsOf('id,to,asset,amount,chain\na,x,ETH,1,137'), []);
+  assert.deepEqual(read('id,to,asset,amount,Hours\na,x,ETH,900,160').ignored, ['Hours']);
+});
+
+test('all wrong rows are reported at once, by their number in the spreadsheet', () => {
+  const problems = problemsOf(
+    [
+      'z,x,1,ETH',
+      'id,to,amount,asset,chain,note',
+      'a,x,1,ETH,,"two\nlines"',
+      '',
+      'a,y,2,ETH',
+      '1.23E+11,x,1,ETH',
+      'b,7.09E+47,1,ETH',
+      'Total,,5',
+      'c,x,1,ETH,Base',
+      'é,x,1,ETH',
+      'd,x,1,ETH,1,rent, March',
+    ].join('\n'),
+  );
+  const expected = [
+    /^1: a payment is above the header/,
+    /^5: the id "a" is also in row 3/,
+    /^6: the spreadsheet has damaged "1.23E\+11" in the column id/,
+    /^7: .* in the column to/,
+    /^8: there is nothing in the column to, asset/,
+    /^9: the chain "Base" is not a chain id/,
+    /^10: the column id cannot be used/,
+    /^11: the row has more cells than the header/,
+  ];
+  assert.equal(problems.length, expected.length, problems.join('\n'));
+  for (const [at, pattern] of expected.entries()) assert.match(problems[at]!, pattern);
+});
+
+test('a file that cannot be used as a whole is refused with the cause', () => {
+  const many = (count: number): string =>
+    `id,to,amount,asset\n${Array.from({ length: count }, (_, at) => `a${at},x,1,ETH`).join('\n')}`;
+  assert.equal(read(many(1000)).rows.length, 1000);
+  for (const [text, message] of [
+    [many(1001), /has 1001 payments, and the limit is 1000/],
+    [many(1) + '\n,,,'.repeat(30_000), /more than 20000 rows/],
+    ['to,amount,asset\nx,1,ETH', /no header with the column id$/],
+    ['id,to,amount,asset\n', /has no payments/],
+    ['id,payee,address,amount,asset\na,x,y,1,ETH', /two columns for to: "payee" and "address"/],
+    ['id,to,amount,asset,Key\na,x,1,ETH,cold', /"Key", but one account pays/],
+    ['id,to,amount,asset,chian\na,x,1,ETH,10', /the column "chian"/],
+    ['id,to,amount,asset,note\na,x,1,ETH,\nb,x,1,ETH,"rent\nc,x,1,ETH,', /unclosed quote in row 3/],
+    ['PK\x03\x04', /is a workbook/],
+  ] as const)
+    assert.throws(() => read(text), { code: 'USAGE', message });
+});
+
+test('totals are exact', () => {
+  assert.equal(sumOf(['0.1', '0.2', '1000000000.000000000000000001']), '1000000000.300000000000000001');
+  assert.equal(sumOf(['99.50', '0.5']), '100');
+  assert.equal(sumOf(['100', '900']), '1000');
+});
