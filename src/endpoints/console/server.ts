@@ -299,4 +299,8 @@ function* staticFiles(): Iterable<
   const scripts = fileURLToPath(new URL('./page/', import.meta.url));
   for (const name of listFolder(scripts).filter((name) => name.endsWith('.js')))
     yield [`/page/${name}`, { type: 'text/javascript', text: readText(scripts + name) }];
+  yield [
+    '/page/qr.js',
+    { type: 'text/javascript', text: readText(fileURLToPath(import.meta.resolve('qr'))) },
+  ];
 }

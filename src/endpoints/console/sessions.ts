@@ -5,7 +5,7 @@
  * A sign-in link opens only one session. If the link is used a second time, two people have seen it, and the
  * first may be an intruder. So the second use fails, and also ends the first session.
  *
- * A session alone cannot approve, reject, freeze or suspend. Each of these decisions needs a passkey
+ * A session alone cannot approve, reject, freeze, suspend or send a payment. Each of these needs a passkey
  * signature.
  */
 import { createHash } from 'node:crypto';

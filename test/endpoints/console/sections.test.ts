@@ -9,8 +9,8 @@ import { SECTIONS } from '#src/endpoints/console/sections/all.js';
 import { chartOf } from '#src/endpoints/console/sections/cluster.js';
 import type { HistorySearchResult } from '#src/endpoints/console/sections/history.js';
 import type { KeysView } from '#src/endpoints/console/sections/keys.js';
+import { MAX_CHALLENGES, type NonceChallenge } from '#src/endpoints/console/sections/nonces.js';
 import { MAX_HOURLY, MAX_OPEN, type ProposalPreview } from '#src/endpoints/console/sections/proposals.js';
-import { MAX_CHALLENGES, type SuspensionChallenge } from '#src/endpoints/console/sections/suspending.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
 import { printId } from '#src/protocol/key-share.js';
 import { Service } from '#src/service/service.js';
@@ -59,7 +59,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}, settings:
   };
   const signedSuspension = async (person: Approver, name: string, origin = CONSOLES.alice) => {
     const route = 'POST /people/:name/suspension-challenge';
-    const { challenge, nonce } = await call<SuspensionChallenge>(route, undefined, {}, { name });
+    const { challenge, nonce } = await call<NonceChallenge>(route, undefined, {}, { name });
     const decided = { person, decision: 'approved', until: 0, policy: '0'.repeat(64) } as const;
     const made = PEOPLE[person].approve(decided.policy, decided, { origin, clientData: { challenge } });
     const { credential, authenticatorData, clientData, signature } = made;

@@ -211,7 +211,7 @@ test('a long history is split into pages', BROWSER, async () => {
   assert.equal(await page.getByRole('table').getByRole('link').count(), 2);
 });
 
-test('all five pages can be used in a narrow and in a wide window', BROWSER, async () => {
+test('all pages can be used in a narrow and in a wide window', BROWSER, async () => {
   for (const person of [ann, ben])
     for (const title of PAGE_TITLES) {
       const answered = person.page.waitForResponse(/\/state\?/);

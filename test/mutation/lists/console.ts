@@ -1,10 +1,52 @@
-/** Who gets a console session, and how the page displays escape sequences and addresses. */
+/** Who gets a console session, who can send a payment, and how the page displays escape sequences and addresses. */
 import type { Mutant } from '../mutant.js';
 
 const SIGN_IN = { file: 'endpoints/console/sign-in', test: 'endpoints/console/sign-in' };
 const SEGMENTS = { file: 'endpoints/console/page/segments', test: 'endpoints/console/segments' };
 
+const sending = (name: string, from: string, to: string, named: string, file = 'sending'): Mutant => ({
+  name,
+  file: `endpoints/console/sections/${file}`,
+  edits: [[from, to]],
+  test: 'endpoints/console/sending',
+  named,
+});
+const WHO = 'only a signed-in approver in good standing';
+const ONCE = 'a confirmation works once';
+
 export const mutants: readonly Mutant[] = [
+  sending('Send is on for every key', '!hasSend(service, stored)', 'false', 'Send is off until'),
+  sending('Send works without the rules', '|| !policyApprovals.isInForce', '', WHO),
+  sending('a suspended approver can send', '|| statements.suspended.has(person)', '', WHO),
+  sending('a frozen key can send', 'freezesOf(store).isFrozen(id)', 'false', 'a frozen key'),
+  sending(
+    'an operator can approve their own payment',
+    'known.asks.length > 0',
+    'false',
+    'cannot bypass `asks`',
+  ),
+  sending('a payment’s nonce is not checked', '!useNonce(', 'false && !useNonce(', ONCE),
+  sending('a nonce never expires', 'context.clock.millis() < end', 'end > 0', ONCE, 'nonces'),
+  sending('a payment’s challenge has no nonce', 'policy.hash, nonce,', 'policy.hash,', ONCE),
+  sending('a payment can be confirmed at another console', '!== self)', '=== undefined)', ONCE),
+  sending('a payment can be confirmed by somebody else', 'signed.person !== sender.person', 'false', ONCE),
+  ...['policy.hash,', 'action.kind,', 'action.id, ...', 'action.asset,', 'action.to,', 'action.amount,'].map(
+    (field) =>
+      sending(
+        `a payment’s challenge lacks ${field}`,
+        field,
+        field.endsWith('...') ? '...' : '',
+        'covers every field',
+      ),
+  ),
+  sending(
+    'a payment’s challenge lacks the key',
+    'action.kind, action.key,',
+    'action.kind,',
+    'covers every field',
+  ),
+  sending('a payment’s challenge lacks the chain', 'BigInt(action.chain),', '', 'covers every field'),
+  sending('a payment’s challenge lacks the note', "action.note ?? ''", "''", 'covers every field'),
   {
     name: 'a sign-in can be replayed',
     ...SIGN_IN,

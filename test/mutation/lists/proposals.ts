@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
     '[nonce])',
     FRESH,
   ),
-  suspension('a suspension can be used twice', 'challenges.delete(nonce);', '', FRESH),
+  of('nonces')('a suspension can be used twice', 'challenges.delete(nonce);', '', FRESH),
   suspension('a suspension may be signed at another console', '!== self)', '=== undefined)', FRESH),
   suspension(
     'a suspended approver can suspend others',

@@ -55,7 +55,14 @@ export async function newPage(context: BrowserContext, faults: string[]): Promis
   return page;
 }
 
-export const PAGE_TITLES = ['Requests', 'History', 'Keys', 'Approvers and rules', 'Cluster'] as const;
+export const PAGE_TITLES = [
+  'Requests',
+  'Payments',
+  'History',
+  'Keys',
+  'Approvers and rules',
+  'Cluster',
+] as const;
 export type PageTitle = (typeof PAGE_TITLES)[number];
 
 /** Opens a page of the console by clicking its navigation link. */

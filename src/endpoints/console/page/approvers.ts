@@ -3,8 +3,8 @@
  * it.
  */
 import type { ApproversView } from '../sections/approvers.js';
+import type { NonceChallenge } from '../sections/nonces.js';
 import type { PolicyView } from '../sections/policy-view.js';
-import type { SuspensionChallenge } from '../sections/suspending.js';
 import type { ConsoleState } from '../state.js';
 import { bullets, wholeFile } from './changes.js';
 import { ask } from './client.js';
@@ -180,7 +180,7 @@ function askToSuspend(name: string, { state: { approvals, status }, tell }: Page
     verb: 'Suspend with passkey',
     isDanger: true,
     async act() {
-      const challenge = await ask<SuspensionChallenge>(`/people/${name}/suspension-challenge`, {});
+      const challenge = await ask<NonceChallenge>(`/people/${name}/suspension-challenge`, {});
       await ask(`/people/${name}/suspension`, await signAsPerson(challenge, approvals.people));
       tell(`Suspended: ${name}.`);
     },

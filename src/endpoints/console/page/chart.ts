@@ -4,20 +4,9 @@
  */
 import type { Chart, ChartSpan } from '../sections/cluster.js';
 import { table } from './components.js';
-import { type DomContent, element } from './elements.js';
+import { type DomContent, element, svgElement } from './elements.js';
 
 type Bar = Chart['bars'][number];
-
-function shape(
-  name: string,
-  attributes: Readonly<Record<string, string | number>>,
-  ...parts: (Node | string)[]
-): SVGElement {
-  const made = document.createElementNS('http://www.w3.org/2000/svg', name);
-  for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, String(value));
-  made.append(...parts);
-  return made;
-}
 
 export const number = (value: number): string => value.toLocaleString('en');
 
@@ -61,8 +50,8 @@ function plot(
   const top = topOf(maxValue);
   const y = (value: number): number => height * (1 - value / top);
   const grid = [0, top / 2, top].flatMap((value) => [
-    shape('line', { x1: 0, x2: '100%', y1: y(value), y2: y(value) }),
-    shape('text', { x: -8, y: y(value) + 4, 'text-anchor': 'end' }, words(value)),
+    svgElement('line', { x1: 0, x2: '100%', y1: y(value), y2: y(value) }),
+    svgElement('text', { x: -8, y: y(value) + 4, 'text-anchor': 'end' }, words(value)),
   ]);
   const drawn = bars.flatMap((bar, at) => {
     const x = (part: number): number => (100 * (at + part)) / bars.length;
@@ -76,11 +65,11 @@ function plot(
     };
     const tip = `${labelOf(span, bar)}: ${number(bar.signed)} signed, ${number(bar.unsigned)} not signed; median ${duration(bar.median)}`;
     return [
-      shape('g', {}, shape('title', {}, tip), ...marks(bar, x, y)),
-      ...(hasLabel ? [shape('text', labelPosition, labelOf(span, bar))] : []),
+      svgElement('g', {}, svgElement('title', {}, tip), ...marks(bar, x, y)),
+      ...(hasLabel ? [svgElement('text', labelPosition, labelOf(span, bar))] : []),
     ];
   });
-  return shape('svg', { class: 'chart', height, role: 'img', 'aria-label': label }, ...grid, ...drawn);
+  return svgElement('svg', { class: 'chart', height, role: 'img', 'aria-label': label }, ...grid, ...drawn);
 }
 
 const heading = (title: string, ...legend: readonly (readonly [look: string, text: string])[]): DomContent =>
@@ -110,7 +99,7 @@ export function charts(chart: Chart): DomContent {
       words: number,
       marks({ signed, unsigned }, x, y) {
         const box = (look: string, from: number, to: number): SVGElement =>
-          shape('rect', {
+          svgElement('rect', {
             class: look,
             x: `${x(0.15)}%`,
             width: `${x(0.85) - x(0.15)}%`,
@@ -134,14 +123,14 @@ export function charts(chart: Chart): DomContent {
         median === undefined
           ? []
           : [
-              shape('line', {
+              svgElement('line', {
                 class: 'range',
                 x1: `${x(0.5)}%`,
                 x2: `${x(0.5)}%`,
                 y1: y(median),
                 y2: y(slowest),
               }),
-              shape('circle', { class: 'signed', cx: `${x(0.5)}%`, cy: y(median), r: 4 }),
+              svgElement('circle', { class: 'signed', cx: `${x(0.5)}%`, cy: y(median), r: 4 }),
             ],
     }),
     element(

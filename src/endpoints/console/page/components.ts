@@ -1,5 +1,5 @@
 /** The UI components from which pages are built. Their CSS is in `../style.ts`. */
-import { type DomContent, element } from './elements.js';
+import { type DomContent, element, svgElement } from './elements.js';
 
 export type Tone = 'plain' | 'good' | 'caution' | 'bad';
 
@@ -112,16 +112,13 @@ export const address = (text: string): HTMLElement =>
     (text.match(/^0x|.{1,4}/gs) ?? []).map((group) => [element('span', {}, group), element('wbr')]),
   );
 
-const SVG = 'http://www.w3.org/2000/svg';
-
 /**
  * A decorative icon, hidden from screen readers because the text next to it says the same. `path` is the `d`
  * attribute of an SVG path in a 24 × 24 box.
  */
-export function icon(path: string): SVGElement {
-  const picture = document.createElementNS(SVG, 'svg');
-  for (const [name, value] of Object.entries({ class: 'icon', viewBox: '0 0 24 24', 'aria-hidden': 'true' }))
-    picture.setAttribute(name, value);
-  picture.appendChild(document.createElementNS(SVG, 'path')).setAttribute('d', path);
-  return picture;
-}
+export const icon = (path: string): SVGElement =>
+  svgElement(
+    'svg',
+    { class: 'icon', viewBox: '0 0 24 24', 'aria-hidden': 'true' },
+    svgElement('path', { d: path }),
+  );

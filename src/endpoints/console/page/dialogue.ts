@@ -12,17 +12,23 @@ export interface ConfirmationOptions {
   readonly content: DomContent;
   /** The label of the confirmation button. */
   readonly verb: string;
+  /** The label of the button that closes the dialog. Default: Cancel. */
+  readonly dismissal?: string;
   /** Whether the action is destructive, that is, it stops or removes something. */
   readonly isDanger?: boolean;
-  /** Performs the action. If it throws, the dialog shows the error and stays open for another attempt. */
-  readonly act: () => Promise<void>;
+  /**
+   * Performs the action. If it throws, the dialog shows the error and stays open for another attempt. It also
+   * stays open if the result is `stay`.
+   */
+  readonly act: () => Promise<'stay' | undefined> | Promise<void>;
 }
 
 /** Shows the dialog. Resolves when the action has succeeded or the user has cancelled it. */
-export async function confirm({ title, content, verb, isDanger, act }: ConfirmationOptions): Promise<void> {
+export async function confirm(options: ConfirmationOptions): Promise<void> {
+  const { title, content, verb, dismissal = 'Cancel', isDanger, act } = options;
   const problem = element('p', { role: 'alert', class: 'warning' });
   const yes = element('button', { class: isDanger ? 'first danger' : 'first' }, verb);
-  const no = element('button', {}, 'Cancel');
+  const no = element('button', {}, dismissal);
   // Dialogs can be stacked, so each needs its own id.
   const id = `question-${document.querySelectorAll('dialog').length}`;
   const dialog = element(
@@ -40,8 +46,7 @@ export async function confirm({ title, content, verb, isDanger, act }: Confirmat
     yes.disabled = true;
     problem.textContent = '';
     try {
-      await act();
-      dialog.close();
+      if ((await act()) !== 'stay') dialog.close();
     } catch (error) {
       problem.textContent = errorText(error);
     } finally {

@@ -23,6 +23,18 @@ export function element<K extends keyof HTMLElementTagNameMap>(
   return made;
 }
 
+/** Creates an element of a picture. */
+export function svgElement(
+  name: string,
+  attributes: Readonly<Record<string, string | number>>,
+  ...parts: readonly (Node | string)[]
+): SVGElement {
+  const made = document.createElementNS('http://www.w3.org/2000/svg', name);
+  for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, String(value));
+  made.append(...parts);
+  return made;
+}
+
 const PLAIN: readonly string[] = ['bdi', 'option', 'textarea'];
 const RTL = String.raw`[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}][\p{M}\p{Join_Control}]*`;
 /**

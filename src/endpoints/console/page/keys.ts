@@ -215,6 +215,9 @@ function keyDetails(key: ShownKey, { state }: PageContext, data: KeysView): DomC
         element('a', { href: addressOf('keys') }, 'All keys'),
         badges(key),
       ),
+      key.kinds.includes('ethereum') && key.addresses.ethereum !== undefined
+        ? element('a', { class: 'button', href: addressOf('payments', { key: keyId }) }, 'Key payments')
+        : undefined,
       element('a', { class: 'button', href: addressOf('history', { key: keyId }) }, 'Key history'),
       freezeButton(key, state.approvals, 'danger'),
     ),

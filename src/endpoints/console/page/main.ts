@@ -3,8 +3,8 @@
  *
  * - This file is the entry point. It shows the page that the URL names, and keeps it up to date with the
  *   daemon's state.
- * - `page.ts` defines the interface of a page, and `pages.ts` lists the pages: `requests.ts`, `history.ts`,
- *   `keys.ts`, `approvers.ts` and `cluster.ts`.
+ * - `page.ts` defines the interface of a page, and `pages.ts` lists the pages: `requests.ts`, `payments.ts`,
+ *   `history.ts`, `keys.ts`, `approvers.ts` and `cluster.ts`.
  * - `client.ts` calls the daemon, and `passkeys.ts` uses WebAuthn.
  * - `elements.ts` and `components.ts` build the DOM. `segments.ts` and `text.ts` display untrusted text.
  * - `sign-in.ts` and `invitation.ts` are the screens that need no session.

@@ -5,6 +5,7 @@ import { CLUSTER } from './cluster.js';
 import { HISTORY } from './history.js';
 import { KEYS } from './keys.js';
 import type { ConsolePage } from './page.js';
+import { PAYMENTS } from './payments.js';
 import { REQUESTS } from './requests.js';
 
-export const PAGES: readonly ConsolePage<unknown>[] = [REQUESTS, HISTORY, KEYS, PEOPLE, CLUSTER];
+export const PAGES: readonly ConsolePage<unknown>[] = [REQUESTS, PAYMENTS, HISTORY, KEYS, PEOPLE, CLUSTER];

@@ -59,7 +59,7 @@ export interface KeysView {
 /** A cache of each key's addresses, by key id. The addresses of a key never change. */
 const knownAddresses = memoized((_: PublicStore) => new Map<string, ShownKey['addresses']>());
 
-async function addressesIn(store: PublicStore, key: ListedKey): Promise<ShownKey['addresses']> {
+export async function addressesIn(store: PublicStore, key: ListedKey): Promise<ShownKey['addresses']> {
   if (isPending(inForce(key))) return {};
   const [known, id] = [knownAddresses(store), printId(key.keyId)];
   if (!known.has(id)) {

@@ -1,0 +1,269 @@
+/** The dialogs in which an approver sends a payment, speeds it up or cancels it. */
+import type { Payment } from '../../../core/payment.js';
+import type { PaymentResult } from '../../../service/payment-schemas.js';
+import type { NonceChallenge } from '../sections/nonces.js';
+import type { AccountView, Balances } from '../sections/payments.js';
+import type { PaymentAction } from '../sections/sending.js';
+import { ask, ResponseError } from './client.js';
+import { address, field, notice, quiet } from './components.js';
+import { type ConfirmationOptions, confirm } from './dialogue.js';
+import { type DomContent, element } from './elements.js';
+import type { PageContext } from './page.js';
+import { signAsPerson } from './passkeys.js';
+import { amount, readable } from './text.js';
+import { fact } from './words.js';
+
+type DryRun = PaymentResult<'pay-dry-run'>;
+
+export const money = (number: string, asset: string): string => `${amount(number)} ${asset}`;
+
+export const recipient = ({ to, payee }: Pick<Payment, 'to' | 'payee'>): DomContent => [
+  address(to),
+  ' ',
+  element('span', { class: payee === undefined ? 'unlisted' : 'listed' }, `(${payee ?? 'not in any list'})`),
+];
+
+/**
+ * Shows a dialog whose button prompts for the passkey and performs the action. Returns whether that happened.
+ * Safari prompts only directly after a tap, so each challenge is fetched before the tap that signs it.
+ */
+async function confirmWithPasskey(
+  action: PaymentAction,
+  dialog: Omit<ConfirmationOptions, 'act'>,
+  { state, tell, refresh }: PageContext,
+): Promise<boolean> {
+  const newChallenge = (): Promise<NonceChallenge> => ask('/payments/challenge', action);
+  let challenge = await newChallenge();
+  let isDone = false;
+  await confirm({
+    ...dialog,
+    async act() {
+      try {
+        const signed = await signAsPerson(challenge, state.approvals.people);
+        tell(outcomeOf(action, await ask<Payment>('/payments', { action, signed })));
+        isDone = true;
+      } catch (error) {
+        challenge = await newChallenge().catch(() => challenge);
+        // `fetch` throws a TypeError if the connection fails. The daemon may have received the call.
+        if (!(error instanceof TypeError)) throw error;
+        throw new Error(
+          'the console did not answer, so this may have worked. Try again: it cannot pay twice',
+        );
+      } finally {
+        refresh();
+      }
+    },
+  });
+  return isDone;
+}
+
+function outcomeOf({ kind }: PaymentAction, { id, state, replacement }: Payment): string {
+  if (kind === 'cancel' && state === 'failed') return `Cancelled: the payment ${id}.`;
+  if (state !== 'waiting' && state !== 'sent')
+    return `The payment ${id} is ${state}.`.replace('is failed', 'has failed');
+  if (kind === 'send') return `Submitted: the payment ${id}.`;
+  const what = `${kind === 'cancel' ? 'cancellation' : 'speed-up'} of the payment ${id}`;
+  return replacement?.state === 'failed' ? `The ${what} has failed.` : `Submitted: the ${what}.`;
+}
+
+/**
+ * The id for a key's next payment. It stays in the browser until the daemon has confirmed a payment with it.
+ * So a retry has the same id after a reload, in another tab, and after signing in again.
+ */
+const nextId = {
+  of: (key: string): string => localStorage.getItem(`payment-id ${key}`) ?? nextId.renew(key),
+  keep: (key: string, id: string): void => localStorage.setItem(`payment-id ${key}`, id),
+  renew(key: string): string {
+    const id = `${new Date().toISOString().slice(0, 10)}-${crypto.randomUUID().slice(0, 8)}`;
+    nextId.keep(key, id);
+    return id;
+  },
+};
+
+const PLAIN = { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false' };
+const OTHER = 'other';
+
+/** Builds the fields of the form. `read` returns their values, or throws an error that says what is missing. */
+function sendForm({ key, payees }: AccountView, balances: Balances) {
+  const option = (value: string, text: string): HTMLElement => element('option', { value }, text);
+  const payee = element(
+    'select',
+    {},
+    option('', 'Choose…'),
+    payees.map(({ name, address }) =>
+      option(address, `${name} (${address.slice(0, 6)}…${address.slice(-4)})`),
+    ),
+    option(OTHER, 'Another address'),
+  );
+  const typed = element('input', { ...PLAIN, maxlength: '200', placeholder: '0x…' });
+  const [payeeField, typedField] = [field('Recipient', payee), field('Recipient’s address', typed)];
+  if (payees.length === 0) payee.value = OTHER;
+  payeeField.hidden = payees.length === 0;
+  typedField.hidden = payees.length > 0;
+  payee.addEventListener('change', () => {
+    typedField.hidden = payee.value !== OTHER;
+  });
+  // A phone's keypad for numbers has only the decimal separator of its language, and an amount needs a point.
+  const inputmode = (0.5).toLocaleString() === '0.5' ? 'decimal' : undefined;
+  const number = element('input', { ...PLAIN, maxlength: '160', inputmode });
+  const hasOneChain = balances.every(({ chain }) => chain === balances[0]?.chain);
+  const asset = element(
+    'select',
+    {},
+    balances.length > 1 ? option('', 'Choose…') : undefined,
+    balances.map(({ asset, chainName }, at) =>
+      option(String(at), hasOneChain ? asset : `${asset} on ${chainName}`),
+    ),
+  );
+  const id = element('input', { ...PLAIN, maxlength: '128', value: nextId.of(key) });
+  id.addEventListener('input', () => nextId.keep(key, id.value));
+  const renew = element('button', { type: 'button' }, 'New id');
+  renew.addEventListener('click', () => {
+    id.value = nextId.renew(key);
+  });
+  const note = element('input', { maxlength: '500', autocomplete: 'off' });
+  const missing = (what: string): never => {
+    throw new Error(what);
+  };
+  return {
+    content: [
+      payeeField,
+      typedField,
+      element('div', { class: 'pair' }, field('Amount', number), field('Asset', asset)),
+      field('Note (optional; approvers see it)', note),
+      element('div', { class: 'inline' }, field('Payment id', id), renew),
+      element(
+        'p',
+        { class: 'quiet small' },
+        'One id pays at most once. Use the invoice’s number, if there is one.',
+      ),
+    ],
+    read() {
+      // Users may paste an address that is split into groups.
+      const to =
+        (payee.value === OTHER
+          ? typed.value.trim().replace(/^0x.*/s, (text) => text.replaceAll(/\s/g, ''))
+          : payee.value) || missing('choose or enter a recipient');
+      const exact = number.value.trim() || missing('enter an amount, such as 250.5');
+      const chosen = balances[Number(asset.value || missing('choose an asset'))]!;
+      return {
+        id: id.value.trim() || missing('enter a payment id, or tap New id'),
+        amount: exact,
+        asset: chosen.asset,
+        chain: chosen.chain,
+        to,
+        note: note.value.trim() || undefined,
+      };
+    },
+  };
+}
+
+const ruleLines = ({ rules }: DryRun['requests'][number]['verdict']): DomContent =>
+  rules
+    .filter(({ state }) => state !== 'refuses')
+    .map(({ rule, description }) => fact('rule', [readable(rule), element('br'), quiet(description)]));
+
+/** A denied payment would use up its id, so the form reports the denial instead of submitting the payment. */
+function denial({ summary, rules }: DryRun['requests'][number]['verdict']): Error {
+  const reasons = rules.map(({ rule, reasons }) => `“${rule}”: ${reasons.join(', and ')}`);
+  return new Error([summary.replace('request', 'payment').replace(/\.$/, ''), ...reasons].join('. Rule '));
+}
+
+/** The daemon names the payment in its errors, which adds nothing in a form for one payment. */
+function withoutId(error: unknown): never {
+  if (error instanceof ResponseError) error.message = error.message.replace(/^payment ".*?": /, '');
+  throw error;
+}
+
+export function askToSend(account: AccountView, balances: Balances, pageContext: PageContext): Promise<void> {
+  const { key, name } = account;
+  const form = sendForm(account, balances);
+  return confirm({
+    title: `Send from ${name}`,
+    content: form.content,
+    verb: 'Review',
+    async act() {
+      const order = form.read();
+      const { known, requests } = await ask<DryRun>('/payments/review', { key, ...order }).catch(withoutId);
+      if (known[0] !== undefined)
+        throw new Error(
+          `this payment was already submitted, and its state is “${known[0].state}”. Only if you want to pay again, tap New id`,
+        );
+      const { payments, verdict } = requests[0]!;
+      if (verdict.decision === 'rejected') throw denial(verdict);
+      const payment = payments[0]!;
+      const { id, chain, asset, to, fee, maxFee, feeAsset } = payment;
+      const isSent = await confirmWithPasskey(
+        { kind: 'send', key, id, chain, asset, to, amount: payment.amount, note: order.note },
+        {
+          title: `Send ${money(payment.amount, asset)}?`,
+          content: [
+            element(
+              'dl',
+              {},
+              fact('to', recipient(payment)),
+              fact('network', balances.find((each) => each.chain === chain)?.chainName),
+              fact('from', name),
+              fact('fee', [
+                `about ${money(fee, feeAsset)}`,
+                element('br'),
+                quiet(`at most ${money(maxFee, feeAsset)}`),
+              ]),
+              fact('id', id),
+              order.note && fact('note', element('bdi', {}, order.note)),
+              ruleLines(verdict),
+            ),
+            verdict.decision === 'approved'
+              ? notice('caution', 'This payment needs no approval. It is sent at once, and cannot be undone.')
+              : notice(
+                  'plain',
+                  `${verdict.summary.replace('The request would', 'The payment will')} Sending is no approval.`,
+                ),
+          ],
+          verb: 'Send with passkey',
+          dismissal: 'Back',
+        },
+        pageContext,
+      );
+      if (!isSent) return 'stay';
+      nextId.renew(key);
+      return undefined;
+    },
+  });
+}
+
+const REPLACEMENT = 'The rules decide on the replacement as on any request, so it may need approvals.';
+
+export function askToReplace(
+  kind: 'speed-up' | 'cancel',
+  payment: Payment,
+  pageContext: PageContext,
+): Promise<unknown> {
+  const { key, id, state } = payment;
+  const effect =
+    kind === 'speed-up'
+      ? `The transaction is replaced with one that offers a higher fee. Only one of the two can be mined. ${REPLACEMENT}`
+      : state === 'sent'
+        ? `The transaction is replaced with one that pays only a fee. The payment can still be mined first. ${REPLACEMENT}`
+        : 'The payment ends, unless it is signed first. Its id cannot be used again.';
+  return confirmWithPasskey(
+    { kind, key, id },
+    {
+      title: kind === 'cancel' ? 'Cancel this payment?' : 'Speed up this payment?',
+      content: [
+        element(
+          'dl',
+          {},
+          fact('amount', money(payment.amount, payment.asset)),
+          fact('to', recipient(payment)),
+          fact('id', id),
+        ),
+        notice('plain', effect),
+      ],
+      verb: kind === 'cancel' ? 'Cancel with passkey' : 'Speed up with passkey',
+      dismissal: 'Back',
+      isDanger: kind === 'cancel',
+    },
+    pageContext,
+  );
+}
