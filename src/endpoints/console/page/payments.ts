@@ -255,7 +255,7 @@ function item(payment: ShownPayment, mayAct: boolean): HTMLElement {
       hash && fact('hash', element('code', {}, hash)),
       fee && fact('fee', money(fee, feeAsset)),
       block === undefined ? undefined : fact('block', `${block}${payment.final ? '' : ', not final yet'}`),
-      request && fact('request', requestLink(request, state === 'waiting' ? 'Open to decide' : 'Open')),
+      request && fact('request', requestLink(request, 'Open the request')),
     ),
     mayAct && isOpen(payment)
       ? buttons(

@@ -58,9 +58,9 @@ async function confirmWithPasskey(
 }
 
 function outcomeOf({ kind }: PaymentAction, { id, state, replacement }: Payment): string {
-  if (kind === 'cancel' && state === 'failed') return `Cancelled: the payment ${id}.`;
-  if (state !== 'waiting' && state !== 'sent')
-    return `The payment ${id} is ${state}.`.replace('is failed', 'has failed');
+  if (state === 'failed')
+    return kind === 'cancel' ? `Cancelled: the payment ${id}.` : `The payment ${id} has failed.`;
+  if (state === 'paid' || state === 'undecided') return `The payment ${id} is ${state}.`;
   if (kind === 'send') return `Submitted: the payment ${id}.`;
   const what = `${kind === 'cancel' ? 'cancellation' : 'speed-up'} of the payment ${id}`;
   return replacement?.state === 'failed' ? `The ${what} has failed.` : `Submitted: the ${what}.`;

@@ -1,0 +1,191 @@
+// Tests the Payments page on a phone, with real daemons and a real node. `PICTURES=FOLDER` saves a picture of
+// each step. docs/approvals/payments.png is one of them.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import type { Locator, Page } from 'playwright-core';
+import { decodeQR } from 'qr/decode.js';
+import type { Address } from 'viem';
+import { Approver } from '../../support/approvals/approvers.js';
+import { Team } from '../../support/approvals/team.js';
+import { standIn } from '../../support/chain/artifacts.js';
+import { Chain, call } from '../../support/chain/chain.js';
+import { PAYEE, TOKENS, USDC } from '../../support/corpus/ethereum.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
+import { seriousViolations } from '../../support/programs/axe.js';
+import { NO_BROWSER } from '../../support/programs/browser.js';
+
+reuseProcesses();
+
+const PHONE = { width: 390, height: 844 };
+
+/** Asserts that the page has no serious accessibility problem, and that nothing overflows the window. */
+async function look(page: Page, step: string): Promise<void> {
+  assert.deepEqual(await seriousViolations(page), []);
+  const beyond =
+    "[document.documentElement, ...document.querySelectorAll('dialog')].some((each) => each.scrollWidth > each.clientWidth)";
+  assert.equal(await page.evaluate(beyond), false);
+  const folder = process.env.PICTURES;
+  if (folder === undefined) return;
+  await page.evaluate("document.querySelector('.news').textContent = ''");
+  for (const size of [{ width: 1280, height: 900 }, PHONE]) {
+    await page.setViewportSize(size);
+    await page.screenshot({ path: join(folder, `${step}-${size.width}.png`) });
+  }
+}
+
+/** Decodes a QR code from the pixels on the screen. */
+async function scan(code: Locator): Promise<string> {
+  const png = [...(await code.screenshot())];
+  const { width, height, data } = await code
+    .page()
+    .evaluate<{ width: number; height: number; data: number[] }>(`
+    createImageBitmap(new Blob([new Uint8Array([${png}])])).then((picture) => {
+      const { width, height } = picture;
+      const canvas = new OffscreenCanvas(width, height).getContext('2d');
+      canvas.drawImage(picture, 0, 0);
+      return { width, height, data: [...canvas.getImageData(0, 0, width, height).data] };
+    })`);
+  return decodeQR({ width, height, data: Uint8Array.from(data) });
+}
+
+test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO_BROWSER }, async (t) => {
+  const [team, chain] = [await Team.start(), await Chain.start(1)];
+  t.after(() => chain.node.stop());
+  const { daemons } = team;
+  const run = async (self: string, ...args: string[]): Promise<string> => {
+    const { status, stdout, stderr } = await daemons.run(self, ...args);
+    assert.equal(status, 0, stderr);
+    return stdout;
+  };
+  const rule = {
+    operation: 'sign',
+    kind: 'ethereum',
+    chain: 1,
+    asset: 'USDC',
+    to: '@payees',
+    amount: '5000',
+  };
+  await team.install({ tokens: TOKENS.slice(0, 1), rules: [{ name: 'invoices', ...rule, approvals: 1 }] });
+  const account = (await daemons.call('alice', 'public-key', { key: 'treasury' })).ethereum as Address;
+  const usdc = await chain.place(standIn('Usdc'), USDC as Address);
+  await chain.send(call(usdc, 'mint', [account, 48_250_000_000n]));
+  await chain.node.fund(account, 15n * 10n ** 17n);
+  await chain.node.call('evm_setAutomine', false);
+  for (const self of ['alice', 'bob']) await run(self, 'nodes', 'add', chain.node.url);
+
+  const faults: string[] = [];
+  const ann = await Approver.arrive('ann', faults, team.people.get('ann'));
+  const { page } = ann;
+  const tap = (name: string) => page.getByRole('button', { name, exact: true }).click();
+  await page.setViewportSize(PHONE);
+  await ann.signIn(team.origins.alice);
+  await ann.goTo('Payments');
+  await page.getByText('48,250 USDC').waitFor();
+  await page.getByText('Send is off for the key treasury').waitFor();
+  assert.equal(await page.getByRole('button', { name: 'Send…' }).count(), 0);
+  await page.emulateMedia({ colorScheme: 'dark' });
+  assert.equal(await scan(page.getByRole('img', { name: 'QR code' })), account);
+  await look(page, 'off');
+  await page.emulateMedia({ colorScheme: 'light' });
+  await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+  await tap('Copy address');
+  await page.getByText('Copied the address.').waitFor();
+  assert.equal(await page.evaluate('navigator.clipboard.readText()'), account);
+
+  assert.match(await run('alice', 'console', 'allow-send', 'treasury'), /^Send is on .* for treasury\n/);
+  const id = page.getByLabel('Payment id');
+  const openForm = async (amount: string): Promise<void> => {
+    await tap('Send…');
+    await page.getByLabel(/^Recipient(?!’)/).selectOption({ index: 1 });
+    await page.getByLabel('Amount').fill(amount);
+    await page.getByLabel('Asset').selectOption({ label: 'USDC' });
+  };
+  const refusal = async (text: RegExp): Promise<void> => {
+    await tap('Review');
+    await page.getByRole('alert').getByText(text).waitFor();
+  };
+  await page.reload();
+  await openForm('1,250');
+  const proposed = await id.inputValue();
+  await refusal(/1,250/);
+  await page.getByLabel('Amount').fill('6000');
+  await refusal(/would be denied.*invoices/);
+  await look(page, 'denied');
+  await page.reload();
+  await openForm('1250.5');
+  assert.equal(await id.inputValue(), proposed);
+  await id.fill('invoice-2041');
+  await page.getByLabel('Note').fill('Hosting for März');
+  await tap('Review');
+  const review = page.getByRole('dialog', { name: 'Send 1,250.5 USDC?' });
+  await review.getByText(/^about 0\.0\d+ ETH/).waitFor();
+  assert.match(await review.innerText(), /Acme Ltd.*invoices.*will wait for approvers/s);
+  await look(page, 'review');
+
+  // The daemon gets the payment, but its answer is lost. A retry after a reload has the same id.
+  await page.route('**/payments', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await tap('Send with passkey');
+  await review.getByText('it cannot pay twice').waitFor();
+  await page.reload();
+  await openForm('1250.5');
+  await refusal(/already submitted/);
+  await tap('Cancel');
+  const payment = page.getByRole('listitem').filter({ has: page.getByText('invoice-2041', { exact: true }) });
+  const approve = async (link: string, step: string): Promise<void> => {
+    await payment.getByRole('link', { name: link, exact: true }).click();
+    await tap('Approve…');
+    await look(page, step);
+    await tap('Approve with passkey');
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+    await ann.goTo('Payments');
+  };
+  await payment.getByText('ann at alice').waitFor();
+  await payment.getByText('waiting', { exact: true }).waitFor();
+  await look(page, 'waiting');
+  await approve('Open the request', 'approve');
+
+  await tap('Speed up invoice-2041');
+  const firstHash = await payment.locator('code').textContent();
+  await look(page, 'speed-up');
+  await tap('Speed up with passkey');
+  await approve('Open its request', 'approve-speed-up');
+  await payment.getByText('The speed-up has been sent').waitFor();
+
+  await openForm('20');
+  await tap('New id');
+  const second = await id.inputValue();
+  await tap('Review');
+  await tap('Send with passkey');
+  await page.getByRole('button', { name: `Cancel ${second}` }).scrollIntoViewIfNeeded();
+  await look(page, 'two');
+  await tap(`Cancel ${second}`);
+  await tap('Cancel with passkey');
+  await page.getByRole('listitem').filter({ hasText: second }).getByText('failed', { exact: true }).waitFor();
+  await tap('Send…');
+  assert.notEqual(await id.inputValue(), second);
+  await tap('Cancel');
+
+  await chain.node.call('evm_mine');
+  await payment.getByText('paid', { exact: true }).waitFor();
+  await page.getByText('46,999.5 USDC').waitFor();
+  assert.notEqual(await payment.locator('code').textContent(), firstHash);
+  assert.equal(await chain.balance(PAYEE as Address, usdc), 1_250_500_000n);
+  await payment.scrollIntoViewIfNeeded();
+  await look(page, 'paid');
+
+  const { keyId } = await daemons.call('alice', 'public-key', { key: 'treasury' });
+  assert.match(
+    (await daemons.run('alice', 'console', 'allow-send', 'tresury', '--off')).stderr,
+    /no key "tresury"/,
+  );
+  assert.match(await run('alice', 'console', 'allow-send', keyId.slice(0, 8), '--off'), /^Send is off/);
+  await page.reload();
+  await page.getByText('Send is off for the key treasury').waitFor();
+  // The browser logs the refused review and the lost answer.
+  assert.deepEqual(
+    faults.filter((fault) => !/^Failed to load resource.*\/payments(\/review)?$/.test(fault)),
+    [],
+  );
+});
