@@ -36,7 +36,10 @@ export interface DaemonContext extends Recording {
   readonly cluster: ClusterConfig;
   readonly settings: Pick<Settings, 'requestTimeoutMillis' | 'keepResultsMillis' | 'presignatures'> &
     Partial<
-      Pick<Settings, 'keepMessagesMillis' | 'refreshEveryMillis' | 'audit' | 'approval' | 'approveAlso'>
+      Pick<
+        Settings,
+        'keepMessagesMillis' | 'refreshEveryMillis' | 'audit' | 'approval' | 'approveAlso' | 'consoleSend'
+      >
     >;
   readonly store: Keystore;
   /**

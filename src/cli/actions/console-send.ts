@@ -1,4 +1,4 @@
-/** `ecdsa-mpc console allow-send`: chooses the keys from which approvers can send payments at this console. */
+/** `ecdsa-mpc console allow-send`: chooses the keys from which approvers can send at this console. */
 import { setAt } from '../../approvals/json-edits.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { isKeyName } from '../../storage/keystore/attributes.js';

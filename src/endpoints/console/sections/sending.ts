@@ -8,7 +8,6 @@
 import { z } from 'zod';
 import { checkAssertion, InvalidAssertion } from '../../../approvals/assertion.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
-import type { Settings } from '../../../config/settings.js';
 import { MpcError } from '../../../core/errors.js';
 import type { Payment } from '../../../core/payment.js';
 import { hash } from '../../../core/transcript.js';
@@ -49,7 +48,7 @@ const forbidden = (message: string, hint: string): MpcError => new MpcError('FOR
 
 /** Whether the operator has turned Send on for the key. */
 export function hasSend({ context }: Service, { keyId, terms }: Pick<ListedKey, 'keyId' | 'terms'>): boolean {
-  const { consoleSend = [] }: Partial<Pick<Settings, 'consoleSend' | 'keepResultsMillis'>> = context.settings;
+  const { consoleSend = [] } = context.settings;
   return consoleSend.some((entry) => entry === terms.name || entry === printId(keyId));
 }
 
