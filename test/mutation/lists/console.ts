@@ -1,4 +1,4 @@
-/** Who gets a console session, who can send a payment, and how the page displays escape sequences and addresses. */
+/** Who gets a console session, who can send a payment, and how the page displays escapes and addresses. */
 import type { Mutant } from '../mutant.js';
 
 const SIGN_IN = { file: 'endpoints/console/sign-in', test: 'endpoints/console/sign-in' };

@@ -1,2 +1,2 @@
-/** The server answers `/page/qr.js` with the file of this package, because browsers cannot import it by name. */
+/** The server answers `/page/qr.js` with this package's file, because browsers cannot import it by name. */
 export { encodeQR } from 'qr';

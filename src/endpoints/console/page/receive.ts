@@ -4,8 +4,8 @@ import { element, svgElement } from './elements.js';
 import { encodeQR } from './qr.js';
 
 /**
- * The code holds the bare address, which every wallet and exchange reads. It is drawn as SVG elements, because
- * the content security policy allows neither markup from strings nor `data:` images.
+ * The code holds the bare address, which every wallet and exchange reads. It is drawn as SVG elements,
+ * because the content security policy allows neither markup from strings nor `data:` images.
  */
 function qrCode(text: string): SVGElement {
   // The standard asks for a light border of four modules.

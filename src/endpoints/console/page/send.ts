@@ -83,7 +83,7 @@ const nextId = {
 const PLAIN = { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false' };
 const OTHER = 'other';
 
-/** Builds the fields of the form. `read` returns their values, or throws an error that says what is missing. */
+/** Builds the form's fields. `read` returns their values, or throws an error that says what is missing. */
 function sendForm({ key, payees }: AccountView, balances: Balances) {
   const option = (value: string, text: string): HTMLElement => element('option', { value }, text);
   const payee = element(

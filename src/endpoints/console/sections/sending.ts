@@ -24,7 +24,7 @@ import type { ConsoleCall } from './section.js';
 
 const key = z.string().regex(/^[0-9a-f]{32}$/, 'is not the full id of a key');
 
-/** An action names the key, the chain and the recipient in ways that no later change can give a new meaning. */
+/** An action has a key's id, a chain and an address, because a name could change its meaning later. */
 const actionSchema = z.discriminatedUnion('kind', [
   orderSchema.extend({
     kind: z.literal('send'),
