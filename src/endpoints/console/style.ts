@@ -178,6 +178,7 @@ dialog h2 { margin: 0 0 1rem; font-size: 1.25rem; }
   /* Show the status message on top of the header, so that it hides none of the page's content. */
   .news:not(:empty) { inset: 0 0 auto; max-width: none; height: var(--bar-height); padding: 0 0.75rem; overflow: hidden; border-radius: 0; font-size: 0.8125rem; line-height: 1.25rem; align-content: safe center; }
 }
+@media (max-width: 24rem) { .side nav a { font-size: 0.625rem; line-height: 1.1; } }
 @media (max-width: 40rem) {
   h1 { font-size: 1.375rem; }
   .card, dialog { padding: 1rem; }

@@ -136,6 +136,12 @@ function assetsOf(key: string): Balances {
   return typeof balances === 'object' ? balances : [];
 }
 
+/** Decimals after the fourth are small, so that an exact balance fits on one line of a phone. */
+function balance(number: string, asset: string): DomContent {
+  const [large, small] = money(number, asset).split(/(?<=^[\d,]+\.\d{4})(\d+).*/);
+  return small === undefined ? large : [large, element('span', { class: 'small' }, small), ` ${asset}`];
+}
+
 function balanceList(balances: Balances | string | undefined): DomContent {
   if (balances === undefined) return quiet('Loading…');
   if (typeof balances === 'string') return notice('caution', balances);
@@ -150,7 +156,7 @@ function balanceList(balances: Balances | string | undefined): DomContent {
         'li',
         {},
         line(
-          element('span', { class: 'balance amount' }, amount === undefined ? asset : money(amount, asset)),
+          element('span', { class: 'balance amount' }, amount === undefined ? asset : balance(amount, asset)),
           quiet(chainName),
         ),
         amount === undefined

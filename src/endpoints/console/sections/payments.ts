@@ -181,11 +181,15 @@ export const PAYMENTS: ConsoleSection = {
 .account .rows > li { padding-block: 0.5rem; }
 .account .rows > li:first-child { padding-top: 0; }
 .balance { font-size: 1.25rem; font-weight: 600; }
-.receive { display: flex; align-items: start; gap: 1rem; }
+.balance .small { font-size: 0.6875rem; font-weight: 400; }
+.receive { display: flex; flex-wrap: wrap; align-items: center; gap: 0.5rem 1rem; }
+.receive > div { flex: 1 1 9rem; }
 .receive p { margin: 0; }
 .receive .buttons { margin: 0.75rem 0 0; }
 /* Scanners need dark modules on white, also in the dark colour scheme. */
 .qr { flex: none; width: 9.25rem; height: 9.25rem; border-radius: 0.25rem; background: #fff; fill: #000; shape-rendering: crispEdges; }
+.rows > .payment + .payment { margin-top: 0.5rem; padding-top: 1.25rem; }
+.payment .listed, .payment .unlisted { display: inline-block; }
 .payment h3 { font-size: 1em; }
 .payment .line { flex-wrap: nowrap; }
 .payment .badge { white-space: nowrap; }
