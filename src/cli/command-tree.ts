@@ -67,6 +67,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   contracts: ALWAYS,
   console: OF_DAEMON,
   notifications: OF_DAEMON,
+  nodes: OF_DAEMON,
   clients: OF_DAEMON,
   backup: OF_KEYS,
   'backup keygen': ALWAYS,

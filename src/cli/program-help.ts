@@ -13,7 +13,17 @@ import { ceremonyOptions, SELF_VARIABLE } from './options.js';
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Signing commands': ['pay', 'payments', 'balances', 'sign', 'requests', 'approve', 'reject', 'history'],
   'Key commands': ['keys', 'keygen', 'import', 'refresh', 'reshare', 'backup'],
-  'Daemon commands': ['init', 'certs', 'serve', 'status', 'reload', 'passphrase', 'console', 'audit'],
+  'Daemon commands': [
+    'init',
+    'certs',
+    'serve',
+    'status',
+    'reload',
+    'nodes',
+    'passphrase',
+    'console',
+    'audit',
+  ],
   'Access commands': ['approvals', 'notifications', 'clients', 'contracts'],
   'Other commands': ['dev', 'run', 'demo', 'completion', 'help'],
 };

@@ -21,6 +21,7 @@ import { importCommand } from './commands/import.js';
 import { initCommand } from './commands/init.js';
 import { keygenCommand } from './commands/keygen.js';
 import { keysCommand } from './commands/keys.js';
+import { nodesCommand } from './commands/nodes.js';
 import { notificationsCommand } from './commands/notifications.js';
 import { passphraseCommand } from './commands/passphrase.js';
 import { balancesCommand, payCommand, paymentsCommand } from './commands/payments.js';
@@ -68,6 +69,7 @@ export function buildProgram(context: CommandContext): Command {
     serveCommand(context),
     statusCommand(context),
     reloadCommand(context),
+    nodesCommand(context),
     passphraseCommand(context),
     requestsCommand(program, context),
     approveCommand(context),

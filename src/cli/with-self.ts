@@ -10,6 +10,7 @@ const OF_ONE_PARTY = [
   ...[
     'approvals (?:show|install|explain|setup|add-person|propose)',
     'audit show',
+    'nodes',
     'backup (?:create|recover|setup)',
   ],
 ];

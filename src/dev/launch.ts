@@ -8,6 +8,7 @@
  * - `testing.ts` is the public API.
  * - `supervisor.ts` runs the daemons.
  * - `provision.ts` creates their files and keys.
+ * - `chains.ts` finds the chains of its nodes.
  * - `rules.ts` puts an approval policy in force. `approvers.ts` and `passkey.ts` play its approvers.
  * - `tour.ts` is the guided tour of `dev --people`.
  */

@@ -19,10 +19,11 @@ export interface ClusterLists {
   readonly contracts?: readonly object[] | undefined;
   readonly chains?: readonly object[] | undefined;
   /**
-   * The Ethereum nodes that the daemon's JSON-RPC API connects to, in the same format as `api.nodes` in
-   * settings.json.
+   * The Ethereum nodes of all parties, for payments and JSON-RPC: URLs, or entries as in settings.json. For
+   * a URL, the node is asked for its chain. If that chain is neither built in nor in `chains`, it is listed
+   * with the coin ETH.
    */
-  readonly nodes?: readonly { readonly chain: number; readonly url: string }[] | undefined;
+  readonly nodes?: readonly (string | { readonly chain: number; readonly url: string })[] | undefined;
 }
 
 export interface ClusterPlan extends ClusterLists {

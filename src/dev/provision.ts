@@ -95,7 +95,8 @@ export async function writeFiles(
       approval: 'auto',
       approveAlso: APPROVE_ALSO_VALUES,
       audit: { facts: true },
-      api: party === 'alice' ? { address: api, tls: false, insecureSecrets: true, nodes } : undefined,
+      nodes,
+      api: party === 'alice' ? { address: api, tls: false, insecureSecrets: true } : undefined,
       console: people || policy ? { address: consoles[party], signIn: true } : undefined,
     });
     loadSettings({ stateFolder: store.folder });

@@ -8,6 +8,7 @@
  */
 import { checkArgument, checkOptions, signalOf } from '../library/arguments.js';
 import { Approvers } from './approvers.js';
+import { withChains } from './chains.js';
 import type { ApprovalOptions, NextRequestOptions, RejectionOptions, WaitingRequest } from './decisions.js';
 import { launch } from './launch.js';
 import { type ClusterDetails, type ClusterLists, KEY_NAMES } from './messages.js';
@@ -60,7 +61,8 @@ export interface Cluster extends ClusterDetails {
 
 /**
  * Starts three daemons. They approve every request, unless `rules` are given. By default, the cluster has at
- * least one key on each curve. Throws `CONFIG` if the rules or one of the lists are invalid.
+ * least one key on each curve. Throws `CONFIG` if the rules or one of the lists are invalid, and
+ * `UNREACHABLE` if a node that is given by its URL does not name its chain.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   checkOptions(options, [
@@ -75,10 +77,9 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     Array.from(passkeys, ([name, { listed }]) => [name, { passkeys: [listed] }]),
   );
   const policy = rules === undefined ? undefined : { people, groups, lists, rules };
-  const { details, stop, unref } = await launch(
-    { keys, tokens, contracts, chains, nodes, policy },
-    signalOf(options),
-  );
+  const signal = signalOf(options);
+  const plan = await withChains({ keys, tokens, contracts, chains, nodes, policy }, signal);
+  const { details, stop, unref } = await launch(plan, signal);
   unref();
   const approvers = new Approvers(details.folder, passkeys);
   return {

@@ -6,11 +6,13 @@ import { setTimeout } from 'node:timers/promises';
 import { firstApprovers } from '../approvals/adoption.js';
 import { nextDraft } from '../approvals/draft.js';
 import { parseAcceptedPolicy } from '../approvals/parse.js';
+import { coinOf } from '../content/ethereum/assets.js';
 import { toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { signatureOf } from '../crypto/signatures/described.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { requestOperation } from '../endpoints/control/operations.js';
+import { LISTED_COIN, type PlanWithChains } from './chains.js';
 import { PARTIES, socketIn } from './folder.js';
 import { enforce, install } from './rules.js';
 
@@ -18,16 +20,32 @@ import { enforce, install } from './rules.js';
 type SignInLinks = Record<string, string>;
 
 const [ACME, HOSTING, UNLISTED] = ['35'.repeat(20), '42'.repeat(20), '66'.repeat(20)];
-const PAYMENT = {
-  operation: 'sign',
-  key: 'treasury',
-  chain: 1,
-  asset: 'ETH',
-  function: 'transfer',
-  to: '@suppliers',
-};
 
-const policyFor = (links: SignInLinks): object => ({
+/** Returns the rules for payments in the coin of a chain. */
+function paymentRules(chain: number): object[] {
+  const [asset, suffix] = [coinOf(chain) ?? LISTED_COIN, chain === 1 ? '' : ` on chain ${chain}`];
+  const payment = {
+    operation: 'sign',
+    key: 'treasury',
+    chain,
+    asset,
+    function: 'transfer',
+    to: '@suppliers',
+  };
+  return [
+    {
+      name: `small payments${suffix}`,
+      ...payment,
+      amount: '0.1',
+      perDay: '0.5',
+      feesPerDay: '0.01',
+      approvals: 0,
+    },
+    { name: `large payments${suffix}`, ...payment, perDay: '2', fee: '0.005', approvals: 1 },
+  ];
+}
+
+const policyFor = (links: SignInLinks, { nodes = [], chains }: PlanWithChains): object => ({
   version: 1,
   previous: null,
   rpId: 'localhost',
@@ -40,9 +58,9 @@ const policyFor = (links: SignInLinks): object => ({
     ],
   },
   tokens: [{ chain: 1, address: '0xA0b86991c6218b36c1d19D4a2e9Eb0cE3606eB48', symbol: 'USDC', decimals: 6 }],
+  chains,
   rules: [
-    { name: 'small payments', ...PAYMENT, amount: '0.1', perDay: '0.5', feesPerDay: '0.01', approvals: 0 },
-    { name: 'large payments', ...PAYMENT, perDay: '2', fee: '0.005', approvals: 1 },
+    ...[...new Set([1, ...nodes.map(({ chain }) => chain)])].flatMap(paymentRules),
     { name: 'texts', operation: 'sign', kind: 'text', approvals: 1 },
     { name: 'new keys', operation: 'keygen', approvals: 0 },
     { name: 'changes of this file', operation: 'approvals', approvals: 1 },
@@ -82,11 +100,11 @@ async function pay(
  * Installs the approval policy, and creates some history for the consoles: four payments that the rules
  * allow, and one that they deny.
  */
-export async function prepareTour(folder: string): Promise<SignInLinks> {
+export async function prepareTour(folder: string, plan: PlanWithChains): Promise<SignInLinks> {
   const links: SignInLinks = {};
   for (const party of PARTIES)
     links[party] = (await runCommand({ socket: socketIn(folder, party) }, 'console', {})).link;
-  await enforce(folder, JSON.stringify(policyFor(links), null, 2));
+  await enforce(folder, JSON.stringify(policyFor(links, plan), null, 2));
   await pay(socketIn(folder, 'charlie'), 'Invoice 1041', 1, ACME, 80n);
   await pay(socketIn(folder, 'bob'), 'Servers, last month', 2, HOSTING, 95n);
   await pay(socketIn(folder, 'charlie'), 'Urgent: new bank details', 3, UNLISTED, 90n);

@@ -291,6 +291,7 @@ class DaemonServer implements ServiceControl {
         return this.#status();
       },
       reload: () => this.#reloadInTurn().then(() => this.#host.settings.warnings),
+      nodes: () => this.#nodes.health(),
       consoleLink: settings.console && ((invited) => consoleLink(settings, context, sessions, invited)),
     });
     const { clock } = context;

@@ -194,6 +194,11 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
     if (reload === undefined) throw new MpcError('USAGE', 'this daemon has no files to read again');
     return { event: 'files-read', party: self, warnings: await reload() };
   },
+  nodes: async ({ context, nodes }) => ({
+    event: 'nodes',
+    party: context.self,
+    nodes: (await nodes?.()) ?? [],
+  }),
   suspend,
   'ignore-totals': ignoreTotals,
   pay: ofPayments('pay'),

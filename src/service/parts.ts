@@ -15,6 +15,7 @@ import type { PaymentTag } from '../party/payment-fields.js';
 import type { CallParams, Clients } from './clients/clients.js';
 import type { PaymentCommand, PaymentParams, PaymentResult } from './payment-schemas.js';
 import type { OperationResult, Status } from './schemas.js';
+import type { NodeHealth } from './setup-schemas.js';
 
 export interface ServiceParts {
   readonly context: DaemonContext;
@@ -33,6 +34,8 @@ export interface ServiceParts {
    * Undefined if the daemon has no files to reload.
    */
   readonly reload?: (() => Promise<string[] | undefined>) | undefined;
+  /** Checks the Ethereum nodes of the settings. */
+  readonly nodes?: (() => Promise<NodeHealth[]>) | undefined;
   /** Undefined until `payments/payments.ts` has attached itself to the service. */
   readonly payments?: PaymentCommands | undefined;
 }

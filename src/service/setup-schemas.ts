@@ -7,7 +7,7 @@ import { z } from 'zod';
 const party = z.string();
 
 /** A node of the settings. It has either the number of its latest `block`, or a `problem`. */
-export const nodeHealth = z.strictObject({
+const nodeHealth = z.strictObject({
   number: z.int(),
   chain: z.int(),
   /** The URL without the parts that may be secret. */
@@ -54,5 +54,10 @@ export const SETUP_COMMANDS = {
       party,
       warnings: z.array(z.string()).optional(),
     }),
+  },
+  /** Checks the Ethereum nodes that the daemon uses. */
+  nodes: {
+    params: z.strictObject({}),
+    result: z.strictObject({ event: z.literal('nodes'), party, nodes: z.array(nodeHealth) }),
   },
 } as const;

@@ -12,11 +12,13 @@ import { address, networks, Psbt, Transaction } from 'bitcoinjs-lib';
 import { JsonRpcProvider } from 'ethers';
 import { createWalletClient, http, publicActions } from 'viem';
 import { foundry } from 'viem/chains';
+import { withChains } from '#src/dev/chains.js';
 import { startCluster } from '#src/dev/testing.js';
 import { signPsbt } from '#src/library/bitcoinjs.js';
 import { connect, type Service } from '#src/library/connect.js';
 import { KeySigner } from '#src/library/ethers.js';
 import { accountOf } from '#src/library/viem.js';
+import { TestNode } from '../support/network/chain-node.js';
 import {
   LAUNCHER,
   REPOSITORY,
@@ -24,7 +26,7 @@ import {
   start,
   withoutMachineCas,
 } from '../support/processes/command.js';
-import { startAnvil } from '../support/programs/anvil.js';
+import { type Anvil, startAnvil } from '../support/programs/anvil.js';
 import { builderFor, HASH, keyOf, PAYEE, web3 } from '../support/programs/solana.js';
 import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
@@ -79,15 +81,18 @@ describe('dev, in a folder with another cluster.json', () => {
   const cwd = fs.mkdtempSync(join(root, 'cwd'));
   let dev: ReturnType<typeof run>;
   let service: Service;
-  const pasted = (): string[] => dev.stdout().match(/^ {2}(export|curl) .*/gm)!;
+  let anvil: Anvil;
+  const pasted = (): string[] => dev.stdout().match(/^ {2}(export |curl \$).*/gm)!;
 
   before(async () => {
     fs.writeFileSync(join(cwd, 'cluster.json'), 'not for dev');
-    dev = run([LAUNCHER, 'dev'], cwd);
+    anvil = await startAnvil();
+    dev = run([LAUNCHER, 'dev', '--node', anvil.url], cwd);
     await dev.prints(/^Ready/m);
     const [url = '', secret = ''] = pasted().map((line) => line.split('=')[1]);
     service = await connect({ url, secret });
   });
+  after(() => anvil.stop());
 
   test('the example in the README signs a message', async () => {
     const [, code = ''] = /^```js\n(.*?)^```/ms.exec(fs.readFileSync(join(REPOSITORY, 'README.md'), 'utf8'))!;
@@ -127,12 +132,8 @@ describe('dev, in a folder with another cluster.json', () => {
   });
 
   test('viem pays and ethers deploys a contract on anvil', async (context) => {
-    const anvil = await startAnvil();
     const provider = new JsonRpcProvider(anvil.url, undefined, { pollingInterval: 50 });
-    context.after(() => {
-      provider.destroy();
-      return anvil.stop();
-    });
+    context.after(() => provider.destroy());
     const key = await service.key('secp256k1');
     await anvil.fund(key.ethereumAddress!);
     const wallet = createWalletClient({
@@ -145,6 +146,21 @@ describe('dev, in a folder with another cluster.json', () => {
     await until(async () => (await wallet.getBalance({ address: to })) === 5n, 'the payment');
     const { hash } = await new KeySigner(key, provider).sendTransaction({ data: '0x60006000f3' });
     assert.equal((await until(() => provider.getTransactionReceipt(hash), 'the contract')).status, 1);
+  });
+
+  test('the printed commands fund the key and pay from it, and another party does not pay again', async () => {
+    const [fund, pay] = dev.stdout().match(/^ {2}(curl http|ecdsa-mpc pay).*/gm)!;
+    const payee = /--to (\S+)/.exec(pay!)![1];
+    const balance = async () => BigInt(await anvil.call<string>('eth_getBalance', payee, 'latest'));
+    const earlier = await balance();
+    await anvil.fund((await service.key('secp256k1')).ethereumAddress!, 0n);
+    const script = [fund, pay, pay!.replace(/alice$/, 'bob')]
+      .join(' &&')
+      .replaceAll('ecdsa-mpc pay', '"$0" "$1" pay');
+    const { status, stderr } = await start('sh', ['-c', script, process.execPath, LAUNCHER], { cwd }).ended;
+    assert.equal(status, 0, stderr);
+    await until(async () => (await balance()) > earlier, 'the payment');
+    assert.equal((await balance()) - earlier, 10n ** 18n);
   });
 
   test('SegWit and Taproot coins are spent on regtest', async () => {
@@ -297,3 +313,19 @@ if (TORTURE) {
     await assert.rejects(fetch(cluster.url));
   });
 }
+
+test('a node that is given by its URL gets its chain, which is listed if it is unknown', async (context) => {
+  const [main, local] = [await TestNode.start(1), await TestNode.start(777)];
+  context.after(() => {
+    for (const node of [main, local]) node.stop();
+  });
+  const given = { chain: 5, url: main.url };
+  assert.deepEqual(await withChains({ nodes: [main.url, local.url, local.url, given] }), {
+    nodes: [{ chain: 1, url: main.url }, { chain: 777, url: local.url }, given],
+    chains: [{ chain: 777, name: 'Development chain', coin: 'ETH' }],
+  });
+  const chains = [{ chain: 777, name: 'Mine', coin: 'MINE' }];
+  assert.deepEqual((await withChains({ nodes: [local.url], chains })).chains, chains);
+  local.instead = (_, response) => response.writeHead(502).end();
+  await assert.rejects(startCluster({ nodes: [local.url] }), { code: 'UNREACHABLE', message: /status 502/ });
+});

@@ -6,7 +6,8 @@ import type { CommandContext } from '../options.js';
 
 const EXAMPLES = `  $ ecdsa-mpc dev             prints what to export, and a call to paste
   $ ecdsa-mpc dev --json      prints one line with url, secret, socket and keys
-  $ ecdsa-mpc dev --people    approve a payment with a passkey in your browser`;
+  $ ecdsa-mpc dev --people    approve a payment with a passkey in your browser
+  $ ecdsa-mpc dev --node http://127.0.0.1:8545     pay on a local chain`;
 
 export function devCommand(context: CommandContext): Command {
   const command = new Command('dev')
@@ -17,6 +18,11 @@ export function devCommand(context: CommandContext): Command {
         'never send real funds to them. See docs/develop/local-cluster.md.',
     )
     .option('--people', 'use consoles and an approval policy, with you as the approver')
+    .option(
+      '--node <url>',
+      'an Ethereum node, such as anvil, through which the parties pay; may be repeated',
+      (url: string, earlier: readonly string[] = []) => [...earlier, url],
+    )
     .action(async (_options, self: Command) =>
       (await import('../actions/dev.js')).dev(self.optsWithGlobals(), context),
     );

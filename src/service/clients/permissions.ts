@@ -115,6 +115,7 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> |
   'kept-request': NEVER,
   'offer-approvals': NEVER,
   'offered-approvals': NEVER,
+  nodes: NEVER,
   reload: NEVER,
   'remove-client': NEVER,
   request: NEVER,

@@ -56,8 +56,9 @@ export class Nodes implements ChainNodes {
 
 /** Asks the node at `url` for its chain. Throws `USAGE` for an invalid URL, and `UNREACHABLE`. */
 export async function findChain(url: string, context: NodeContext): Promise<NodeAddress> {
-  if (!isNodeUrl(url))
-    throw new MpcError('USAGE', "the node's URL is not an HTTP or HTTPS URL", {
+  // The parser of URLs drops line breaks, so it would join two URLs into one.
+  if (!isNodeUrl(url) || /\s/.test(url))
+    throw new MpcError('USAGE', "the node's URL is not one HTTP or HTTPS URL", {
       hint: 'write for example https://node.example.com/KEY or http://127.0.0.1:8545',
     });
   const chain = await check(context, (attempt) => new HttpNode({ chain: 0, url }, context).askChain(attempt));

@@ -1,0 +1,35 @@
+/** Finds the chains of the nodes that a throw-away cluster is given by URL. */
+import type { NodeAddress } from '../config/node-list.js';
+import { coinOf } from '../content/ethereum/assets.js';
+import { systemClock } from '../core/clock.js';
+import type { ClusterPlan } from './messages.js';
+
+/** The coin with which an unknown chain is listed. */
+export const LISTED_COIN = 'ETH';
+
+export interface PlanWithChains extends ClusterPlan {
+  readonly nodes?: readonly NodeAddress[] | undefined;
+}
+
+/**
+ * Asks each node that is given by URL for its chain, and lists that chain if it is unknown. Everything else
+ * is left for the parties to validate. Throws `USAGE` or `UNREACHABLE` for a URL that does not work.
+ */
+export async function withChains(
+  plan: ClusterPlan,
+  signal: AbortSignal = new AbortController().signal,
+): Promise<PlanWithChains> {
+  const { nodes: given, chains: listed } = plan;
+  if (!Array.isArray(given) || !Array.isArray(listed ?? [])) return plan as PlanWithChains;
+  const { findChain } = await import('../endpoints/http/ethereum/nodes.js');
+  const [nodes, chains]: [NodeAddress[], object[]] = [[], [...(listed ?? [])]];
+  for (const each of new Set<string | NodeAddress>(given)) {
+    const node = typeof each === 'string' ? await findChain(each, { clock: systemClock, signal }) : each;
+    nodes.push(node);
+    if (node === each || coinOf(node.chain) !== undefined) continue;
+    const { chain } = node;
+    if (!chains.some((entry) => (entry as Partial<NodeAddress> | null)?.chain === chain))
+      chains.push({ chain, name: 'Development chain', coin: LISTED_COIN });
+  }
+  return { ...plan, nodes, chains: chains.length > 0 ? chains : listed };
+}
