@@ -30,6 +30,13 @@ export const mutants: readonly Mutant[] = [
     named: '`pay` resolves only for a paid payment',
   },
   {
+    name: 'a speed-up can be replayed',
+    file: 'endpoints/http/payments',
+    test: 'endpoints/payment-routes',
+    edits: [["replays.of(session, call.get('signed')).use();", ';']],
+    named: 'a captured speed-up or cancellation cannot be replayed',
+  },
+  {
     name: 'an ambiguous amount is guessed',
     ...FILE,
     file: 'cli/payments/amounts',
