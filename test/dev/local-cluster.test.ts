@@ -163,6 +163,16 @@ describe('dev, in a folder with another cluster.json', () => {
     assert.equal((await balance()) - earlier, 10n ** 18n);
   });
 
+  test('the example pays an invoice once, however often it runs', async () => {
+    const payee = `0x${'47'.repeat(20)}`;
+    await anvil.fund((await service.key('secp256k1')).ethereumAddress!);
+    const pay = `"$0" examples/pay.mjs secp256k1 ${payee} 0.05 ETH invoice-2041`;
+    const script = [...pasted().slice(0, 2), pay, pay].join('\n');
+    const { stdout, stderr } = await start('sh', ['-c', script, process.execPath], { cwd: REPOSITORY }).ended;
+    assert.match(stdout, /^(0x[0-9a-f]{64}\n)\1$/, stderr);
+    assert.equal(BigInt(await anvil.call<string>('eth_getBalance', payee, 'latest')), 5n * 10n ** 16n);
+  });
+
   test('SegWit and Taproot coins are spent on regtest', async () => {
     for (const name of ['secp256k1', 'taproot']) {
       const key = await service.key(name);

@@ -10,7 +10,6 @@ import { before, test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import * as x509 from '@peculiar/x509';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
-import { Transaction as EthersTransaction } from 'ethers';
 import { importSPKI, jwtVerify } from 'jose';
 import { signPsbt } from '#src/library/bitcoinjs.js';
 import { connect, type Key, type Service } from '#src/library/connect.js';
@@ -23,7 +22,6 @@ import { LAUNCHER, REPOSITORY, start } from '../support/processes/command.js';
 
 const PARTIES = ['alice', 'bob'];
 const KEYS: readonly (ParamsOf<'keygen'> & { readonly name: string })[] = [
-  { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum', 'ethereum-message', 'ethereum-typed-data'] },
   { name: 'coins', curve: 'secp256k1', kinds: ['bitcoin'] },
   { name: 'authority', kinds: ['certificate', 'certificate-request'] },
   { name: 'service' },
@@ -105,8 +103,6 @@ test("a derived key's signature verifies against its own public key", async () =
   const { der } = await key.sign({ message: 'hello' });
   assert.ok(verify('sha256', Buffer.from('hello'), createPublicKey(key.publicKey), der));
 });
-
-const to = '0x3535353535353535353535353535353535353535';
 
 test('bitcoinjs-lib spends coins of the key', async () => {
   const key = await keyNamed('coins');
@@ -228,12 +224,6 @@ test('example: sign a text', async () => {
   const { publicKey } = await keyNamed('tokens');
   const der = Buffer.from(await example('sign.mjs', 'tokens', 'hello'), 'hex');
   assert.ok(verify('sha256', Buffer.from('hello'), createPublicKey(publicKey), der));
-});
-
-test('example: pay on Ethereum', async () => {
-  const signed = EthersTransaction.from(await example('pay.mjs', 'treasury', to, '0.05'));
-  assert.equal(signed.from, (await keyNamed('treasury')).ethereumAddress);
-  assert.equal(signed.value, 5n * 10n ** 16n);
 });
 
 test('example: be a certificate authority', async () => {
