@@ -33,7 +33,11 @@ export interface CallAssignment {
 export function conditionContextOf(rule: Rule, setting: EvaluationContext): ConditionContext {
   const parts = partsOf(setting.request.messages, rule);
   let totals: PartTotals | undefined;
-  return { ...setting, rule, parts, totals: () => (totals ??= totalsOf(parts, rule, setting)) };
+  return Object.assign({}, setting, {
+    rule,
+    parts,
+    totals: () => (totals ??= totalsOf(parts, rule, setting)),
+  });
 }
 
 const hasAnyMaximum = (rule: Rule): boolean =>

@@ -88,7 +88,7 @@ export function planOf(
       additions.push({ id, digest, group: group.key, member: name });
     }
     const raised = entries.map((entry) =>
-      withUnits({ ...entry, digest }, larger(0n, unitsIn(entry) - countedIn(before, entry))),
+      withUnits(Object.assign({}, entry, { digest }), larger(0n, unitsIn(entry) - countedIn(before, entry))),
     );
     raises.set(id, [...(raises.get(id) ?? []), ...raised]);
   }

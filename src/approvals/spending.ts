@@ -317,11 +317,8 @@ export class Spending {
     const parts = [...this.#keptParts, ...this.#runningParts.keys()];
     const stored = { identity, number: this.#stored.number + 1, entries, parts };
     const unrecorded = [...this.#unrecorded, ...additions];
-    writeSpendingFile(this.#folder, {
-      ...stored,
-      unrecorded,
-      groups: this.replacements.unsyncedWith(groups),
-    });
+    const unsynced = this.replacements.unsyncedWith(groups);
+    writeSpendingFile(this.#folder, Object.assign({}, stored, { unrecorded, groups: unsynced }));
     this.#stored = stored;
     this.changed();
     return this.replacements.store(groups);

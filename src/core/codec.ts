@@ -241,6 +241,16 @@ function parse<S extends z.ZodType>(schema: S, value: PlainData) {
 export const encodeAs = <S extends z.ZodType>(schema: S, value: z.output<S>): Uint8Array =>
   encode(z.encode(schema, value) as PlainData);
 
+/** Whether the schema only validates. Types that are not listed may convert. */
+export const isPlain = memoized((schema: z.core.$ZodType): boolean => {
+  const { def } = (schema as z.core.$ZodTypes)._zod;
+  if (def.type === 'object') return Object.values(def.shape).every((each) => isPlain(each));
+  if (def.type === 'union') return def.options.every((each) => isPlain(each));
+  if (def.type === 'array') return isPlain(def.element);
+  if (def.type === 'optional' || def.type === 'nullable') return isPlain(def.innerType);
+  return ['string', 'number', 'boolean', 'literal', 'enum', 'null', 'custom'].includes(def.type);
+});
+
 /**
  * A faster {@link encodeAs} for a value that is already plain data. Such a value needs only validation, and
  * no conversion. zod can compile validation into fast code, but cannot compile conversion. Using this

@@ -158,7 +158,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     get cluster(): ClusterConfig {
       const { cluster } = peers;
       const { catalog, names, file } = policyApprovals;
-      return { ...cluster, ...catalog, names, payees: names && file.policy?.payees };
+      return Object.assign({}, cluster, catalog, { names, payees: names && file.policy?.payees });
     },
     journal: parts.journal,
     keys: new KeyRing(store, log, (keyId) => daemon.keyChanged(keyId)),

@@ -57,7 +57,9 @@ export async function askDurable<N extends OperationName>(
       : recognise(parts, name, key, { ...fields, note: asking.note || undefined }, requester);
   const events = relayTo(requester.emit);
   const { id } =
-    'id' in found ? found : await ask({ ...requester, emit: events.emit, repetition, durable: found });
+    'id' in found
+      ? found
+      : await ask(Object.assign({}, requester, { emit: events.emit, repetition, durable: found }));
   await context.synced().catch(rethrowAsUndecided(id));
   if (asking.detach) events.close();
 

@@ -7,11 +7,11 @@
 import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { HEX } from '../forms.js';
 import { type Json, parseStrictObject } from '../json.js';
-import { type MessageType, publicKeyOf, refusal, singleDigest, type TextFormat } from '../message-type.js';
+import { type MessageType, refusal, singleDigest, type TextFormat } from '../message-type.js';
 import { loadSha3 } from '../packages.js';
 import { chainName, chainText } from './assets.js';
 import { decodeDelegation } from './delegation.js';
-import { loadLibrary } from './library.js';
+import { loadLibrary, signerOf } from './library.js';
 
 /** The first byte of the signed data. No transaction type uses this byte. */
 export const AUTHORIZATION = 0x05;
@@ -54,7 +54,7 @@ export const ethereumAuthorization: MessageType = {
   read: async (message, context) => {
     const [library, { keccak_256 }] = await Promise.all([loadLibrary(), loadSha3()]);
     const { chain, address, nonce } = partsOf(message);
-    const signer = library.addr.fromPublicKey(publicKeyOf(context));
+    const signer = signerOf(context, library);
     const scene = { chain, signer, account: signer, context, library };
     const delegate = library.addr.addChecksum(toHex(address));
     const { what, fields, facts, riskFlags } = decodeDelegation(

@@ -8,7 +8,6 @@ import {
   type DecodedFields,
   type DecodedMessage,
   type DecoderContext,
-  publicKeyOf,
   singleDigest,
 } from '../message-type.js';
 import { type CallContext, type CallEffect, ZERO_ADDRESS } from './action.js';
@@ -17,7 +16,7 @@ import { callsOf, type DecodedCall, headline, highFee, summaryOf } from './call-
 import { decodeDelegation } from './delegation.js';
 import { decodeDeployment } from './deployment.js';
 import { addressText, UNLISTED_ACCOUNT } from './display.js';
-import { loadLibrary } from './library.js';
+import { loadLibrary, signerOf } from './library.js';
 import { CallDecoder } from './nested.js';
 import { type ParsedTransaction, partsOf, transactionFields } from './transaction-parts.js';
 
@@ -34,7 +33,7 @@ export async function decodeTransaction(
   const library = await loadLibrary();
   const transaction = partsOf(message, library);
   const { chain, to, value, gasLimit, price } = transaction;
-  const signer = library.addr.fromPublicKey(publicKeyOf(context));
+  const signer = signerOf(context, library);
   const scene = { chain, signer, account: signer, context, library };
   const fee = gasLimit * price;
   const messageFacts = { chain, fee: coinAmount(fee) };
@@ -65,8 +64,8 @@ export async function decodeTransaction(
     summary,
     gist,
     fields: [{ name: 'from', value: signer }, ...fields, ...transactionFields(transaction, context)],
-    facts: { ...messageFacts, ...facts },
-    basicFacts: riskFlags?.length ? undefined : { ...messageFacts, ...basic },
+    facts: Object.assign({}, messageFacts, facts),
+    basicFacts: riskFlags?.length ? undefined : Object.assign({}, messageFacts, basic),
     riskFlags,
     calls,
     signer,

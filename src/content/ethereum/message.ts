@@ -5,16 +5,10 @@
 
 import { concatBytes, toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
-import {
-  excerpt,
-  type MessageType,
-  publicKeyOf,
-  refusal,
-  type SignedForm,
-  singleDigest,
-} from '../message-type.js';
+import { excerpt, type MessageType, refusal, type SignedForm, singleDigest } from '../message-type.js';
 import { loadEthSigner, loadSha3 } from '../packages.js';
 import { decodeText } from '../text.js';
+import { signerOf } from './library.js';
 import { decodeLogin } from './login.js';
 
 /** The signature format that wallets return: r, s and v in hex. */
@@ -40,7 +34,7 @@ export const ethereumMessage: MessageType = {
     const [{ addr }, { keccak_256 }] = await Promise.all([loadEthSigner(), loadSha3()]);
     const text = decodeText(message);
     const prefix = new TextEncoder().encode(`\x19Ethereum Signed Message:\n${message.length}`);
-    const signer = addr.fromPublicKey(publicKeyOf(context));
+    const signer = signerOf(context, { addr });
     const login = decodeLogin(text, signer, context);
     return {
       summary: login?.summary ?? `the message ${excerpt(text)} with its Ethereum account`,

@@ -13,7 +13,6 @@ import {
   type DisplayField,
   excerpt,
   type MessageType,
-  publicKeyOf,
   singleDigest,
   type TextFormat,
 } from '../message-type.js';
@@ -22,7 +21,7 @@ import { loadSha3 } from '../packages.js';
 import { ACCOUNT_TYPES } from './account-types.js';
 import type { EthereumLibrary } from './action.js';
 import { chainName, contractAt } from './assets.js';
-import { loadLibrary } from './library.js';
+import { loadLibrary, signerOf } from './library.js';
 import { walletSignature } from './message.js';
 import { ORDER_TYPES } from './orders.js';
 import { PERMIT2_TYPES } from './permit2.js';
@@ -126,7 +125,7 @@ function typedDataContextOf(
   const whose = title === undefined ? '' : ` for ${title}`;
   const at = contract === undefined ? '' : ` ${title === undefined ? 'for' : 'at'} ${contract}`;
   const plainSummary = `typed data (${type})${whose}${at} on ${where}`;
-  const signer = library.addr.fromPublicKey(publicKeyOf(context));
+  const signer = signerOf(context, library);
   const facts = { chain, contract, type, arguments: argumentsOf(leaves) };
   return { chain, contract, domain, signer, where, plainSummary, facts, context, library };
 }

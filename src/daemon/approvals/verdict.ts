@@ -71,7 +71,9 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
   const judgeWith = (circumstances: EvaluationInputs): PolicyEvaluation => {
     const judgeOne = (one: RuleRequest): PolicyEvaluation =>
       evaluatePolicy(policy, one, approvals, circumstances);
-    return request.keys ? evaluateBatchOperation(request, judgeOne) : judgeOne({ ...request, ...key });
+    return request.keys
+      ? evaluateBatchOperation(request, judgeOne)
+      : judgeOne(Object.assign({}, request, key));
   };
   const strict = judgeWith({ now, replaced, suspended, spent: spentOrReserved ?? spent });
   if (rejection !== undefined) return { is: 'deny', refusal: approverRefusal(rejection), judgement: strict };

@@ -26,7 +26,7 @@ export const SILENT_MILLIS = 2_000;
 /** How long a signer waits at its gate for the answers and verdicts of the other signers. */
 const SIGNER_MILLIS = 30_000;
 
-/** How long a changed report, or an answer to a signer, may wait for another message that carries it along. */
+/** How long a changed report, or an answer to a signer, may wait for a message that carries it along. */
 export const DELAY_MILLIS = 250;
 
 export interface ExchangeOptions {
@@ -174,7 +174,7 @@ export class LimitExchange {
    */
   open(session: LimitedSession): void {
     const { clock, connectedPeers } = this.#options;
-    const { id, quorum, entries } = session;
+    const { id, signers, quorum, entries, judge } = session;
     if (this.#sessions.has(id)) throw new BusyError('an earlier session of this attempt is still ending');
     const question = ++this.#asked;
     const reserved = entries.filter(({ digest }) => digest === undefined).map(lineOf);
@@ -184,12 +184,8 @@ export class LimitExchange {
       this.#sessions.get(id)!.isLate = true;
       this.#judge();
     });
-    this.#sessions.set(id, {
-      ...session,
-      question,
-      timer,
-      listed: { id, quorum, state: 'asking', reserved },
-    });
+    const listed: ListedSession = { id, quorum, state: 'asking', reserved };
+    this.#sessions.set(id, { id, signers, quorum, entries, judge, question, timer, listed });
     this.announce();
   }
 
@@ -303,15 +299,15 @@ export class LimitExchange {
   }
 
   #reportIn(party: PartyName, { folder, report }: LimitsMessage): Report | undefined {
-    const { base, add, remove, ...head } = report!;
+    const { base, add, remove, since, number, run, signature } = report!;
     const known = this.#peer(party).report;
     const isSameFolder = known?.folder === folder;
-    if (folder === null || head.signature.party !== party) return undefined;
+    if (folder === null || signature.party !== party) return undefined;
     if (base !== null && !(isSameFolder && known.number === base)) return undefined;
     const removed = new Set(remove);
     const kept = base === null ? [] : [...known!.lines.keys()].filter((line) => !removed.has(line));
     const lines = parseLines([...kept, ...add], known?.lines, this.#options.time());
-    return lines && { ...head, party, folder, lines };
+    return lines && { party, folder, since, number, run, signature, lines };
   }
 
   #send(peers: Iterable<PartyName>): void {

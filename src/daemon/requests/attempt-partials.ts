@@ -56,7 +56,7 @@ export class AttemptPartials {
       made: (partials) => {
         // An aborted session must not overwrite the partial signatures that an earlier session has stored.
         signal.throwIfAborted();
-        this.#computedPartials = { ...facts, partials };
+        this.#computedPartials = Object.assign({}, facts, { partials });
         const count = this.#put('stored');
         return count === 0 ? undefined : this.#context.synced().then(() => count === this.#owners.length);
       },

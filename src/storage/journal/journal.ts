@@ -14,7 +14,7 @@
 import type { z } from 'zod';
 import type { Clock } from '../../core/clock.js';
 import { boundsOf } from '../../core/clock.js';
-import { decodeOwn, encodeAs } from '../../core/codec.js';
+import { compiled, decodeOwn, encodeAs, encodePlain, isPlain, type PlainData } from '../../core/codec.js';
 import { asMpcError, invariant, type MpcError } from '../../core/errors.js';
 import { isTransient } from '../files/files.js';
 import type { GrowingFolder } from '../files/growing-folder.js';
@@ -127,6 +127,11 @@ export class Journal implements Disposable {
     invariant(/^[\x20-\x7e]{1,64}$/.test(name), 'not a name for a table');
     const files = this.#files;
     const entries = files.entries.of(name);
+    // Every durable request reads and writes several values, so use compiled schemas where that is possible.
+    const encode = (value: z.output<S>): Uint8Array =>
+      isPlain(schema)
+        ? encodePlain(schema as z.ZodType<PlainData>, value as PlainData)
+        : encodeAs(schema, value);
     const now = (): number => boundsOf(this.#options.clock).earliest;
     const find = (key: string): JournalEntry | undefined => {
       const entry = entries.get(key);
@@ -138,7 +143,7 @@ export class Journal implements Disposable {
       get: (key) => {
         const entry = find(key);
         if (entry === undefined) return undefined;
-        const parsed = schema.safeParse(decodeOwn(files.read(name, key, entry)));
+        const parsed = compiled(schema).safeParse(decodeOwn(files.read(name, key, entry)));
         if (parsed.success) return parsed.data;
         throw damagedFileError(
           files.folder,
@@ -147,7 +152,7 @@ export class Journal implements Disposable {
         );
       },
       put: (key, value, keepUntil = Number.POSITIVE_INFINITY) => {
-        const [bytes, until] = [encodeAs(schema, value), Number(keepUntil)];
+        const [bytes, until] = [encode(value), Number(keepUntil)];
         // Keys are stored as UTF-8, which cannot represent an unpaired surrogate.
         invariant(Buffer.byteLength(key) <= MAX_KEY_BYTES && !/\p{Cs}/u.test(key), 'not a key for a table');
         invariant(bytes.length <= MAX_VALUE_BYTES && !Number.isNaN(until), 'not a value for a table');

@@ -138,7 +138,10 @@ export class DurableRequests {
     caller.signal.throwIfAborted();
     const entry = this.#add(request, durableOptions);
     try {
-      return this.#daemon.open(request, { ...caller, signal: this.#context.signal, isDurable: true });
+      return this.#daemon.open(
+        request,
+        Object.assign({}, caller, { signal: this.#context.signal, isDurable: true }),
+      );
     } catch (error) {
       try {
         this.#store.remove(entry);

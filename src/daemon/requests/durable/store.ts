@@ -143,7 +143,7 @@ export class DurableStore {
   /** Reads a request from disk. Throws `FILE` if it is damaged. */
   read(entry: CatalogueEntry): DurableRequest | undefined {
     const stored = (entry.until === undefined ? this.#open : this.#ended).get(journalKeyOf(entry));
-    return stored && { ...entry, ...stored };
+    return stored && Object.assign({}, entry, stored);
   }
 
   /**
@@ -200,10 +200,10 @@ export class DurableStore {
     };
     const content = open.owner === undefined && facts.operation === 'sign' ? asked?.content : undefined;
     const bytes = (content?.length ?? 0) + (end.result ?? end.error?.message ?? '').length;
-    const entry: CatalogueEntry = { ...open, state, bytes, until, endedAt };
+    const entry: CatalogueEntry = Object.assign({}, open, { state, bytes, until, endedAt });
     this.#ended.put(journalKeyOf(entry), { facts, content, end }, until);
     this.catalogue.set(entry);
-    return { ...entry, facts, content, end };
+    return Object.assign({}, entry, { facts, content, end });
   }
 
   close(open: CatalogueEntry): void {
