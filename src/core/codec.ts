@@ -241,6 +241,14 @@ function parse<S extends z.ZodType>(schema: S, value: PlainData) {
 export const encodeAs = <S extends z.ZodType>(schema: S, value: z.output<S>): Uint8Array =>
   encode(z.encode(schema, value) as PlainData);
 
+/** Returns a copy of plain data without the fields that are undefined, which a peer would refuse. */
+export function withoutUndefined(value: unknown): PlainData {
+  if (Array.isArray(value)) return value.map(withoutUndefined);
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value as PlainData;
+  const fields = Object.entries(value).filter(([, each]) => each !== undefined);
+  return Object.fromEntries(fields.map(([name, each]) => [name, withoutUndefined(each)]));
+}
+
 /** Whether the schema only validates. Types that are not listed may convert. */
 export const isPlain = memoized((schema: z.core.$ZodType): boolean => {
   const { def } = (schema as z.core.$ZodTypes)._zod;

@@ -119,7 +119,9 @@ type EndpointTable =
   | 'notifications'
   | 'key labels'
   | 'ethereum transactions'
-  | 'ethereum outcomes';
+  | 'ethereum outcomes'
+  | 'payment jobs'
+  | 'payment replacements';
 
 /** Called when an operation that a peer asked for fails here. */
 export type FailureListener = (initiator: PartyName, error: MpcError) => void;

@@ -15,7 +15,16 @@ import { z } from 'zod';
 import { receivedApprovalSchema } from '../approvals/assertion.js';
 import { firstUse } from '../approvals/enrolments.js';
 import { gateRecordsSchema } from '../approvals/gate-records.js';
-import { bytesField, compiled, decodeAs, encodeAs, encodePlain, UndecodableError } from '../core/codec.js';
+import {
+  bytesField,
+  compiled,
+  decodeAs,
+  encodeAs,
+  encodePlain,
+  type PlainData,
+  UndecodableError,
+  withoutUndefined,
+} from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { timeField } from '../core/time-fields.js';
@@ -34,6 +43,7 @@ import { attributesSchema } from '../storage/keystore/attributes.js';
 import { refusalSchema } from './approvals/refusal.js';
 import { SURVEY_SCHEMAS } from './batch-operations/survey-messages.js';
 import { BusyError } from './busy-error.js';
+import { CLAIM_SCHEMAS } from './claims/claim-messages.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
 import { LIMIT_SCHEMAS } from './limits/limit-messages.js';
 import { END_STATES } from './requests/states.js';
@@ -337,6 +347,7 @@ export const CONTROL_SCHEMAS = {
   ...STATEMENT_SCHEMAS,
   ...RECOVERY_SCHEMAS,
   ...LIMIT_SCHEMAS,
+  ...CLAIM_SCHEMAS,
   ...SURVEY_SCHEMAS,
   /** The sender's disk hangs, or works again. */
   disk: z.strictObject({ stalled: z.boolean() }),
@@ -377,6 +388,13 @@ export function encodeControl<S extends ControlSubject>(subject: S, body: Contro
     case 'end':
     case 'ended':
       return encodePlain<typeof message.body>(CONTROL_SCHEMAS[message.subject], message.body);
+    case 'claim-call':
+    case 'claim-votes':
+    case 'claims':
+      return encodePlain(
+        CONTROL_SCHEMAS[message.subject] as z.ZodType<PlainData>,
+        withoutUndefined(message.body),
+      );
     case 'request': {
       const { content } = message.body;
       return content.operation === 'sign'

@@ -13,9 +13,9 @@
  *   order.
  * - `steady-clock.ts`, `clock-reports.ts`, `disk-watch.ts` and `renewal.ts` watch the clock, the disk and the
  *   TLS certificate.
- * - The subfolders handle requests, approvals, limits, keys, batch operations, presignatures, the history,
- *   and *statements*. A statement is a signed decision of an approver or operator, such as a freeze, that
- *   daemons relay to each other.
+ * - The subfolders handle requests, approvals, limits, claims of payments, keys, batch operations,
+ *   presignatures, the history, and *statements*. A statement is a signed decision of an approver or
+ *   operator, such as a freeze, that daemons relay to each other.
  */
 
 import { partiesOf } from '../config/cluster.js';
@@ -33,6 +33,7 @@ import type { Approval } from './approvals/approval-request.js';
 import { ApprovalExchange, type ExchangeOptions } from './approvals/exchange.js';
 import { Holdings } from './batch-operations/holdings.js';
 import { RefreshPreviews } from './batch-operations/refresh-previews.js';
+import { Claims } from './claims/claims.js';
 import { ClockReports } from './clock-reports.js';
 import type { DaemonContext, FailureListener } from './context.js';
 import {
@@ -86,6 +87,7 @@ export class Daemon implements Disposable {
   readonly deletions: Deletions;
   readonly recovery: Recovery;
   readonly clocks: ClockReports;
+  readonly claims: Claims;
   readonly #options: DaemonOptions;
   readonly #refiller: PoolRefiller;
 
@@ -109,6 +111,7 @@ export class Daemon implements Disposable {
       warn: (reason) => logger.warn({ reason }, 'backups'),
     });
     this.recovery = new Recovery(context);
+    this.claims = new Claims(context);
     recoveryStateOf(context.store).lacksShare = (peer, key) => this.epochs.differs(peer, key);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
     this.participant = new Participant(context, {
@@ -211,6 +214,7 @@ export class Daemon implements Disposable {
     this.deletions.changed(keyId);
     statements.keyChanged(toHex(keyId));
     this.recovery.changed(keyId);
+    this.claims.copies.keyChanged(toHex(keyId));
     this.reviews.keyChanged(toHex(keyId));
   }
 
@@ -252,6 +256,7 @@ export class Daemon implements Disposable {
       this.attributes.linkUp(peer);
       this.confirmations.linkUp(peer);
       this.deletions.linkUp(peer);
+      this.claims.copies.linkUp(peer);
       this.initiator.answers.linkUp(peer);
       this.durable.linkUp();
       this.participant.linkUp(peer);
@@ -270,6 +275,7 @@ export class Daemon implements Disposable {
       this.exchange.lost(peer);
       this.#options.context.statements.reports.lost(peer);
       this.epochs.lost(peer);
+      this.claims.calls.lost(peer);
       this.#options.context.pool.dropPeer(peer);
       this.initiator.answers.lost(peer, error);
       this.participant.lost(peer, error);
@@ -328,6 +334,7 @@ export class Daemon implements Disposable {
     this.reviews[Symbol.dispose]();
     this.backups[Symbol.dispose]();
     this.deletions[Symbol.dispose]();
+    this.claims[Symbol.dispose]();
     this.#options.context.pool[Symbol.dispose]();
     this.#options.context.limits[Symbol.dispose]();
   }
@@ -379,6 +386,11 @@ export class Daemon implements Disposable {
     limits: (from, body) => this.#options.context.limits.exchange.received(from, body),
     'reports-held': (from, body) => this.#options.context.limits.keeper.serve(from, body),
     report: (from, body) => this.#options.context.limits.relayed(from, body),
+    'claim-call': (from, body) => this.claims.called(from, body),
+    'claim-votes': (from, body) => this.claims.calls.answered(from, body),
+    'claims-held': (from, body) => this.claims.copies.held(from, body),
+    'claims-wanted': (from, body) => this.claims.copies.serve(from, body),
+    claims: (from, body) => this.claims.copies.received(from, body),
     begin: async (from, body) => {
       // The message names presignatures. This party may still be computing its parts of them, so wait until
       // it has finished.

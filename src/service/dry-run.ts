@@ -30,12 +30,12 @@ type DryRunParams = CommandParams<'dry-run'>;
 export async function dryRunCommand(
   parts: ServiceParts,
   { draft, ...params }: DryRunParams,
-  { signal }: User,
+  { signal, client }: User,
 ): Promise<DryRunAnswer> {
   if (draft !== undefined) return await tryDraft(parts, params, draft);
   const { context, daemon } = parts;
   const { self, store, policyApprovals } = context;
-  const content = sign.requestOf(params, requesterContextOf(parts, undefined));
+  const content = sign.requestOf(params, requesterContextOf(parts, client));
   // `validate` would count a message that cannot be decoded, which raises an alert. So decode first.
   const { sharing } = inForce(store.key(content.key)!);
   await decodeItems(content.items, sharing, context.cluster, { isDryRun: true });

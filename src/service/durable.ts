@@ -97,6 +97,8 @@ function resultForCaller(
   if (end?.result === undefined) return undefined;
   const fields = jsonOf(end.result, 'a stored result', 'FILE') as object;
   const result = { event: 'result', party, command: facts.operation, ...fields } as OperationResult;
+  // A payment's transaction must reach the chain only through the outbox, once its holders have agreed on it.
+  if (facts.isPayment) return { ...result, signatures: undefined };
   return isForClient ? { ...result, voided: undefined } : result;
 }
 

@@ -43,8 +43,6 @@ export interface ServiceParts {
 export interface PaymentCommands {
   /** Checks the permissions of `user.client` itself, because only the payment knows its account. */
   run<N extends PaymentCommand>(name: N, params: PaymentParams<N>, user: User): Promise<PaymentResult<N>>;
-  /** What `status` shows, such as a payment that blocks others. */
-  problems(): string[];
 }
 
 /** The parts that endpoints, such as the REST API, may use. They give no access to the shares. */

@@ -133,7 +133,7 @@ export class Service implements PublicParts {
   }
 
   /** Builds and decodes the signing request that `params` would create, but does not submit it. */
-  decode(params: object, client: string): Promise<ValidRequest> {
+  decode(params: object, client: string | undefined): Promise<ValidRequest> {
     return this.daemon.initiator.validate(
       sign.requestOf(parse(sign.params, params), requesterContextOf(this.#parts, client)),
     );

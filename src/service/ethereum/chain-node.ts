@@ -44,7 +44,7 @@ export const hexOf = (number: bigint | number): string => `0x${number.toString(1
 export function numberFrom(node: ChainNode, value: unknown, what: string): bigint {
   if (typeof value === 'string' && /^0x[0-9a-fA-F]{1,64}$/.test(value)) return BigInt(value);
   throw new MpcError('UNREACHABLE', `the node of chain ${node.chain} gives no number for ${what}`, {
-    hint: 'check the node that `api.nodes` of the settings names',
+    hint: 'run `ecdsa-mpc nodes` to check the nodes',
   });
 }
 

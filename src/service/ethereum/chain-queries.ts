@@ -68,12 +68,22 @@ const quantity = z
   .regex(/^0x[0-9a-f]{1,13}$/i)
   .transform(Number);
 const hex = z.string().toLowerCase();
+const wei = z
+  .string()
+  .regex(/^0x[0-9a-f]{1,64}$/i)
+  .transform(BigInt)
+  .optional()
+  .catch(undefined);
 const logSchema = z.object({ address: hex, topics: z.array(hex), data: hex });
 export type ReceiptLog = z.output<typeof logSchema>;
 const receiptSchema = z.object({
   blockNumber: quantity,
   status: quantity,
   logs: z.array(logSchema).nullish(),
+  gasUsed: wei,
+  effectiveGasPrice: wei,
+  /** What a rollup charges for the transaction's data. */
+  l1Fee: wei,
 });
 const headerSchema = z.object({ number: quantity });
 const blockSchema = z.object({ transactions: z.array(z.unknown()) });
@@ -87,7 +97,7 @@ const minedSchema = z.object({
  * Resolves to undefined if the node answers with an error. Nodes return errors for data that they have pruned
  * or not yet indexed.
  */
-const unlessRefused = <T>(answer: Promise<T>): Promise<T | undefined> =>
+export const unlessRefused = <T>(answer: Promise<T>): Promise<T | undefined> =>
   answer.catch((error: unknown) => (error instanceof NodeRefusal ? undefined : Promise.reject(error)));
 
 export const transactionCountOf = (node: ChainNode, from: string, block: string): Promise<bigint> =>

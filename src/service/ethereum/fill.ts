@@ -32,7 +32,7 @@ const TRANSACTION_GAS_CAP = 2n ** 24n;
 export function nodeFor(field: string, node: ChainNode | undefined): ChainNode {
   if (node !== undefined) return node;
   throw new MpcError('USAGE', `the transaction has no ${field}, and the daemon has no node for this chain`, {
-    hint: 'give nonce, gas and fees, or name a node in `api.nodes` of the settings',
+    hint: 'give nonce, gas and fees, or add a node: ecdsa-mpc nodes add URL',
   });
 }
 

@@ -24,15 +24,17 @@ export const HEAD_START_MILLIS = 2_000;
 /**
  * Returns the lowest free nonce that is at least `pending`. `pending` is the account's transaction count at
  * the node, including transactions that are not mined yet. `withNonce` returns the transactions with a given
- * nonce that the daemon tracks for the account.
+ * nonce that the daemon tracks for the account, and `isReserved` says whether a payment has it.
  */
 export async function freeNonce(
   node: ChainNode,
   pending: bigint,
   withNonce: (nonce: bigint) => readonly TrackedTransaction[],
+  isReserved: (nonce: bigint) => boolean,
   clock: Clock,
 ): Promise<bigint> {
   const isTaken = async (nonce: bigint): Promise<boolean> => {
+    if (isReserved(nonce)) return true;
     for (const each of withNonce(nonce)) {
       const { head } = each;
       if (holdsNonce(each)) return true;

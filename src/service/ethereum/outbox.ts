@@ -20,6 +20,7 @@ import { fromHex } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { behindText } from '../../core/sent-transaction.js';
+import { quoted } from '../../core/untrusted.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
@@ -105,6 +106,8 @@ interface TransactionOutboxOptions extends Pick<TransactionHead, 'chain' | 'from
   readonly warn: (error: MpcError) => void;
   /** Called to end a transaction that is not yet signed, when the chain has used its nonce. */
   readonly overtaken: (tracked: TrackedTransaction, use: NonceUse) => Promise<void>;
+  /** Called every tick while transactions wait for a nonce that this outbox has nothing to send for. */
+  readonly blocked: (head: TransactionHead, nonce: number) => void;
   /** Called when nothing is left to watch. */
   readonly emptied: () => void;
 }
@@ -237,11 +240,10 @@ export class TransactionOutbox {
   }
 
   async #round(): Promise<void> {
-    const { from, service } = this.#options;
+    const { from } = this.#options;
     const node = this.#rateLimitedNode ?? this.#options.node();
     this.#rateLimitedNode = undefined;
-    for (const each of this.#active.filter(isToSend))
-      if (service.clients.withId(each.head.owner) === undefined) this.#store.stop(each);
+    for (const each of this.#active.filter(isToSend)) if (!this.#hasOwner(each)) this.#store.stop(each);
     if (node === undefined) throw new MpcError('UNREACHABLE', 'the settings name no node for its chain');
     const [isFinalityDue, isResendDue] = [this.#isFinalityDue, this.#isResendDue];
     [this.#isFinalityDue, this.#isResendDue] = [false, false];
@@ -408,7 +410,8 @@ export class TransactionOutbox {
     tracked.nodeError = error?.message;
     if (!isPending(tracked) || (isTaken && tracked.head.state === 'sent')) return;
     if (isTaken) this.#markSent(tracked);
-    else if (isFirst && isDefinite(error))
+    // A payment keeps its nonce. So its transaction is offered until the node takes it, as after a top-up.
+    else if (isFirst && isDefinite(error) && tracked.head.paymentId === undefined)
       this.#store.advance(tracked, 'refused', { refusal: error.message });
     // Give the caller only the node's error code, not its text. ethers and viem would recognise the text and
     // report a definite failure, although the transaction may still be mined.
@@ -425,6 +428,10 @@ export class TransactionOutbox {
     if (tracked.head.state === 'queued') this.#store.advance(tracked, 'sent');
   }
 
+  #hasOwner({ head: { owner } }: TrackedTransaction): boolean {
+    return owner === '' || this.#options.service.clients.withId(owner) !== undefined;
+  }
+
   #maySend(tracked: TrackedTransaction): boolean {
     return isToSend(tracked) && this.#isPermitted(tracked);
   }
@@ -434,8 +441,8 @@ export class TransactionOutbox {
    * pauses while a freeze would prevent this party from signing with the key.
    */
   #isPermitted(tracked: TrackedTransaction): boolean {
-    const { clients, context } = this.#options.service;
-    if (clients.withId(tracked.head.owner) === undefined) return false;
+    const { context } = this.#options.service;
+    if (!this.#hasOwner(tracked)) return false;
     const key = context.store.key(fromHex(tracked.head.key)!);
     // This party does not hold the key any more, so it would not learn of a freeze. Stop sending for good.
     if (key === undefined) {
@@ -459,6 +466,7 @@ export class TransactionOutbox {
     const { chain, from, warn } = this.#options;
     const [account, { problems }] = [accountOf(this.#options), this.#store];
     const { ordered: tracked, afterGap = [] } = blockingTransactionOf(unmined) ?? {};
+    if (afterGap.length > 0) this.#options.blocked(tracked!.head, tracked!.behind!.nonce);
     if (this.#blocker === undefined || this.#blocker.ordered !== tracked)
       this.#blocker = { ordered: tracked, since: this.#ticks };
 
@@ -470,7 +478,10 @@ export class TransactionOutbox {
       return;
     }
     const what = stuckText(tracked, this.#nodeFailure);
-    const problem = `${from} on chain ${chain}: the transaction of the request ${tracked.request} ${what}`;
+    const { paymentId } = tracked.head;
+    const whose =
+      paymentId === undefined ? `request ${tracked.request}` : `payment ${quoted(paymentId, 128)}`;
+    const problem = `${from} on chain ${chain}: the transaction of the ${whose} ${what}`;
     if (problems.get(account) !== problem) warn(new MpcError('TIMEOUT', problem));
     problems.set(account, problem);
     for (const each of afterGap) this.#reportDelay(each, `it ${behindText(each.behind!)}`);
@@ -502,7 +513,7 @@ export class TransactionOutbox {
       this.#options.warn(
         nodeError === undefined ? trouble : stillQueued(request, head, `${why}: ${nodeError}`),
       );
-    tracked.trouble = trouble;
+    [tracked.trouble, tracked.delay] = [trouble, why];
     tracked.news.changed();
   }
 }

@@ -38,7 +38,10 @@ export function stuckText(
   nodeFailure: string | undefined,
 ): string {
   if (nodeFailure !== undefined) return `is not known to be mined: ${nodeFailure}`;
-  const advice = `send the same payment again with the nonce ${head.nonce} and higher fees`;
+  const advice =
+    head.paymentId === undefined
+      ? `send the same payment again with the nonce ${head.nonce} and higher fees`
+      : 'run `ecdsa-mpc payments speed-up ID`';
   if (behind !== undefined)
     return `${behindText(behind)}${nodeError === undefined ? '' : ` (error of the node: ${nodeError})`}`;
   if (nodeError === undefined) return `is not mined: ${advice}`;

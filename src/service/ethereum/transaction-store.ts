@@ -23,7 +23,7 @@ import { transactionField } from '../../storage/audit/fields.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 
 const headSchema = z.strictObject({
-  /** The access key id of the client that submitted the transaction. */
+  /** The access key id of the client that submitted the transaction. It is '' for the operator's payments. */
   owner: z.string(),
   /** A hash of the client's JSON-RPC call. Used to find this transaction if the client repeats the call. */
   name: z.string(),
@@ -46,6 +46,11 @@ const headSchema = z.strictObject({
   nonceIs: z.enum(['given', 'filled', 'movable']),
   /** A hash of what the transaction does, without nonce, gas and fees. */
   payment: z.string().optional(),
+  /**
+   * Set if the transaction belongs to a payment with this id (service/payments). It was signed when it came
+   * here, and its request may sign other transactions, too.
+   */
+  paymentId: z.string().optional(),
   /** The idempotency key under which the durable signing request can be found. */
   idempotencyKey: z.string(),
   /**
@@ -133,6 +138,8 @@ export class TrackedTransaction {
   /** The lower nonce that this transaction has to wait for, and the request that holds that nonce, if any. */
   behind: SentTransaction['behind'];
   nodeError: string | undefined;
+  /** Why the node does not have the signed transaction yet, without the hint of `trouble`. */
+  delay: string | undefined;
   expiry: Disposable | undefined;
   /**
    * When the first call for this transaction arrived, according to `Clock.millis`. Negative infinity after a
@@ -193,6 +200,8 @@ function setMembership(
 export class TransactionStore {
   /** For each account that has a stuck transaction, the problem that `status` shows. */
   readonly problems = new Map<string, string>();
+  /** Called when the transaction of a payment has changed. `before` is its previous head. */
+  paymentChanged: (tracked: TrackedTransaction, before: TransactionHead) => void = () => {};
   readonly #context: PublicContext;
   readonly #table: JournalTable<z.output<typeof storedSchema>>;
   /**
@@ -289,6 +298,12 @@ export class TransactionStore {
     return this.#index(new TrackedTransaction(head.idempotencyKey, head));
   }
 
+  /** Adds the signed transaction of a payment. */
+  addSigned(head: TransactionHead, signed: string): TrackedTransaction {
+    this.#table.put(head.idempotencyKey, { head, body: { result: head.hash! }, signed });
+    return this.#index(new TrackedTransaction(head.idempotencyKey, head));
+  }
+
   /** Returns the signed transaction in hex. It is stored only while the outbox watches the transaction. */
   signedOf({ id }: TrackedTransaction): string | undefined {
     return this.#table.get(id)?.signed;
@@ -318,10 +333,12 @@ export class TransactionStore {
     if (head.nonce !== tracked.head.nonce)
       setMembership(this.#byNonce, nonceOf(tracked.head), tracked, false);
     this.#updateLateIndex(tracked, false);
+    const before = tracked.head;
     tracked.head = head;
     this.#updateIndexes(tracked, true);
     this.#track(tracked);
-    if (hasStateChanged && head.state !== undefined)
+    if (head.paymentId !== undefined) this.paymentChanged(tracked, before);
+    else if (hasStateChanged && head.state !== undefined)
       this.#context.record({ event: 'transaction', request: tracked.request, transaction: summaryOf(head) });
     tracked.news.changed();
   }
@@ -345,7 +362,7 @@ export class TransactionStore {
     )
       [head.told, head.ended] = [undefined, undefined];
     const error = failureOf(head);
-    if (!isWatched({ head }))
+    if (!isWatched({ head }) && head.paymentId === undefined)
       this.#outcomes.put(request, outcomeOf(head), this.#now + this.#context.settings.keepResultsMillis);
     const body =
       error === undefined ? { result: head.replacedBy ?? head.hash! } : { request, error, isByRules: false };
@@ -417,7 +434,8 @@ export class TransactionStore {
 
   #keptUntil(head: TransactionHead): number | undefined {
     if (head.ended === undefined || isWatched({ head })) return undefined;
-    const isUndelivered = head.told === undefined && (head.hash ?? paidBy(head)) !== undefined;
+    const isUndelivered =
+      head.paymentId === undefined && head.told === undefined && (head.hash ?? paidBy(head)) !== undefined;
     return (
       (head.late ? head.told! : head.ended) +
       Math.max(KEPT_MILLIS, isUndelivered ? this.#context.settings.keepResultsMillis : 0)
@@ -429,7 +447,7 @@ export class TransactionStore {
    * `KEPT_MILLIS`, and removes the transaction from memory once the entry is gone.
    */
   #track(tracked: TrackedTransaction): void {
-    this.#byRequest.set(tracked.request, tracked);
+    if (tracked.head.paymentId === undefined) this.#byRequest.set(tracked.request, tracked);
     tracked.expiry?.[Symbol.dispose]();
     if (this.#keptUntil(tracked.head) === undefined) return;
     tracked.expiry = this.#context.clock.after(KEPT_MILLIS, () =>

@@ -23,6 +23,7 @@ import { boundsOf, pause } from '../../core/clock.js';
 import { Semaphore } from '../../core/condition.js';
 import { asMpcError, INTERNAL_ERROR_MESSAGE, MpcError } from '../../core/errors.js';
 import { behindText } from '../../core/sent-transaction.js';
+import type { KeyAccount } from '../../daemon/claims/claims.js';
 import { afterStorageFailure } from '../../daemon/requests/request-errors.js';
 import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import { ClientSession, type ClientsContext } from '../clients/session.js';
@@ -58,7 +59,17 @@ export interface TransactionsOptions {
    * might notice, because all callers may have disconnected.
    */
   readonly warn: (error: MpcError) => void;
+  /** Whether a payment has this nonce of the account, at any party. */
+  readonly isReserved: (account: KeyAccount, nonce: number) => boolean;
+  /** Called while signed transactions wait for a nonce that the outbox has nothing to send for. */
+  readonly blocked: (account: KeyAccount, nonce: number) => void;
 }
+
+/** What the outbox needs to know about the transaction of a payment. */
+export type PaymentTransaction = Pick<
+  TransactionHead,
+  'owner' | 'chain' | 'from' | 'key' | 'path' | 'nonce' | 'request' | 'paymentId'
+>;
 
 /** A caller that waits for the result of a transaction. All calls of a JSON-RPC batch share one caller. */
 export interface TransactionCaller {
@@ -109,7 +120,7 @@ export class Transactions {
   }
 
   #resume(tracked: TrackedTransaction): void {
-    const { owner, idempotencyKey, sends, hash, state, offered } = tracked.head;
+    const { owner, idempotencyKey, sends, hash, state, offered, paymentId } = tracked.head;
     if (state === undefined && (isOpen(tracked) || (sends && hash !== undefined))) {
       const durable = this.#service.daemon.durable.repeated(owner, { idempotencyKey });
       // Restore the id of the signing request, in case the daemon stopped before storing it. Also add two
@@ -126,7 +137,7 @@ export class Transactions {
           state: hash === undefined ? undefined : 'sent',
         });
     }
-    if (!isOpen(tracked)) this.#watch(tracked);
+    if (!isOpen(tracked) || paymentId !== undefined) this.#watch(tracked);
     else if (tracked.request === '') this.#store.remove(tracked);
     else this.#follow(tracked);
   }
@@ -189,7 +200,44 @@ export class Transactions {
       keys.includes(head.key) && (head.nonceIs !== 'given' || head.state !== undefined);
     const withNonce = (nonce: bigint): TrackedTransaction[] =>
       this.#store.withNonce(account, nonce).filter(counts);
-    return freeNonce(node, pending, withNonce, this.#service.context.clock);
+    const isReserved = (nonce: bigint): boolean =>
+      keys.some((key) =>
+        this.#options.isReserved({ key, chain: node.chain, from: from.toLowerCase() }, Number(nonce)),
+      );
+    return freeNonce(node, pending, withNonce, isReserved, this.#service.context.clock);
+  }
+
+  /** Returns the lowest free nonce from `lowest` on. Hold the lock of {@link lockAccount} until it is taken. */
+  freeNonce(node: ChainNode, account: KeyAccount, lowest: bigint): Promise<bigint> {
+    return freeNonce(
+      node,
+      lowest,
+      (nonce) => this.#store.withNonce(accountOf(account), nonce),
+      (nonce) => this.#options.isReserved(account, Number(nonce)),
+      this.#service.context.clock,
+    );
+  }
+
+  /** Hands the signed transaction of a payment to the outbox, unless it is there already. */
+  async send(transaction: PaymentTransaction, signed: string): Promise<void> {
+    const hash = await transactionHash(signed);
+    const name = `payment-${hash}`;
+    const known = this.#store.named(name);
+    if (known !== undefined && known.head.state !== 'withdrawn' && !known.head.stopped) return;
+    if (known !== undefined) this.#store.remove(known);
+    const head: TransactionHead = {
+      name,
+      idempotencyKey: name,
+      sends: true,
+      nonceIs: 'given',
+      payment: `id ${transaction.paymentId}`,
+      since: this.#service.context.clock.now().getTime(),
+      hash,
+      state: 'queued',
+      offered: false,
+      ...transaction,
+    };
+    this.#watch(this.#store.addSigned(head, signed));
   }
 
   /**
@@ -257,7 +305,7 @@ export class Transactions {
     const { owner, chain, from, sends } = asked;
     const { nodeOf, most } = this.#options;
     const [node, account] = [nodeOf(chain), accountOf(asked)];
-    using _turn = await this.#lockAccount(account);
+    using _turn = await this.lockAccount(account);
     const isCancellation = params.to?.toLowerCase() === from && params.value === 0n && params.data === '0x';
     const { earlier, nonce: fixed = params.nonce }: RetryDecision = sends
       ? await this.#retryDetector.evaluate(
@@ -321,15 +369,8 @@ export class Transactions {
     return tracked;
   }
 
-  async #freeNonce(node: ChainNode, account: Pick<TransactionHead, 'chain' | 'from'>): Promise<bigint> {
-    const withNonce = (nonce: bigint): TrackedTransaction[] =>
-      this.#store.withNonce(accountOf(account), nonce);
-    return await freeNonce(
-      node,
-      await transactionCountOf(node, account.from, 'pending'),
-      withNonce,
-      this.#service.context.clock,
-    );
+  async #freeNonce(node: ChainNode, account: KeyAccount): Promise<bigint> {
+    return await this.freeNonce(node, account, await transactionCountOf(node, account.from, 'pending'));
   }
 
   async #requestSignature(tracked: TrackedTransaction, message: Uint8Array, timeout?: number): Promise<void> {
@@ -393,7 +434,7 @@ export class Transactions {
 
   #outboxOf({ chain, from }: TransactionHead): TransactionOutbox {
     const account = accountOf({ chain, from });
-    const { nodeOf, warn } = this.#options;
+    const { nodeOf, warn, blocked } = this.#options;
     const overtaken = (tracked: TrackedTransaction, use: NonceUse): Promise<void> =>
       this.#overtaken(tracked, use);
     const emptied = (): void => void this.#outboxes.delete(account);
@@ -406,6 +447,7 @@ export class Transactions {
         node: () => nodeOf(chain),
         warn,
         overtaken,
+        blocked,
         emptied,
       });
     this.#outboxes.set(account, outbox);
@@ -474,7 +516,7 @@ export class Transactions {
   async #closeGap(ended: TransactionHead): Promise<void> {
     const { daemon } = this.#service;
     const [node, account] = [this.#options.nodeOf(ended.chain), accountOf(ended)];
-    using _turn = await this.#lockAccount(account);
+    using _turn = await this.lockAccount(account);
     const all = this.#store.activeOf(account);
     const isWaiting = ({ request }: TrackedTransaction): boolean =>
       daemon.durable.isOpen(request) && daemon.durable.stateOf(daemon.durable.entry(request)!) === 'waiting';
@@ -521,7 +563,8 @@ export class Transactions {
     );
   }
 
-  async #lockAccount(account: string): Promise<Disposable> {
+  /** Only the holder of this lock may choose a nonce for the account. */
+  async lockAccount(account: string): Promise<Disposable> {
     const turn = this.#accountLocks.get(account) ?? new Semaphore(1);
     this.#accountLocks.set(account, turn);
     const permit = await turn.enter(this.#service.context.signal);

@@ -1,16 +1,46 @@
-/** This folder makes payments. TO BE REPLACED BY THE LEAD before anything reaches main. */
-import { MpcError } from '../../core/errors.js';
-import type { Payment } from '../../core/payment.js';
+/**
+ * This folder makes payments on Ethereum and its chains: each id is paid at most once, at whichever parties it
+ * is submitted (docs/develop/payments.md). Payments are signed by ordinary durable requests, and sent by the
+ * outbox of `../ethereum`. The holders of the key agree on each id through daemon/claims.
+ *
+ * - This file has the commands. `payer.ts` checks the caller's permissions, and `describe.ts` builds answers.
+ * - `submission.ts` checks new payments, with `orders.ts` and `funds.ts`, and `jobs.ts` stores them.
+ * - `queue.ts` takes them to a chosen binding, with `nonce-line.ts`, `drafts.ts` and `signing.ts`.
+ * - `tracker.ts` then follows them on the chain, with `mined.ts`. `replacements.ts` speeds them up.
+ * - `lookup.ts` brings a payment up to date for a caller.
+ */
+import { toHex } from '../../core/bytes.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
+import { hasEnded, type Payment } from '../../core/payment.js';
+import { boundOf, nameOf, type Order } from '../../daemon/claims/claim.js';
+import type { KeyAccount } from '../../daemon/claims/claims.js';
+import { storedName } from '../../party/choose-key.js';
 import type { ClientsContext } from '../clients/session.js';
-import type { SharedNode } from '../ethereum/chain-node.js';
+import { accountOf } from '../ethereum/transaction-store.js';
 import { Transactions } from '../ethereum/transactions.js';
-import type { PaymentCommands } from '../parts.js';
+import type { User } from '../parts.js';
+import type { PaymentCommand, PaymentParams, PaymentResult } from '../payment-schemas.js';
+import { checksummed } from './describe.js';
+import { balancesOf } from './funds.js';
+import { type Job, Jobs } from './jobs.js';
+import { Lookup } from './lookup.js';
+import { type ChainNodes, idText, type PaymentParts } from './parts.js';
+import { Payer } from './payer.js';
+import { Queue } from './queue.js';
+import { type ReplacementKind, Replacements } from './replacements.js';
+import { Submission } from './submission.js';
+import { type EndListener, Tracker } from './tracker.js';
 
-/** The nodes of the settings. Both members can change while the daemon runs. */
-export interface ChainNodes {
-  readonly chains: readonly number[];
-  of(chain: number): SharedNode | undefined;
-}
+export type { ChainNodes };
+
+/** How long a call waits for the first outcome of its work, such as the holders' promises. */
+const ANSWER_MILLIS = 8_000;
+
+/** How long a speed-up or a cancellation waits for its request, in case no approver is needed. */
+const SIGNING_MILLIS = 2_000;
+
+/** The maximum number of payments of one client, or of the operator, that have not been sent. */
+export const MAX_WAITING = 5_000;
 
 export interface PaymentsOptions {
   readonly context: ClientsContext;
@@ -20,25 +50,239 @@ export interface PaymentsOptions {
   readonly warn: (error: MpcError) => void;
 }
 
+type Handlers = {
+  readonly [N in PaymentCommand]: (
+    params: PaymentParams<N>,
+    payer: Payer,
+    user: User,
+  ) => Promise<PaymentResult<N>>;
+};
+
 export class Payments {
   readonly transactions: Transactions;
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  readonly #tracker: Tracker;
+  readonly #replacements: Replacements;
+  readonly #lookup: Lookup;
+  /** The queue of each account and chain that has jobs. */
+  readonly #queues = new Map<string, Queue>();
 
-  constructor({ context, nodes, most = 1_000, warn }: PaymentsOptions) {
-    this.transactions = new Transactions({ context, nodeOf: (chain) => nodes.of(chain), most, warn });
-    const missing = (): never => {
-      throw new MpcError('BUG', 'not built yet');
-    };
-    context.service.usePayments({ run: missing, problems: () => [] } satisfies PaymentCommands);
+  constructor({ context, nodes, most = 1_000, warn: log }: PaymentsOptions) {
+    const { service } = context;
+    const { claims } = service.daemon;
+    const warn = (cause: unknown): void => void (service.context.signal.aborted || log(asMpcError(cause)));
+    this.transactions = new Transactions({
+      ...{ context, most, warn: log },
+      nodeOf: (chain) => nodes.of(chain),
+      isReserved: (account, nonce) => this.#isReserved(account, nonce),
+      blocked: (account, nonce) => void this.#tracker.continueAt(account, nonce).catch(warn),
+    });
+    this.#parts = { service, claims, nodes, warn, transactions: this.transactions };
+    this.#jobs = new Jobs(service.context);
+    this.#tracker = new Tracker(this.#parts, this.#jobs);
+    this.#replacements = new Replacements(this.#parts, this.#tracker, this.#jobs.news);
+    this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
+    claims.isLeading = (name) => this.#jobs.get(name)?.stored.nonce !== undefined;
+    service.usePayments({
+      run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
+    });
   }
 
   /**
    * Registers a listener for each payment that was submitted at this party and has ended. `owner` is the
    * access key id of its client. After a crash, a listener may be called again for the same end.
    */
-  onEnd(_listener: (payment: Payment, owner: string | undefined) => void): void {}
+  onEnd(listener: EndListener): void {
+    this.#tracker.listeners.push(listener);
+  }
 
   /** Continues the stored transactions and payments. Call it after the durable requests are resumed. */
   resume(): void {
+    const { service, claims } = this.#parts;
+    this.#tracker.resume();
+    for (const job of this.#jobs.all) {
+      job.isPlaced = true;
+      this.#queueOf(job.order).add(job);
+    }
     this.transactions.resume();
+    this.#replacements.resume();
+    service.daemon.durable.onEnd(({ facts, key }) => {
+      for (const [name, queue] of facts.isPayment ? this.#queues : [])
+        if (name.startsWith(key!)) queue.wake();
+    });
+    claims.store.watchers.add((_, { order, promised, isChosen }) => {
+      if (isChosen || promised.party !== service.context.self) this.#queues.get(queueNameOf(order))?.wake();
+    });
+  }
+
+  readonly #handlers: Handlers = {
+    pay: async (params, payer, user) => ({
+      ...this.#head('payments'),
+      payments: await this.#pay(params, payer, user),
+    }),
+    'pay-dry-run': async (params, payer, user) => {
+      const submission = await this.#submissionOf(params, payer);
+      await submission.check(() => {}, true);
+      const known = await this.#lookup.describeAll(submission.known.map(nameOf), user.signal);
+      return { ...this.#head('pay-dry-run'), known, requests: await submission.describeRequests(user) };
+    },
+    payment: async ({ wait = 0, while: state, ...params }, payer, { signal }) => {
+      const name = await this.#lookup.find(params, payer);
+      const isAwaited = (payment: Payment): boolean =>
+        state === undefined ? hasEnded(payment.state) : payment.state !== state;
+      return { ...this.#head('payment'), payment: await this.#lookup.until(name, isAwaited, wait, signal) };
+    },
+    payments: async (params, payer, { signal }) => ({
+      ...this.#head('payments'),
+      ...(await this.#lookup.list(params, payer, signal)),
+    }),
+    'speed-up-payment': (params, payer, user) => this.#replace('speed-up', params, payer, user),
+    'cancel-payment': (params, payer, user) => this.#replace('cancel', params, payer, user),
+    balances: async (params, payer) => {
+      const account = await payer.account(params);
+      const { key, path, from } = account;
+      const names = {
+        key,
+        keyName: storedName(this.#parts.service.context.store, key),
+        path: path || undefined,
+      };
+      return {
+        ...this.#head('balances'),
+        ...names,
+        address: await checksummed(from),
+        balances: await balancesOf(this.#parts, account),
+      };
+    },
+  };
+
+  #head<E extends string>(event: E): { readonly event: E; readonly party: string } {
+    return { event, party: this.#parts.service.context.self };
+  }
+
+  async #submissionOf(params: PaymentParams<'pay'>, payer: Payer): Promise<Submission> {
+    return new Submission(this.#parts, this.#jobs, payer, await payer.account(params), params.payments);
+  }
+
+  async #pay(params: PaymentParams<'pay'>, payer: Payer, { signal }: User): Promise<Payment[]> {
+    const { claims, service } = this.#parts;
+    const submission = await this.#submissionOf(params, payer);
+    const call = toHex(service.context.random(8));
+    const jobs = await submission.check(() => {
+      const { fresh, known } = submission;
+      if (
+        fresh.length > 0 &&
+        this.#jobs.all.filter(({ stored }) => stored.owner === payer.owner).length + fresh.length >
+          MAX_WAITING
+      )
+        throw new MpcError(
+          'UNREACHABLE',
+          `the caller would have more than ${MAX_WAITING} payments that wait`,
+          {
+            hint: 'repeat the call when some have been sent, or cancel some',
+          },
+        );
+      const open = known.filter((order) => !claims.store.get(nameOf(order))?.isChosen);
+      return [
+        ...fresh.map(({ order, gas }) => this.#jobOf(order, payer, call, gas)),
+        ...open.map((order) => this.#jobOf(order, payer, call)),
+      ];
+    });
+    await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);
+    const refused = jobs.find(({ error }) => error !== undefined);
+    if (refused !== undefined && submission.names.length === 1) throw refused.error;
+    const payments = await this.#lookup.describeAll(submission.names, signal);
+    for (const [at, name] of submission.names.entries()) {
+      const claim = claims.store.get(name);
+      if (payments[at]!.state !== 'sent' || claim === undefined || jobs.some((job) => job.name === name))
+        continue;
+      // The party that has sent the transaction may be gone. This caller also wants to hear of the end.
+      claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
+      await this.#tracker.send(claim, payer.owner);
+    }
+    // Another call has taken this id for another order since the checks. The other payments go on.
+    if (refused !== undefined)
+      throw new MpcError(
+        'DISAGREEMENT',
+        `the other payments of the call go on, but ${refused.error!.message}`,
+        refused.error,
+      );
+    return payments;
+  }
+
+  /** Returns the job for an order, and creates it if there is none. */
+  #jobOf(order: Order, payer: Payer, call: string, gas?: bigint): Job {
+    const since = this.#parts.service.context.clock.now().getTime();
+    const job =
+      this.#jobs.get(nameOf(order)) ??
+      this.#jobs.add({ order, owner: payer.owner, by: payer.by, since, call, gas: gas?.toString() });
+    // A caller that repeats a payment does not wait for an absent peer to come back.
+    [job.pausedUntil, job.followedAt] = [0, undefined];
+    this.#queueOf(order).add(job);
+    return job;
+  }
+
+  async #replace(
+    kind: ReplacementKind,
+    params: PaymentParams<'cancel-payment'>,
+    payer: Payer,
+    { signal }: User,
+  ): Promise<PaymentResult<'payment'>> {
+    const { claims, service } = this.#parts;
+    const name = await this.#lookup.find(params, payer);
+    const answer = (payment: Payment): PaymentResult<'payment'> => ({ ...this.#head('payment'), payment });
+    let payment = await this.#lookup.current(name);
+    if (kind === 'cancel' && payment.state === 'waiting') {
+      const job = this.#jobOf(this.#jobs.get(name)?.order ?? claims.store.get(name)!.order, payer, '');
+      const who =
+        payer.by ??
+        (payer.client ? `the client ${payer.client.name}` : `the operator of ${service.context.self}`);
+      this.#jobs.change(job, { closing: job.stored.closing ?? `${who} has cancelled it`, isCancelled: true });
+      payment = await this.#lookup.until(name, ({ state }) => state !== 'waiting', ANSWER_MILLIS, signal);
+      if (payment.state === 'waiting') return answer(payment);
+    }
+    if (kind === 'cancel' && payment.state === 'failed') return answer(payment);
+    const claim = claims.store.get(name);
+    if (payment.state !== 'sent' || payment.block !== undefined || boundOf(claim) === undefined) {
+      const isEarly = payment.state === 'waiting';
+      const state = isEarly
+        ? `has not been sent: it ${payment.reason}`
+        : `is not waiting to be mined: it is ${payment.state}`;
+      if (kind === 'cancel' && payment.state === 'sent') return answer(payment);
+      throw new MpcError('USAGE', `the payment ${idText(payment.id)} ${state}`, {
+        hint: isEarly ? 'only a sent payment can be sped up' : 'it is too late to change it',
+      });
+    }
+    claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
+    await this.#replacements.ask(claim!, kind, payer);
+    return answer(
+      await this.#lookup.until(
+        name,
+        ({ replacement }) => replacement?.state !== 'waiting',
+        SIGNING_MILLIS,
+        signal,
+      ),
+    );
+  }
+
+  #queueOf(order: Order): Queue {
+    const name = queueNameOf(order);
+    const { key, path, from, chain } = order;
+    const queue =
+      this.#queues.get(name) ??
+      new Queue(this.#parts, this.#jobs, this.#tracker, { key, path, from, chain }, () =>
+        this.#queues.delete(name),
+      );
+    this.#queues.set(name, queue);
+    return queue;
+  }
+
+  #isReserved(account: KeyAccount, nonce: number): boolean {
+    return (
+      this.#parts.claims.holderOf(account, nonce) !== undefined ||
+      this.#queues.get(queueNameOf(account))?.jobs.some(({ stored }) => stored.nonce === nonce) === true
+    );
   }
 }
+
+const queueNameOf = (account: KeyAccount): string => `${account.key} ${accountOf(account)}`;

@@ -41,6 +41,8 @@ export interface JournalTable<T> {
    * if an earlier I/O error has made the journal unusable.
    */
   put(key: string, value: T, keepUntil?: Date | number): void;
+  /** Like {@link put}, but also moves the key to the end of {@link keys}. */
+  putLast(key: string, value: T, keepUntil?: Date | number): void;
   delete(key: string): void;
   /** All keys, in the order in which they were added. Overwriting a value does not move its key. */
   keys(): string[];
@@ -137,6 +139,13 @@ export class Journal implements Disposable {
       const entry = entries.get(key);
       return entry !== undefined && entry.until > now() ? entry : undefined;
     };
+    const put = (key: string, value: z.output<S>, keepUntil?: Date | number, order?: number): void => {
+      const [bytes, until] = [encode(value), Number(keepUntil ?? Number.POSITIVE_INFINITY)];
+      // Keys are stored as UTF-8, which cannot represent an unpaired surrogate.
+      invariant(Buffer.byteLength(key) <= MAX_KEY_BYTES && !/\p{Cs}/u.test(key), 'not a key for a table');
+      invariant(bytes.length <= MAX_VALUE_BYTES && !Number.isNaN(until), 'not a value for a table');
+      this.#change(() => files.change(name, key, bytes, until, order));
+    };
     const table: JournalTable<z.output<S>> = {
       getIfIntact: (key) => this.#ifIntact(() => table.get(key)),
       has: (key) => find(key) !== undefined,
@@ -151,13 +160,8 @@ export class Journal implements Disposable {
           `has an entry of ${name} that this version cannot read`,
         );
       },
-      put: (key, value, keepUntil = Number.POSITIVE_INFINITY) => {
-        const [bytes, until] = [encode(value), Number(keepUntil)];
-        // Keys are stored as UTF-8, which cannot represent an unpaired surrogate.
-        invariant(Buffer.byteLength(key) <= MAX_KEY_BYTES && !/\p{Cs}/u.test(key), 'not a key for a table');
-        invariant(bytes.length <= MAX_VALUE_BYTES && !Number.isNaN(until), 'not a value for a table');
-        this.#change(() => files.change(name, key, bytes, until, find(key)?.order));
-      },
+      put: (key, value, keepUntil) => put(key, value, keepUntil, find(key)?.order),
+      putLast: (key, value, keepUntil) => put(key, value, keepUntil, undefined),
       delete: (key) => {
         if (entries.has(key)) this.#change(() => files.change(name, key, undefined, 0));
       },

@@ -362,6 +362,7 @@ export class DurableRequests {
       since: made,
       idempotencyKey,
       orders: [...orders],
+      isPayment: content.operation === 'sign' && content.items[0]!.payment ? (true as const) : undefined,
     };
     const name = repetition && nameOf(owner, repetition);
     return this.#store.add(

@@ -40,6 +40,8 @@ const factsSchema = z.strictObject({
    * key counts as a retry only if it matches one of them.
    */
   orders: z.array(z.string()),
+  /** Set if the request signs the transactions of payments (service/payments). */
+  isPayment: z.literal(true).optional(),
 });
 
 export const openSchema = z.strictObject({

@@ -1,0 +1,81 @@
+/** Builds and recognises plain transfers of a chain's coin or of an ERC-20 token. Hex is in lower case. */
+import { loadEthSigner } from '../packages.js';
+import type { Fees } from './unsigned.js';
+
+/** What a transaction does, without its nonce, gas and fees. */
+export interface TransactionContent {
+  readonly to: string;
+  readonly value: bigint;
+  readonly data: string;
+}
+
+export interface Transfer {
+  /** The contract of the token. Undefined for the chain's coin. */
+  readonly token?: string | undefined;
+  readonly to: string;
+  /** The amount in the asset's smallest unit, in decimal. */
+  readonly units: string;
+}
+
+/** The selectors of `transfer(address,uint256)` and of `balanceOf(address)`. */
+const [TRANSFER, BALANCE_OF] = ['0xa9059cbb', '0x70a08231'];
+
+/** The topic of the event `Transfer(address,address,uint256)`. */
+const TRANSFER_EVENT = '0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef';
+
+const wordOf = (value: string): string => BigInt(value).toString(16).padStart(64, '0');
+
+export const contentOf = ({ token, to, units }: Transfer): TransactionContent =>
+  token === undefined
+    ? { to, value: BigInt(units), data: '0x' }
+    : { to: token, value: 0n, data: `${TRANSFER}${wordOf(to)}${wordOf(units)}` };
+
+export const isSameContent = (a: TransactionContent, b: TransactionContent): boolean =>
+  a.to === b.to && a.value === b.value && a.data === b.data;
+
+export const balanceCallOf = (owner: string): string => `${BALANCE_OF}${wordOf(owner)}`;
+
+/** Whether `log` is the event with which the token reports exactly this transfer. */
+export const isEventOf = (
+  { token, to, units, from }: Transfer & { readonly from: string },
+  log: { readonly address: string; readonly topics: readonly string[]; readonly data: string },
+): boolean =>
+  log.address === token &&
+  log.topics.join() === [TRANSFER_EVENT, `0x${wordOf(from)}`, `0x${wordOf(to)}`].join() &&
+  log.data === `0x${wordOf(units)}`;
+
+export interface SignedTransfer extends TransactionContent {
+  readonly hash: string;
+  /** The sender whom the signature proves. */
+  readonly from: string;
+  readonly chain: bigint | undefined;
+  readonly nonce: bigint;
+  readonly gas: bigint;
+  readonly fees: Fees;
+}
+
+/** Parses a signed transaction of type 0 or 2, in hex. Returns undefined if it is anything else. */
+export async function parseTransfer(hex: string): Promise<SignedTransfer | undefined> {
+  const { Transaction } = await loadEthSigner();
+  try {
+    const transaction = Transaction.fromHex(hex);
+    const { type, raw, hash, sender } = transaction;
+    if ((type !== 'legacy' && type !== 'eip1559') || transaction.toHex() !== hex) return undefined;
+    return {
+      hash,
+      from: sender.toLowerCase(),
+      chain: raw.chainId,
+      nonce: raw.nonce,
+      gas: raw.gasLimit,
+      fees:
+        'gasPrice' in raw
+          ? { gasPrice: raw.gasPrice }
+          : { maxFeePerGas: raw.maxFeePerGas, maxPriorityFeePerGas: raw.maxPriorityFeePerGas },
+      to: raw.to.toLowerCase(),
+      value: raw.value,
+      data: `0x${raw.data.replace(/^0x/, '').toLowerCase()}`,
+    };
+  } catch {
+    return undefined;
+  }
+}

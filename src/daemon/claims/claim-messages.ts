@@ -1,0 +1,71 @@
+/** The messages with which the holders of a key agree on payment ids (docs/security/protocol.md §12). */
+import { z } from 'zod';
+import { timeField } from '../../core/time-fields.js';
+import { anyPartiesField } from '../../party/request-fields.js';
+import { claimSchema, keyHexField as key, paymentRefSchema } from './claim.js';
+
+/** The maximum number of payments in one message. */
+export const MAX_BATCH = 64;
+
+/** The maximum number of keys in one message. */
+export const MAX_KEYS = 1_000;
+
+const claims = z.array(claimSchema).max(MAX_BATCH);
+
+/** A random number that the answer repeats. */
+const call = z.int();
+
+const voteSchema = z.strictObject({
+  /** Whether the sender has promised or accepted, and has stored that. */
+  agrees: z.boolean(),
+  /** The sender's claim. It is left out if it has nothing that the receiver has not just sent. */
+  claim: claimSchema.optional(),
+  /** The claim of another payment that has the nonce. */
+  rival: claimSchema.optional(),
+  /** Whether the sender is working on the payment. */
+  isLeading: z.boolean(),
+});
+export type Vote = z.output<typeof voteSchema>;
+
+/** What a party knows about a key, at the moment at which it has sent its last claim for that key. */
+const standingSchema = z.strictObject({
+  /** The holders of the key. Empty if the sender is not one of them. */
+  holders: anyPartiesField,
+  /** The holders among which the sender has last voted. Empty if it never has. */
+  basis: anyPartiesField,
+  /** Whether the sender may lack claims, because it has lost its state folder or is new to the key. */
+  hasGaps: z.boolean(),
+});
+export type Standing = z.output<typeof standingSchema>;
+
+export const CLAIM_SCHEMAS = {
+  /** Asks for the receiver's claims, for its promises, or for its acceptance. `holders` are the voters. */
+  'claim-call': z.discriminatedUnion('step', [
+    z.strictObject({
+      step: z.literal('read'),
+      ...{ call, key, holders: anyPartiesField },
+      payments: z.array(paymentRefSchema).max(MAX_BATCH),
+    }),
+    z.strictObject({ step: z.enum(['promise', 'accept']), call, key, holders: anyPartiesField, claims }),
+  ]),
+  /** One vote for each payment of the call. None if the sender does not vote among these holders. */
+  'claim-votes': z.strictObject({ call, votes: z.array(voteSchema).max(MAX_BATCH) }),
+  /** Sent on each new connection, and every hour: the keys for which the sender has claims. */
+  'claims-held': z.strictObject({ keys: z.array(key).max(MAX_KEYS) }),
+  /** Asks for the claims that have changed at the receiver since the time `after`. */
+  'claims-wanted': z.strictObject({ keys: z.array(z.strictObject({ key, after: timeField })).max(MAX_KEYS) }),
+  /**
+   * Copies of claims. In the answer to `claims-wanted`, `keys` says up to which time they are complete. A key
+   * has a `standing` if the sender has no further claim for it.
+   */
+  claims: z.strictObject({
+    claims,
+    keys: z
+      .array(z.strictObject({ key, upTo: timeField, standing: standingSchema.optional() }))
+      .max(MAX_KEYS)
+      .optional(),
+  }),
+} as const;
+
+export type ClaimSubject = keyof typeof CLAIM_SCHEMAS;
+export type ClaimMessage<S extends ClaimSubject> = z.output<(typeof CLAIM_SCHEMAS)[S]>;

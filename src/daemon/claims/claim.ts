@@ -1,0 +1,117 @@
+/**
+ * A *claim* is what one holder of a key has stored about a payment id. The holders agree on the id's
+ * *binding*, which is either a nonce with a signed transaction, or "closed".
+ */
+import { createHash } from 'node:crypto';
+import { z } from 'zod';
+import { MAX_DECIMALS } from '../../content/amount.js';
+import { timeField } from '../../core/time-fields.js';
+import { paymentIdField } from '../../party/payment-fields.js';
+import { clientNameField, noteField, partyField } from '../../party/request-fields.js';
+
+export const keyHexField = z.string().regex(/^[0-9a-f]{32}$/);
+export const requestHexField = z.string().regex(/^[0-9a-f]{64}$/);
+export const hashField = z.string().regex(/^0x[0-9a-f]{64}$/);
+export const MAX_REASON = 1_000;
+export const MAX_EARLIER = 16;
+
+const address = z.string().regex(/^0x[0-9a-f]{40}$/);
+const nonce = z.int().min(0);
+
+/** Names a payment. The id belongs to the account, which is a key and a path. The key itself has the path ''. */
+export const paymentRefSchema = z.strictObject({
+  key: keyHexField,
+  path: z.string().regex(/^(\d{1,10}(\/\d{1,10}){0,9})?$/),
+  id: paymentIdField,
+});
+export type PaymentRef = Readonly<z.output<typeof paymentRefSchema>>;
+
+/** What a caller has asked to be paid. Addresses are in lower case. */
+export const orderSchema = paymentRefSchema.extend({
+  from: address,
+  chain: z.int().min(1),
+  /** The contract of the token. Missing for the chain's coin. */
+  token: address.optional(),
+  to: address,
+  /** The amount, in the asset's smallest unit. */
+  units: z.string().regex(/^[1-9]\d{0,77}$/),
+  /** The fields from here on only describe the order, as the party `party` saw it. */
+  asset: z.string().max(64),
+  decimals: z.int().min(0).max(MAX_DECIMALS),
+  payee: z.string().max(200).optional(),
+  note: noteField.optional(),
+  party: partyField,
+  client: clientNameField.optional(),
+  by: z.string().max(64).optional(),
+  since: timeField,
+});
+export type Order = Readonly<z.output<typeof orderSchema>>;
+
+/** Ballots are ordered by number, and then by party. A party uses each of its ballots for one binding. */
+export const ballotSchema = z.strictObject({ number: z.int().min(1), party: partyField });
+export type Ballot = Readonly<z.output<typeof ballotSchema>>;
+
+const nonceBindingSchema = z.strictObject({
+  nonce,
+  /** The latest signed transaction with this nonce, and its signing request. It may be a cancellation. */
+  transaction: z.string().regex(/^0x[0-9a-f]{2,1024}$/),
+  request: requestHexField,
+  /** How often the transaction has been replaced, and the hashes of the latest replaced ones. */
+  revision: z.int().min(0),
+  earlier: z.array(hashField).max(MAX_EARLIER),
+});
+export type NonceBinding = Readonly<z.output<typeof nonceBindingSchema>>;
+
+export const bindingSchema = z.union([
+  nonceBindingSchema,
+  z.strictObject({ closed: z.string().max(MAX_REASON), request: requestHexField.optional() }),
+]);
+export type Binding = Readonly<z.output<typeof bindingSchema>>;
+
+export const claimSchema = z.strictObject({
+  order: orderSchema,
+  /** The holder accepts nothing under a lower ballot. The party of this ballot is the payment's *leader*. */
+  promised: ballotSchema,
+  /** The nonce that the leader has reserved. It binds nothing, and only keeps other payments away. */
+  reserved: nonce.optional(),
+  /** Set if the leader has given the order up before it had a majority. The id is then free again. */
+  isAbandoned: z.literal(true).optional(),
+  accepted: z.strictObject({ ballot: ballotSchema, binding: bindingSchema }).optional(),
+  /** Set once a majority is known to have accepted the binding under one ballot. It then never changes. */
+  isChosen: z.literal(true).optional(),
+});
+export type Claim = Readonly<z.output<typeof claimSchema>>;
+
+const hashOf = (text: string, length: number): string =>
+  createHash('sha256').update(text).digest('base64url').slice(0, length);
+
+/**
+ * A payment's *name* is its key in the journal. Names are short, because memory holds one for each kept id.
+ * A name begins with the start of the key id, and ends with a hash of the id, so both can be searched for.
+ */
+export const nameOf = ({ key, path, id }: PaymentRef): string =>
+  [keyPrefixOf(key), hashOf(`${key} ${path} ${id}`, 18), idSuffixOf(id)].join('');
+export const KEY_PREFIX_LENGTH = 8;
+export const keyPrefixOf = (key: string): string => key.slice(0, KEY_PREFIX_LENGTH);
+export const idSuffixOf = (id: string): string => hashOf(id, 6);
+
+export const isSameOrder = (a: Order, b: Order): boolean =>
+  a.from === b.from && a.chain === b.chain && a.token === b.token && a.to === b.to && a.units === b.units;
+
+export const compareBallots = (a: Ballot, b: Ballot): number =>
+  a.number - b.number || Number(a.party > b.party) - Number(a.party < b.party);
+
+export const chosenOf = (claim: Claim | undefined): Binding | undefined =>
+  claim?.isChosen ? claim.accepted?.binding : undefined;
+
+/** Returns the nonce and the transaction that the holder has accepted, whether or not they are chosen. */
+export function boundOf(claim: Claim | undefined): NonceBinding | undefined {
+  const binding = claim?.accepted?.binding;
+  return binding !== undefined && 'nonce' in binding ? binding : undefined;
+}
+
+/** Returns the nonces that the claim keeps from other payments. */
+export const noncesOf = (claim: Claim): number[] =>
+  [...new Set([boundOf(claim)?.nonce, claim.isChosen ? undefined : claim.reserved])].filter(
+    (each) => each !== undefined,
+  );

@@ -1,0 +1,381 @@
+/**
+ * This folder lets the holders of a key agree on what each payment id stands for, so that one id gives at
+ * most one payment (docs/security/protocol.md §12). They use single-decree Paxos for each id:
+ *
+ * 1. The party that gets a payment *leads* it: a majority promises to heed no earlier leader. With the same
+ *    call, the leader learns what they have accepted, and reserves a nonce.
+ * 2. The leader has the transaction signed, or finds that it will not be signed.
+ * 3. It asks a majority to accept the nonce with the transaction, or "closed". The binding is then *chosen*.
+ *
+ * A transaction is sent, and a failure is reported, only once that is chosen. A holder accepts at most one id
+ * for each nonce, so one transaction never counts for two ids.
+ *
+ * - `claim.ts` defines what a holder stores, `claim-store.ts` stores it, and `votes.ts` has the rules.
+ *   `progress.ts` defines what a party stores beside a claim, for itself.
+ * - `calls.ts` collects votes, with the messages of `claim-messages.ts`. `proof.ts` checks transactions.
+ * - `copies.ts` and `standing.ts` bring a holder up to date, after an outage, a loss or a resharing.
+ *
+ * This file has both roles, that of a leader and that of a voter. service/payments decides what to propose.
+ */
+import { fromHex } from '../../core/bytes.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
+import { type Call, Calls, type Votes } from './calls.js';
+import {
+  type Ballot,
+  type Binding,
+  boundOf,
+  type Claim,
+  compareBallots,
+  isSameOrder,
+  type NonceBinding,
+  nameOf,
+  type Order,
+  type PaymentRef,
+} from './claim.js';
+import { type ClaimMessage, MAX_BATCH, type Vote } from './claim-messages.js';
+import { type ChainAccount, ClaimStore } from './claim-store.js';
+import { type ClaimsContext, Copies } from './copies.js';
+import { addressOf, type ProvenTransaction, proofOf } from './proof.js';
+import { accept, bindingToAdopt, bindsOrder, isSameValue, majorityOf, merge, promise } from './votes.js';
+
+/** An account on one chain, with its key. */
+export type KeyAccount = ChainAccount & Pick<Order, 'key'>;
+
+/** `missing` names the holders that are waited for. It is empty if a majority has answered. */
+export interface Outcomes<T> {
+  readonly missing: readonly PartyName[];
+  readonly each: readonly T[];
+}
+
+export interface Proposal {
+  readonly order: Order;
+  /** The nonce to reserve. */
+  readonly reserved?: number | undefined;
+}
+
+/**
+ * - `leading`: this party is free to choose the binding.
+ * - `bound`: a binding may have been chosen. {@link Claims.decide} settles that.
+ * - `refused`: this party has no majority. The stored claims then show what the others have.
+ * - An order: the id belongs to that other order.
+ */
+export type Leadership = 'leading' | 'bound' | 'refused' | Order;
+
+export class Claims implements Disposable {
+  readonly store: ClaimStore;
+  readonly copies: Copies;
+  readonly calls: Calls;
+  /** Whether this party is working on the payment with this name. */
+  isLeading: (name: string) => boolean = () => false;
+  readonly #context: ClaimsContext;
+  /** The ballots that a majority has promised, and under which this party has not proposed anything yet. */
+  readonly #unused = new Map<string, { readonly ballot: Ballot; readonly adopted: Binding | undefined }>();
+
+  readonly #cachedProofOf = memoized((claim: Claim) => this.#proofOf(claim));
+
+  constructor(context: ClaimsContext) {
+    this.#context = context;
+    this.store = new ClaimStore(context.journal, context.clock);
+    this.calls = new Calls(context);
+    this.copies = new Copies(context, this.store, (claim, from) => this.#take(claim, from));
+    this.store.watchers.add((name, { promised, isChosen }) => {
+      const ballot = this.#unused.get(name)?.ballot;
+      if (ballot && (isChosen || compareBallots(ballot, promised) !== 0)) this.#unused.delete(name);
+    });
+  }
+
+  /** Whether this party has become the payment's leader since it started, and knows of no later one. */
+  hasBallot(name: string): boolean {
+    return this.#unused.has(name);
+  }
+
+  /**
+   * Returns the claim that keeps `nonce` from the payment `except`. A reservation counts only while its
+   * leader is connected, so that an outage holds nobody up.
+   */
+  holderOf(account: KeyAccount, nonce: number, except?: string): Claim | undefined {
+    const { self, isUp, limits } = this.#context;
+    const isLive = ({ order, promised: { party } }: Claim): boolean =>
+      party === self ? this.isLeading(nameOf(order)) : isUp(party) && !limits.ignored.includes(party);
+    const rivals = this.store
+      .withNonce(account, nonce)
+      .filter(({ order }) => order.key === account.key && nameOf(order) !== except);
+    const bound = rivals.filter((each) => boundOf(each)?.nonce === nonce);
+    return bound.find(({ isChosen }) => isChosen) ?? bound[0] ?? rivals.find(isLive);
+  }
+
+  /**
+   * Fetches the claims of a majority for payments of one key. Returns for each payment the peers that are
+   * working on it.
+   */
+  read(payments: readonly PaymentRef[]): Promise<Outcomes<readonly PartyName[]>> {
+    return this.#inBatches(payments, payments[0]?.key, [], async (batch, key, holders) => {
+      const refs = batch.map(({ key, path, id }) => ({ key, path, id }));
+      const own = refs.map((each) => this.#read(each));
+      const votes = await this.#call(
+        { step: 'read', key, holders, payments: refs },
+        own,
+        (given, awaited) =>
+          given.size >= majorityOf(holders) &&
+          [...given.values()]
+            .flat()
+            .every(({ claim }) => !claim || claim.isChosen || !awaited.has(claim.promised.party)),
+      );
+      const peers = [...votes].filter(([party]) => party !== this.#context.self);
+      return {
+        votes,
+        each: refs.map((_, at) => peers.flatMap(([party, all]) => (all[at]!.isLeading ? party : []))),
+      };
+    });
+  }
+
+  /**
+   * Tries to become the leader of payments of one key. This party's own reservations take effect before the
+   * first `await`.
+   */
+  lead(proposals: readonly Proposal[]): Promise<Outcomes<Leadership>> {
+    const { self } = this.#context;
+    return this.#inBatches<Proposal, Leadership>(
+      proposals,
+      proposals[0]?.order.key,
+      'refused',
+      async (batch, key, holders) => {
+        const claims = batch.map(({ order, reserved }): Claim => {
+          const number = (this.store.get(nameOf(order))?.promised.number ?? 0) + 1;
+          return { order, reserved, promised: { number, party: self } };
+        });
+        const own = claims.map((claim) => this.#vote('promise', claim, self, holders));
+        const isFree = (votes: Votes, at: number): boolean =>
+          hasMajority(votes, at, holders) && votesOn(votes, at).every(({ claim }) => !claim?.accepted);
+        const votes = await this.#call({ step: 'promise', key, holders, claims }, own, (given) =>
+          claims.every((_, at) => isFree(given, at)),
+        );
+        return {
+          votes,
+          each: claims.map((claim, at) => this.#leadership(claim, votesOn(votes, at), holders)),
+        };
+      },
+    );
+  }
+
+  /**
+   * Tries to have a binding chosen for each of these payments of one key: the given one, unless another may
+   * have been chosen. The stored claims then show the result.
+   */
+  async decide(
+    wishes: readonly { readonly order: Order; readonly binding: Binding }[],
+  ): Promise<readonly PartyName[]> {
+    const { self, post, isUp } = this.#context;
+    const open = wishes.filter(({ order }) => !this.store.get(nameOf(order))?.isChosen);
+    const led = await this.lead(open.filter(({ order }) => !this.hasBallot(nameOf(order))));
+    const proposed = open.flatMap(({ order, binding }): Claim[] => {
+      const name = nameOf(order);
+      const { ballot, adopted } = this.#unused.get(name) ?? {};
+      this.#unused.delete(name);
+      const stored = this.store.get(name)?.order;
+      if (ballot === undefined || stored === undefined || !isSameOrder(stored, order)) return [];
+      return [{ order: stored, promised: ballot, accepted: { ballot, binding: adopted ?? binding } }];
+    });
+    const { missing } = await this.#inBatches(
+      proposed,
+      proposed[0]?.order.key,
+      undefined,
+      async (batch, key, holders) => {
+        // A peer takes the call for this party's own vote, so it gets only what this party has accepted.
+        const claims = batch.filter((claim) => this.#vote('accept', claim, self, holders).agrees);
+        const own = claims.map(() => ({ agrees: true, isLeading: false }));
+        const votes = await this.#call({ step: 'accept', key, holders, claims }, own, (given) =>
+          claims.every((_, at) => hasMajority(given, at, holders)),
+        );
+        const chosen = claims.flatMap((claim, at): Claim[] =>
+          hasMajority(votes, at, holders) ? [{ ...claim, isChosen: true }] : [],
+        );
+        for (const claim of chosen) this.store.put(merge(this.store.get(nameOf(claim.order)), claim), self);
+        if (chosen.length > 0 && majorityOf(holders) > 2)
+          for (const peer of holders)
+            if (peer !== self && isUp(peer)) post(peer, 'claims', { claims: chosen });
+        return { votes, each: [] };
+      },
+    );
+    return led.missing.length > 0 ? led.missing : missing;
+  }
+
+  /** Frees an id for which this party has never had a majority. */
+  abandon(order: Order): void {
+    const claim = this.store.get(nameOf(order));
+    if (claim?.promised.party === this.#context.self && !claim.accepted && isSameOrder(claim.order, order))
+      this.#publish({ order, promised: claim.promised, isAbandoned: true });
+  }
+
+  /** Gives a chosen claim another transaction with the same nonce, and tells the other holders. */
+  replace(claim: Claim, binding: NonceBinding): void {
+    this.#publish({ ...claim, accepted: { ballot: claim.accepted!.ballot, binding } });
+  }
+
+  /**
+   * Checks the transaction of a claim. If it is forged, deletes the claim, so that it blocks no nonce. A
+   * signature takes milliseconds to check, so this is done only before acting on a peer's transaction.
+   */
+  async prove(claim: Claim): Promise<ProvenTransaction | undefined> {
+    const proof = await this.#cachedProofOf(claim);
+    if (proof === undefined && this.store.get(nameOf(claim.order)) === claim) this.store.delete(claim);
+    return proof;
+  }
+
+  /** Answers a peer's call. */
+  async called(peer: PartyName, message: ClaimMessage<'claim-call'>): Promise<void> {
+    const { post, limits } = this.#context;
+    const { call, key } = message;
+    const refs = message.step === 'read' ? message.payments : message.claims.map(({ order }) => order);
+    const votesAmong = (): PartyName[] | undefined => {
+      const holders = this.copies.holdersOf(key);
+      const fits = holders.join() === message.holders.join() && refs.every((each) => each.key === key);
+      const mayVote = fits && holders.includes(peer) && !limits.ignored.includes(peer);
+      return mayVote && this.copies.awaited(key).length === 0 ? holders : undefined;
+    };
+    if (message.step !== 'read' && votesAmong() !== undefined)
+      for (const claim of message.claims) {
+        const rival = this.#rivalOf(message.step, claim);
+        if (boundOf(rival) !== undefined) await this.prove(rival!);
+      }
+    const holders = votesAmong();
+    if (holders === undefined) return post(peer, 'claim-votes', { call, votes: [] });
+    const votes =
+      message.step === 'read'
+        ? message.payments.map((each) => this.#read(each))
+        : message.claims.map((claim) => this.#vote(message.step, claim, peer, holders));
+    post(peer, 'claim-votes', { call, votes });
+  }
+
+  [Symbol.dispose](): void {
+    this.copies[Symbol.dispose]();
+  }
+
+  #read(payment: PaymentRef): Vote {
+    const name = nameOf(payment);
+    return { agrees: true, claim: this.store.get(name), isLeading: this.isLeading(name) };
+  }
+
+  /** Applies a step of the leader `from`, which may be this party. */
+  #vote(step: 'promise' | 'accept', asked: Claim, from: PartyName, holders: readonly PartyName[]): Vote {
+    const name = nameOf(asked.order);
+    const [stored, isLeading] = [this.store.get(name), this.isLeading(name)];
+    const ballot = step === 'promise' ? asked.promised : asked.accepted?.ballot;
+    const rival = this.#rivalOf(step, asked);
+    const isAllowed =
+      ballot?.party === from && !rival && (stored !== undefined || this.store.hasRoomFor(from));
+    const next = isAllowed ? (step === 'promise' ? promise : accept)(stored, asked) : undefined;
+    if (next === undefined) return { agrees: false, claim: stored, rival, isLeading };
+    // The leader has accepted before it has called, so among three holders this vote completes a majority.
+    const isChosen = step === 'accept' && from !== this.#context.self && majorityOf(holders) <= 2;
+    this.store.put(isChosen && !next.isChosen ? { ...next, isChosen } : next, from);
+    return { agrees: true, claim: step === 'promise' && next.accepted ? next : undefined, isLeading };
+  }
+
+  /** Returns the claim of another payment that stands in the way. Only a binding keeps a binding away. */
+  #rivalOf(step: 'promise' | 'accept', asked: Claim): Claim | undefined {
+    const nonce = step === 'promise' ? asked.reserved : boundOf(asked)?.nonce;
+    const rival = nonce === undefined ? undefined : this.holderOf(asked.order, nonce, nameOf(asked.order));
+    return step === 'promise' || boundOf(rival)?.nonce === nonce ? rival : undefined;
+  }
+
+  #leadership(asked: Claim, votes: readonly Vote[], holders: readonly PartyName[]): Leadership {
+    const name = nameOf(asked.order);
+    const promises = votes.filter(({ agrees }) => agrees).map(({ claim }) => claim ?? asked);
+    const stored = this.store.get(name);
+    const isCurrent =
+      stored !== undefined && !stored.isChosen && compareBallots(stored.promised, asked.promised) === 0;
+    // This party's own promise must be among them, because that keeps it from using a ballot twice.
+    if (!isCurrent || !votes[0]!.agrees || promises.length < majorityOf(holders)) {
+      const claims = votes.flatMap(({ claim }) => claim ?? []);
+      return (
+        claims.find((each) => bindsOrder(each) && !isSameOrder(each.order, asked.order))?.order ?? 'refused'
+      );
+    }
+    const adopted = bindingToAdopt(
+      promises,
+      holders.length,
+      (claim) => this.#rivalOf('accept', claim)?.isChosen === true,
+    );
+    this.#unused.set(name, { ballot: asked.promised, adopted });
+    return adopted === undefined ? 'leading' : 'bound';
+  }
+
+  /** Makes a call, and stores copies of the claims in the votes. */
+  async #call(call: Call, own: readonly Vote[], isEnough: Parameters<Calls['make']>[2]): Promise<Votes> {
+    const votes = await this.calls.make(call, own, isEnough);
+    for (const [party, all] of votes)
+      for (const { claim, rival } of party === this.#context.self ? [] : all)
+        for (const copy of [claim, rival]) if (copy?.order.key === call.key) await this.#take(copy, party);
+    return votes;
+  }
+
+  /** Runs `step` for batches of `items` at once. If this party may not vote, each item gets `otherwise`. */
+  async #inBatches<I, T>(
+    items: readonly I[],
+    key: string | undefined,
+    otherwise: T,
+    step: (batch: readonly I[], key: string, holders: PartyName[]) => Promise<{ votes: Votes; each: T[] }>,
+  ): Promise<Outcomes<T>> {
+    if (key === undefined) return { missing: [], each: [] };
+    const holders = this.copies.holdersOf(key);
+    if (holders.length === 0)
+      throw new MpcError('USAGE', `${this.#context.self} does not hold the key ${key} any more`, {
+        hint: 'ask one of its holders',
+      });
+    const awaited = this.copies.awaited(key);
+    if (awaited.length > 0) {
+      this.copies.fillGaps();
+      return { missing: awaited, each: items.map(() => otherwise) };
+    }
+    const batches = Array.from({ length: Math.ceil(items.length / MAX_BATCH) }, (_, at) =>
+      items.slice(at * MAX_BATCH, (at + 1) * MAX_BATCH),
+    );
+    const results = await Promise.all(batches.map((batch) => step(batch, key, holders)));
+    const short = results.find(({ votes }) => votes.size < majorityOf(holders));
+    return {
+      missing: short === undefined ? [] : holders.filter((party) => !short.votes.has(party)),
+      each: results.flatMap(({ each }) => each),
+    };
+  }
+
+  /** Stores the copy of a peer's claim. Returns false if the peer has used up its quota. */
+  async #take(copy: Claim, from: PartyName): Promise<boolean> {
+    const name = nameOf(copy.order);
+    const holders = this.copies.holdersOf(copy.order.key);
+    // A party that is no holder any more is heard only while this party fetches the earlier holders' claims.
+    if (!holders.includes(from) && !this.copies.isBehind(copy.order.key)) return true;
+    if (this.#context.limits.ignored.includes(from)) return true;
+    const known = this.store.get(name);
+    // A forged replacement would otherwise get a true claim deleted (see `prove`).
+    const isReplacement =
+      known && isSameValue(known, copy) && boundOf(known)?.transaction !== boundOf(copy)?.transaction;
+    if (isReplacement && (await this.#proofOf(copy)) === undefined) return true;
+    const stored = this.store.get(name);
+    if (stored === undefined && !this.store.hasRoomFor(from)) return false;
+    this.store.put(merge(stored, copy), from);
+    return true;
+  }
+
+  async #proofOf(claim: Claim): Promise<ProvenTransaction | undefined> {
+    const key = this.#context.store.key(fromHex(claim.order.key)!);
+    // Without the key, this party signs nothing for the account, and only shows its payments.
+    const address =
+      key === undefined ? claim.order.from : await addressOf(key, claim.order.path).catch(() => '');
+    return await proofOf(claim, address);
+  }
+
+  #publish(claim: Claim): void {
+    const { self, isUp, post } = this.#context;
+    this.store.put(claim, self);
+    for (const peer of this.copies.holdersOf(claim.order.key))
+      if (peer !== self && isUp(peer)) post(peer, 'claims', { claims: [claim] });
+  }
+}
+
+/** Returns the votes on the call's payment number `at`. This party's own vote comes first. */
+const votesOn = (votes: Votes, at: number): Vote[] => Array.from(votes.values(), (all) => all[at]!);
+
+const hasMajority = (votes: Votes, at: number, holders: readonly PartyName[]): boolean =>
+  votesOn(votes, at).filter(({ agrees }) => agrees).length >= majorityOf(holders);

@@ -1,0 +1,247 @@
+/**
+ * Copies claims between the holders of a key. A holder thus learns of the payments that it has missed while it
+ * was down, and fills the gaps that a lost state folder or a resharing has left. See `standing.ts` for when
+ * it may vote again.
+ */
+import { z } from 'zod';
+import { partiesOf } from '../../config/cluster.js';
+import { fromHex, toHex } from '../../core/bytes.js';
+import type { PartyName } from '../../core/errors.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
+import { inForce } from '../../party/sharings.js';
+import { unlessFileFails } from '../../storage/files/files.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
+import type { DaemonContext } from '../context.js';
+import { type Claim, KEY_PREFIX_LENGTH, keyPrefixOf } from './claim.js';
+import { type ClaimMessage, MAX_BATCH, MAX_KEYS, type Standing } from './claim-messages.js';
+import type { ClaimStore } from './claim-store.js';
+import { awaitedParties } from './standing.js';
+
+/** The first and the longest pause before a party asks its peers again. */
+const [FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS] = [1_000, 3_600_000];
+
+/**
+ * `loss` is the time of the loss of a state folder that this party knew of when it wrote the entry, or 0. An
+ * entry from before a later loss belongs to an old copy of the folder.
+ */
+export const basisSchema = z.strictObject({ holders: z.array(z.string()), loss: z.int() });
+export const cursorSchema = z.strictObject({ upTo: z.int(), loss: z.int() });
+
+export type ClaimsContext = Pick<
+  DaemonContext,
+  'self' | 'cluster' | 'store' | 'journal' | 'clock' | 'random' | 'signal' | 'isUp' | 'post' | 'synced'
+> & { readonly limits: Pick<DaemonContext['limits'], 'ignored'> };
+
+export class Copies implements Disposable {
+  readonly #context: ClaimsContext;
+  readonly #claims: ClaimStore;
+  /** Stores a copy. Resolves to false if it could not be stored. */
+  readonly #take: (claim: Claim, from: PartyName) => Promise<boolean>;
+  /** For each key, the holders among which this party has all that it needs in order to vote. */
+  readonly #bases: JournalTable<z.output<typeof basisSchema>>;
+  /** Up to which time the claims of a peer have been copied, by `PEER KEY`. */
+  readonly #cursors: JournalTable<z.output<typeof cursorSchema>>;
+  readonly #readBases = new Map<string, z.output<typeof basisSchema> | undefined>();
+  /** For each key with gaps, the peers that have been copied to the end since its `state` began. */
+  readonly #copied = new Map<string, { readonly state: string; readonly peers: Map<PartyName, Standing> }>();
+  /** The keys that a peer has been asked for, and has not answered yet. */
+  readonly #asked = new Map<PartyName, ReadonlyMap<string, string>>();
+  #timer: Disposable | undefined;
+
+  constructor(
+    context: ClaimsContext,
+    claims: ClaimStore,
+    take: (claim: Claim, from: PartyName) => Promise<boolean>,
+  ) {
+    this.#context = context;
+    this.#claims = claims;
+    this.#take = take;
+    this.#bases = context.journal.table('claim bases', basisSchema);
+    this.#cursors = context.journal.table('claim cursors', cursorSchema);
+  }
+
+  /** The holders of a key. Empty if this party is not one of them. */
+  holdersOf(key: string): PartyName[] {
+    const listed = this.#listed(key);
+    return listed === undefined ? [] : inForce(listed).sharing.parties.toSorted();
+  }
+
+  /**
+   * Returns the parties whose claims this party must copy before it may vote on the payments of a key. Call
+   * it before each vote, because it also records among which holders this party votes.
+   */
+  awaited(key: string): PartyName[] {
+    const { self, cluster, limits } = this.#context;
+    const own = this.#standing(key);
+    if (own.holders.length === 0 || (!own.hasGaps && own.basis.join() === own.holders.join())) return [];
+    const awaited = awaitedParties({
+      self,
+      own,
+      copied: this.#copiedOf(key),
+      connected: this.#connected,
+      isGivenUp: (party) => limits.ignored.includes(party) || !partiesOf(cluster).includes(party),
+    });
+    if (awaited.length > 0) return awaited;
+    const basis = { holders: own.holders, loss: this.#loss };
+    this.#bases.put(key, basis);
+    this.#readBases.set(key, basis);
+    this.#copied.delete(key);
+    if (this.#timer === undefined) this.#schedule(MAX_PAUSE_MILLIS);
+    return [];
+  }
+
+  linkUp(peer: PartyName): void {
+    this.#asked.delete(peer);
+    this.#announce([peer]);
+    this.fillGaps();
+  }
+
+  keyChanged(key: string): void {
+    if (this.#mayHavePayments(key) && this.isBehind(key)) this.#schedule(0);
+  }
+
+  /** Asks the peers for the keys that may have gaps, and goes on asking while any is left. */
+  fillGaps(pause = FIRST_PAUSE_MILLIS): void {
+    const keys = this.#context.store
+      .list()
+      .map(({ keyId }) => toHex(keyId))
+      .filter((key) => this.#mayHavePayments(key) && this.isBehind(key) && this.awaited(key).length > 0);
+    for (const peer of keys.length > 0 ? this.#connected : []) this.#ask(peer, keys);
+    if (keys.length > 0) this.#schedule(pause);
+    else if (this.#bases.keys().length > 0) this.#schedule(MAX_PAUSE_MILLIS);
+  }
+
+  /** Whether this party may have to copy claims of the key before it votes. */
+  isBehind(key: string): boolean {
+    const { holders, basis, hasGaps } = this.#standing(key);
+    return holders.length > 0 && (hasGaps || (basis.length > 0 && basis.join() !== holders.join()));
+  }
+
+  held(peer: PartyName, { keys }: ClaimMessage<'claims-held'>): void {
+    this.#ask(
+      peer,
+      keys.filter((key) => this.holdersOf(key).length > 0),
+    );
+  }
+
+  /** Sends the next claims for the wanted keys. Of a key that this party holds, only holders get any. */
+  serve(peer: PartyName, wanted: ClaimMessage<'claims-wanted'>): void {
+    const namesByPrefix = new Map(wanted.keys.map(({ key }): [string, string[]] => [keyPrefixOf(key), []]));
+    for (const name of this.#claims.names()) namesByPrefix.get(name.slice(0, KEY_PREFIX_LENGTH))?.push(name);
+    const claims: Claim[] = [];
+    const keys = wanted.keys.flatMap(({ key, after }) => {
+      const standing = this.#standing(key);
+      if (standing.holders.length > 0 && !standing.holders.includes(peer)) return [];
+      const names = namesByPrefix.get(keyPrefixOf(key))!;
+      let [at, upTo] = [this.#claims.firstAfter(names, after), after];
+      for (; at < names.length && claims.length < MAX_BATCH; at += 1) {
+        const claim = this.#claims.get(names[at]!);
+        if (claim?.order.key === key) claims.push(claim);
+        upTo = Math.max(upTo, this.#claims.changeOf(names[at]!));
+      }
+      return { key, upTo, standing: at === names.length ? standing : undefined };
+    });
+    this.#context.post(peer, 'claims', { claims, keys });
+  }
+
+  async received(peer: PartyName, { claims, keys }: ClaimMessage<'claims'>): Promise<void> {
+    const asked = keys && this.#asked.get(peer);
+    let isWhole = true;
+    for (const claim of claims) if (!(await this.#take(claim, peer))) isWhole = false;
+    if (keys === undefined || asked === undefined || asked !== this.#asked.get(peer)) return;
+    this.#asked.delete(peer);
+    // The answer says nothing about gaps that have opened since the question.
+    const current = keys.filter(({ key }) => isWhole && asked.get(key) === this.#stateOf(key));
+    for (const { key, upTo, standing } of current) {
+      if (upTo > this.#cursorOf(peer, key)) this.#cursors.put(`${peer} ${key}`, { upTo, loss: this.#loss });
+      if (standing === undefined || !this.isBehind(key)) continue;
+      this.#copiedOf(key).set(peer, standing);
+      this.awaited(key);
+    }
+    const finished = new Set(current.flatMap(({ key, standing }) => (standing ? key : [])));
+    if (claims.length === MAX_BATCH && current.length > 0)
+      this.#ask(
+        peer,
+        [...asked.keys()].filter((key) => !finished.has(key)),
+      );
+  }
+
+  [Symbol.dispose](): void {
+    this.#timer?.[Symbol.dispose]();
+  }
+
+  #schedule(pause: number): void {
+    this.#timer?.[Symbol.dispose]();
+    this.#timer = this.#context.clock.after(pause, () => {
+      if (this.#context.signal.aborted) return;
+      if (pause === MAX_PAUSE_MILLIS) this.#announce(this.#connected);
+      this.#asked.clear();
+      unlessFileFails(() =>
+        this.fillGaps(Math.min(Math.max(2 * pause, FIRST_PAUSE_MILLIS), MAX_PAUSE_MILLIS)),
+      );
+    });
+  }
+
+  #mayHavePayments(key: string): boolean {
+    return this.#listed(key)?.terms.kinds.includes('ethereum') === true || this.#bases.has(key);
+  }
+
+  #announce(peers: readonly PartyName[]): void {
+    for (const peer of peers) {
+      const keys = this.#bases.keys().filter((key) => this.holdersOf(key).includes(peer));
+      if (keys.length > 0) this.#context.post(peer, 'claims-held', { keys: keys.slice(-MAX_KEYS) });
+    }
+  }
+
+  /** Asks one peer at a time for a page. Further keys wait for the next pause to end. */
+  #ask(peer: PartyName, keys: readonly string[]): void {
+    if (keys.length === 0 || this.#asked.has(peer)) return;
+    const page = keys.slice(0, MAX_KEYS);
+    this.#asked.set(peer, new Map(page.map((key) => [key, this.#stateOf(key)])));
+    this.#context.post(peer, 'claims-wanted', {
+      keys: page.map((key) => ({ key, after: this.#cursorOf(peer, key) })),
+    });
+  }
+
+  #standing(key: string): Standing {
+    if (!this.#readBases.has(key) && this.#bases.has(key)) this.#readBases.set(key, this.#bases.get(key));
+    const [holders, basis] = [this.holdersOf(key), this.#readBases.get(key)];
+    if (basis !== undefined) return { holders, basis: basis.holders, hasGaps: basis.loss !== this.#loss };
+    // This party has never voted, as far as it knows. That is certain if it has kept its state folder since
+    // the key was made. After a resharing, the earlier holders may have voted without it.
+    const listed = this.#listed(key);
+    const { origin, madeAt = '' } = listed === undefined ? {} : inForce(listed);
+    const isNew = (origin === 'keygen' || origin === 'import') && Date.parse(madeAt) >= this.#loss;
+    const isKept = this.#loss === 0 && origin !== 'reshare' && origin !== 'backup';
+    return { holders, basis: [], hasGaps: !isNew && !isKept };
+  }
+
+  #stateOf(key: string): string {
+    return `${this.#loss} ${this.holdersOf(key)}`;
+  }
+
+  #copiedOf(key: string): Map<PartyName, Standing> {
+    const state = this.#stateOf(key);
+    if (this.#copied.get(key)?.state !== state) this.#copied.set(key, { state, peers: new Map() });
+    return this.#copied.get(key)!.peers;
+  }
+
+  #cursorOf(peer: PartyName, key: string): number {
+    const cursor = this.#cursors.getIfIntact(`${peer} ${key}`);
+    return cursor?.loss === this.#loss ? cursor.upTo : 0;
+  }
+
+  #listed(key: string): ListedKey | undefined {
+    return this.#context.store.list([fromHex(key)!])[0];
+  }
+
+  get #loss(): number {
+    return recoveryStateOf(this.#context.store).folder?.at ?? 0;
+  }
+
+  get #connected(): PartyName[] {
+    const { self, cluster, isUp } = this.#context;
+    return partiesOf(cluster).filter((party) => party !== self && isUp(party));
+  }
+}

@@ -1,0 +1,166 @@
+/** Describes a payment to callers, from what this party knows. It asks neither a node nor a peer. */
+import { decimal } from '../../content/amount.js';
+import { COIN_DECIMALS, tokenAt } from '../../content/ethereum/assets.js';
+import { transactionHash } from '../../content/ethereum/unsigned.js';
+import { loadEthSigner } from '../../content/packages.js';
+import type { Payment } from '../../core/payment.js';
+import { type Claim, chosenOf, type NonceBinding, nameOf, type Order } from '../../daemon/claims/claim.js';
+import { storedName } from '../../party/choose-key.js';
+import { accountOf, type TrackedTransaction, transactionsOf } from '../ethereum/transaction-store.js';
+import { coinOfChain } from './funds.js';
+import type { Job } from './jobs.js';
+import { idText, type PaymentParts } from './parts.js';
+import { requestOf } from './signing.js';
+
+type Progress = Omit<Payment, keyof ReturnType<typeof fieldsOf>>;
+
+export const behindText = ({ nonce, payment }: NonNullable<Payment['behind']>): string =>
+  payment === undefined
+    ? `waits until the nonce ${nonce} is used`
+    : `waits behind the payment ${idText(payment)}, which has the nonce ${nonce}`;
+
+/** Returns the outbox's newest transaction of a payment. */
+export const trackedOf = (
+  { service }: PaymentParts,
+  order: Order,
+  nonce: number,
+): TrackedTransaction | undefined =>
+  transactionsOf(service.context)
+    .withNonce(accountOf(order), BigInt(nonce))
+    .findLast(({ head }) => head.paymentId === order.id);
+
+/** The asset and the payee are looked up here, because the names in a peer's order are only its word. */
+function fieldsOf({ service }: PaymentParts, order: Order, checksummed: (address: string) => string) {
+  const { store, cluster, policyApprovals } = service.context;
+  const { id, key, chain, note, party, client, by } = order;
+  const token = order.token === undefined ? undefined : tokenAt(cluster.tokens, chain, order.token);
+  const listed = policyApprovals.file.policy?.names.get(order.to);
+  const decimals = order.token === undefined ? COIN_DECIMALS : (token?.decimals ?? order.decimals);
+  return {
+    id,
+    key,
+    keyName: storedName(store, key),
+    path: order.path || undefined,
+    from: checksummed(order.from),
+    chain,
+    asset: token?.symbol ?? order.asset,
+    amount: decimal(BigInt(order.units), decimals),
+    to: checksummed(order.to),
+    payee: listed?.startsWith('in the list ') === false ? listed : order.payee,
+    note,
+    party,
+    client,
+    by,
+    since: new Date(order.since).toISOString(),
+  };
+}
+
+export const checksummed = async (address: string): Promise<string> =>
+  (await loadEthSigner()).addr.addChecksum(address);
+
+export async function describeOrder(parts: PaymentParts, order: Order): Promise<ReturnType<typeof fieldsOf>> {
+  const { addr } = await loadEthSigner();
+  return fieldsOf(parts, order, (address) => addr.addChecksum(address));
+}
+
+export interface Known {
+  readonly claim: Claim | undefined;
+  readonly job: Job | undefined;
+  /** What a peer or the node has just said or failed to say, if that explains the state. */
+  readonly remark?: string | undefined;
+  /** Returns the id of a peer's open request for the payment. */
+  readonly peerRequestOf: (order: Order) => string | undefined;
+}
+
+export async function describePayment(parts: PaymentParts, known: Known): Promise<Payment> {
+  const { claim, job } = known;
+  const binding = chosenOf(claim);
+  const order = binding === undefined ? (job?.order ?? claim!.order) : claim!.order;
+  const progress: Progress =
+    binding === undefined
+      ? waiting(parts, order, known)
+      : 'closed' in binding
+        ? { state: 'failed', reason: binding.closed, request: binding.request }
+        : await sent(parts, order, binding, known.remark);
+  return Object.assign({ id: order.id, state: progress.state }, await describeOrder(parts, order), progress);
+}
+
+function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRequestOf }: Known): Progress {
+  const { self, isUp } = parts.service.context;
+  const signing = job?.stored.signing;
+  const request = signing === undefined ? peerRequestOf(order) : requestOf(parts, signing);
+  const leader = claim?.promised.party ?? self;
+  const atLeader = isUp(leader)
+    ? `waits for approval, and ${leader} then sends it`
+    : `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`;
+  const ofJob = job?.reason ?? (job?.signed && job.behind ? behindText(job.behind) : 'waits for approval');
+  const reason = job !== undefined ? ofJob : (remark ?? atLeader);
+  return {
+    state: 'waiting',
+    reason,
+    request,
+    nonce: job?.stored.nonce ?? claim?.reserved,
+    behind: job?.behind,
+  };
+}
+
+async function sent(
+  parts: PaymentParts,
+  order: Order,
+  binding: NonceBinding,
+  remark: string | undefined,
+): Promise<Progress> {
+  const { claims } = parts;
+  const { nonce, request } = binding;
+  const { mined, replacement } = claims.store.progressOf(nameOf(order)) ?? {};
+  if (mined !== undefined) {
+    const { state, reason, hash, block, fee, final } = mined;
+    const paidFee =
+      fee === undefined
+        ? {}
+        : { fee: decimal(BigInt(fee), COIN_DECIMALS), feeAsset: coinOfChain(parts, order.chain).asset };
+    return { state, reason, request, nonce, hash, block, ...paidFee, final, replacement };
+  }
+  const tracked = trackedOf(parts, order, nonce);
+  const lower = tracked?.behind?.nonce;
+  const behind =
+    lower === undefined ? undefined : { nonce: lower, payment: claims.holderOf(order, lower)?.order.id };
+  const reason = (tracked && troubleOf(tracked, behind)) ?? remark;
+  return {
+    state: 'sent',
+    reason,
+    request,
+    nonce,
+    hash: await transactionHash(binding.transaction),
+    behind,
+    replacement,
+  };
+}
+
+function troubleOf(
+  { head, nodeError, delay }: TrackedTransaction,
+  behind: Payment['behind'],
+): string | undefined {
+  if (head.stopped || head.state === 'withdrawn')
+    return 'this party has stopped sending its transaction, which may still be mined: repeat the payment, or cancel it';
+  if (behind !== undefined) return behindText(behind);
+  if (nodeError !== undefined) return `the node refuses its transaction for now: ${nodeError}`;
+  return head.state === 'queued' ? delay : undefined;
+}
+
+/** Returns a function that finds the open requests of peers. It lists them at most once. */
+export function peerRequests({ service }: PaymentParts): Known['peerRequestOf'] {
+  let byName: Map<string, string> | undefined;
+  return (order) => {
+    byName ??= new Map(
+      service.daemon.participant
+        .list()
+        .flatMap(({ request: { id, content, facts } }) =>
+          (content.operation === 'sign' ? content.items : []).flatMap(({ payment, path }) =>
+            payment === undefined ? [] : [[`${facts.key} ${path.join('/')} ${payment.id}`, id] as const],
+          ),
+        ),
+    );
+    return byName.get(`${order.key} ${order.path} ${order.id}`);
+  };
+}

@@ -1,0 +1,108 @@
+/** Reads the balances of an account, and checks that they cover new payments. */
+import { decimal } from '../../content/amount.js';
+import { COIN_DECIMALS, chainName, coinName, payableCoinOf } from '../../content/ethereum/assets.js';
+import { balanceCallOf } from '../../content/ethereum/transfer.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
+import type { Order } from '../../daemon/claims/claim.js';
+import { askNumber, type ChainNode, NodeRefusal } from '../ethereum/chain-node.js';
+import type { PaymentResult } from '../payment-schemas.js';
+import { type Asset, assetsOf } from './orders.js';
+import { type Account, nodeOf, type PaymentParts } from './parts.js';
+
+export const coinOfChain = ({ service }: PaymentParts, chain: number): Asset => {
+  const { cluster } = service.context;
+  return { chain, asset: payableCoinOf(chain, cluster) ?? coinName(chain, cluster), decimals: COIN_DECIMALS };
+};
+
+/** Throws `USAGE` if the token's contract gives no balance. */
+export async function balanceOf(node: ChainNode, from: string, { token, asset }: Asset): Promise<bigint> {
+  if (token === undefined) return await askNumber(node, 'eth_getBalance', from, 'latest');
+  const answer = await node
+    .call('eth_call', { to: token, data: balanceCallOf(from) }, 'latest')
+    .catch((error: unknown) =>
+      error instanceof NodeRefusal && /revert/i.test(error.message) ? '' : Promise.reject(error),
+    );
+  if (typeof answer === 'string' && /^0x[0-9a-f]{64}/i.test(answer)) return BigInt(answer.slice(0, 66));
+  throw new MpcError('USAGE', `there is no token ${asset} at ${token} on chain ${node.chain}`, {
+    hint: 'correct its address or its chain in the list of tokens',
+  });
+}
+
+export async function balancesOf(
+  parts: PaymentParts,
+  { from }: Account,
+): Promise<PaymentResult<'balances'>['balances']> {
+  const { cluster } = parts.service.context;
+  const ofChain = async (chain: number): Promise<PaymentResult<'balances'>['balances']> => {
+    const tokens = assetsOf(chain, cluster).filter(({ token }) => token !== undefined);
+    const balances: PaymentResult<'balances'>['balances'] = [];
+    let outage: string | undefined;
+    // The calls go one at a time, because a policy may list more tokens than a node answers in a second.
+    for (const asset of [coinOfChain(parts, chain), ...tokens]) {
+      const head = { chain, chainName: chainName(chain, cluster), asset: asset.asset };
+      try {
+        const units = outage === undefined ? await balanceOf(nodeOf(parts, chain), from, asset) : undefined;
+        balances.push(
+          units === undefined
+            ? { ...head, problem: outage }
+            : { ...head, amount: decimal(units, asset.decimals) },
+        );
+      } catch (cause) {
+        const { code, message } = asMpcError(cause);
+        if (code === 'BUG') throw cause;
+        if (code !== 'USAGE') outage = message;
+        balances.push({ ...head, problem: message });
+      }
+    }
+    return balances;
+  };
+  return (await Promise.all(parts.nodes.chains.map(ofChain))).flat();
+}
+
+/** An order with the most that its transaction may cost, in wei. */
+export interface CostedOrder {
+  readonly order: Order;
+  readonly maxFee: bigint;
+}
+
+/** The balances of one account on one chain, by the address of the token. The coin has the address ''. */
+export type Balances = ReadonlyMap<string, bigint>;
+
+/** Returns what the orders need of each asset. */
+export function needsOf(orders: readonly CostedOrder[]): Balances {
+  const needs = new Map<string, bigint>();
+  const add = (token: string, units: bigint): void => void needs.set(token, (needs.get(token) ?? 0n) + units);
+  for (const { order, maxFee } of orders) {
+    add(order.token ?? '', BigInt(order.units));
+    add('', maxFee);
+  }
+  return needs;
+}
+
+/** Throws `USAGE` unless the balances cover the `fresh` orders on top of the `open` ones. */
+export function checkFunds(
+  parts: PaymentParts,
+  balances: Balances,
+  fresh: readonly CostedOrder[],
+  open: readonly CostedOrder[],
+): void {
+  const [needs, promised] = [needsOf(fresh), needsOf(open)];
+  const { from, chain } = fresh[0]!.order;
+  for (const [token, needed] of needs) {
+    const [balance, taken] = [balances.get(token)!, promised.get(token) ?? 0n];
+    if (needed === 0n || needed + taken <= balance) continue;
+    const { asset, decimals } =
+      token === '' ? coinOfChain(parts, chain) : fresh.find(({ order }) => order.token === token)!.order;
+    const text = (units: bigint): string => `${decimal(units, decimals)} ${asset}`;
+    const others = taken > 0n ? `, of which open payments need ${text(taken)}` : '';
+    const what = fresh.length === 1 ? 'this payment needs' : 'these payments need';
+    const fees = token === '' && fresh.some(({ maxFee }) => maxFee > 0n) ? ' with the fees' : '';
+    throw new MpcError(
+      'USAGE',
+      `${from} has ${text(balance)} on chain ${chain}${others}, and ${what} ${text(needed)}${fees}`,
+      {
+        hint: `send ${asset} to that address, and repeat the call`,
+      },
+    );
+  }
+}

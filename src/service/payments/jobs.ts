@@ -1,0 +1,102 @@
+/**
+ * A *job* is a payment that was submitted at this party, and whose binding is not chosen yet. Jobs are stored
+ * in the journal, so that they continue after a restart.
+ */
+import { z } from 'zod';
+import { Condition } from '../../core/condition.js';
+import type { MpcError } from '../../core/errors.js';
+import type { Payment } from '../../core/payment.js';
+import { nameOf, type Order, orderSchema } from '../../daemon/claims/claim.js';
+import type { PublicContext } from '../../daemon/context.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
+import { signingSchema } from './signing.js';
+
+export const jobSchema = z.strictObject({
+  order: orderSchema,
+  /** Who has submitted the payment here, and when: the access key id of a client or '', and a person. */
+  owner: z.string(),
+  by: z.string().optional(),
+  since: z.int(),
+  /** Identifies the call. The payments of one call share a signing request. */
+  call: z.string(),
+  gas: z.string().optional(),
+  /** Set while this party leads the payment, or tries to. */
+  nonce: z.int().optional(),
+  signing: signingSchema.optional(),
+  /** The ids of earlier requests, with other nonces. */
+  predecessors: z.array(z.string()).optional(),
+  /** Set once the payment is to fail, to the reason. */
+  closing: z.string().optional(),
+  /** Set if a caller has asked for that. The payment then fails even if a peer is working on it. */
+  isCancelled: z.literal(true).optional(),
+});
+export type StoredJob = Readonly<z.output<typeof jobSchema>>;
+
+/** Only `stored` survives a restart. */
+export class Job {
+  readonly name: string;
+  /** The signed transaction. It leaves this party only in a claim. */
+  signed: string | undefined;
+  /** What the payment waits for, unless that is its signing request. */
+  reason: string | undefined;
+  behind: Payment['behind'];
+  /** The monotonic time before which this party does not try to lead the payment again. */
+  pausedUntil = 0;
+  /** Set while a peer leads the payment, to the monotonic time at which that was last seen. */
+  followedAt: number | undefined;
+  /** Set once the first attempt to lead the payment has had an outcome, which the caller then gets. */
+  isPlaced = false;
+  /** Set if the id has turned out to belong to another order. */
+  error: MpcError | undefined;
+
+  constructor(public stored: StoredJob) {
+    this.name = nameOf(stored.order);
+  }
+
+  get order(): Order {
+    return this.stored.order;
+  }
+}
+
+export class Jobs {
+  /** Changes whenever a caller may see something new about any payment. */
+  readonly news = new Condition();
+  readonly #table: JournalTable<StoredJob>;
+  readonly #jobs = new Map<string, Job>();
+
+  constructor({ journal }: PublicContext) {
+    this.#table = journal.table('payment jobs', jobSchema);
+    for (const name of this.#table.keys()) {
+      const stored = this.#table.getIfIntact(name);
+      if (stored !== undefined) this.#jobs.set(name, new Job(stored));
+    }
+  }
+
+  get all(): Job[] {
+    return [...this.#jobs.values()];
+  }
+
+  get(name: string): Job | undefined {
+    return this.#jobs.get(name);
+  }
+
+  add(stored: StoredJob): Job {
+    const job = new Job(stored);
+    this.#table.put(job.name, stored);
+    this.#jobs.set(job.name, job);
+    return job;
+  }
+
+  change(job: Job, fields: Partial<StoredJob>): void {
+    if (this.#jobs.get(job.name) !== job) return;
+    const stored = Object.assign({}, job.stored, fields);
+    this.#table.put(job.name, stored);
+    job.stored = stored;
+  }
+
+  remove(job: Job): void {
+    this.#table.delete(job.name);
+    this.#jobs.delete(job.name);
+    job.isPlaced = true;
+  }
+}

@@ -1,0 +1,260 @@
+/**
+ * Finds payments for a caller, and brings them up to date. A party follows only the payments that were
+ * submitted to it. For any other, it asks the holders and its node when a caller wants to know.
+ */
+import { anyOf } from '../../core/abort-signal.js';
+import { Semaphore } from '../../core/condition.js';
+import { MpcError } from '../../core/errors.js';
+import { hasEnded, type Payment } from '../../core/payment.js';
+import { boundOf, idSuffixOf, nameOf, type Order } from '../../daemon/claims/claim.js';
+import { bindsOrder } from '../../daemon/claims/votes.js';
+import { isWatched } from '../ethereum/transaction-store.js';
+import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../payment-schemas.js';
+import { describePayment, peerRequests, trackedOf } from './describe.js';
+import type { Jobs } from './jobs.js';
+import { idText, type PaymentParts, waitsForText } from './parts.js';
+import type { Payer } from './payer.js';
+import type { Tracker } from './tracker.js';
+
+/** How often a caller that waits has the holders and the node asked again. */
+const POLL_MILLIS = 3_000;
+
+/** How long a list waits for the node. What is not checked by then shows the state that is known. */
+const LIST_MILLIS = 5_000;
+
+/** The maximum number of claims that one page of a list looks at. */
+const MAX_SCANNED = 2_000;
+
+const PARALLEL_CHECKS = 4;
+
+export class Lookup {
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  readonly #tracker: Tracker;
+  readonly #checks = new Semaphore(PARALLEL_CHECKS);
+
+  constructor(parts: PaymentParts, jobs: Jobs, tracker: Tracker) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+    this.#tracker = tracker;
+  }
+
+  /**
+   * Returns the name of the payment that a caller means. Throws `USAGE` if a majority of the holders knows no
+   * such payment, and `UNREACHABLE` if no majority answers.
+   */
+  async find(params: PaymentParams<'cancel-payment'>, payer: Payer): Promise<string> {
+    const { claims } = this.#parts;
+    const { id, key } = params;
+    if (key === undefined) {
+      const [suffix, isSelected] = [idSuffixOf(id), payer.filter(params)];
+      const names = this.#names().filter((name) => name.endsWith(suffix));
+      const orders = names
+        .flatMap((name) => this.#orderOf(name) ?? [])
+        .filter((each) => each.id === id && isSelected(each));
+      if (orders.length > 1)
+        throw new MpcError('USAGE', `${orders.length} accounts have a payment ${idText(id)}`, {
+          hint: 'name the key, and the path of a derived key',
+        });
+      if (orders.length === 1) return nameOf(orders[0]!);
+    }
+    const payment = { ...(await payer.account(params)), id };
+    const name = nameOf(payment);
+    if (this.#orderOf(name) !== undefined) return name;
+    const { missing } = await claims.read([payment]);
+    if (this.#orderOf(name) !== undefined) return name;
+    if (missing.length > 0)
+      throw new MpcError('UNREACHABLE', `the search for the payment ${idText(id)} ${waitsForText(missing)}`, {
+        culprits: missing,
+        hint: 'ask again later',
+      });
+    throw new MpcError('USAGE', `there is no payment ${idText(id)}`, {
+      hint: 'see the list: ecdsa-mpc payments',
+    });
+  }
+
+  /** Returns the payment, after asking the holders and the node as far as they could know more. */
+  async current(name: string): Promise<Payment> {
+    const remarks = await this.#askHolders([name]);
+    const remark = remarks.get(name) ?? (await this.#tracker.check(name, this.#mayBeFinal(name)));
+    return await this.#describe(name, remark);
+  }
+
+  /** Returns the payment once `isAwaited` holds, or after `millis`. */
+  async until(
+    name: string,
+    isAwaited: (payment: Payment) => boolean,
+    millis: number,
+    signal: AbortSignal,
+  ): Promise<Payment> {
+    const { clock, signal: stopping } = this.#parts.service.context;
+    const end = clock.millis() + millis;
+    const isOver = (): boolean => clock.millis() >= end || signal.aborted || stopping.aborted;
+    for (;;) {
+      // A job or the outbox says when something changes. So an early answer needs no question to the node.
+      const isFollowed = millis > 0 && this.#isFollowed(name) && !isOver();
+      const payment = isFollowed ? await this.#describe(name) : await this.current(name);
+      if (isAwaited(payment) || (isOver() && !isFollowed)) return payment;
+      const { store } = this.#parts.claims;
+      const stateOf = (): unknown[] => [store.get(name), store.progressOf(name), this.#jobs.get(name)];
+      const before = stateOf();
+      const left = Math.min(POLL_MILLIS, end - clock.millis());
+      const known = await this.#describe(name);
+      if (isAwaited(known)) return known;
+      const hasChanged = await this.news(
+        () => stateOf().some((each, at) => each !== before[at]),
+        left,
+        signal,
+      );
+      if (!hasChanged && isFollowed) await this.#tracker.check(name, this.#mayBeFinal(name));
+    }
+  }
+
+  /** Waits until `isTrue` holds, but no longer than `millis`. Returns whether it holds. */
+  async news(isTrue: () => boolean, millis: number, signal: AbortSignal): Promise<boolean> {
+    const { clock, signal: stopping } = this.#parts.service.context;
+    using patience = anyOf(signal, stopping);
+    using _timer = clock.after(Math.max(0, millis), () =>
+      patience.abort(new MpcError('TIMEOUT', 'the wait is over')),
+    );
+    await this.#jobs.news.until(isTrue, patience.signal).catch(() => {});
+    return isTrue();
+  }
+
+  /** Describes several payments. It asks the node only about those that have not ended. */
+  async describeAll(names: readonly string[], signal: AbortSignal): Promise<Payment[]> {
+    const { claims, warn } = this.#parts;
+    const remarks = await this.#askHolders(names);
+    const due = names.filter((name) => {
+      const [claim, mined] = [claims.store.get(name), claims.store.progressOf(name)?.mined];
+      return (
+        claim?.isChosen && boundOf(claim) && !(mined && hasEnded(mined.state)) && !this.#isFollowed(name)
+      );
+    });
+    const unchecked = new Set(due);
+    let isOver = false;
+    const check = async (name: string): Promise<void> => {
+      using _turn = await this.#checks.enter(this.#parts.service.context.signal);
+      const remark = isOver ? undefined : await this.#tracker.check(name, this.#mayBeFinal(name));
+      if (remark !== undefined) remarks.set(name, remark);
+      unchecked.delete(name);
+      this.#jobs.news.changed();
+    };
+    for (const name of due) check(name).catch(warn);
+    if (due.length > 0) await this.news(() => unchecked.size === 0, LIST_MILLIS, signal);
+    isOver = true;
+    for (const name of unchecked)
+      remarks.set(name, 'it may be mined already, but the node has not been asked yet');
+    const peerRequestOf = peerRequests(this.#parts);
+    return await Promise.all(names.map((name) => this.#describe(name, remarks.get(name), peerRequestOf)));
+  }
+
+  async list(
+    params: PaymentParams<'payments'>,
+    payer: Payer,
+    signal: AbortSignal,
+  ): Promise<Pick<PaymentResult<'payments'>, 'payments' | 'next'>> {
+    const { store } = this.#parts.claims;
+    const { state, after } = params;
+    const isSelected = payer.filter(params);
+    if (after !== undefined && !/^\d{1,16}$/.test(after))
+      throw new MpcError('USAGE', '`after` is not from this list', {
+        hint: 'give the `next` of the previous page',
+      });
+    // A page ends at a time of change, which stays meaningful when payments move to the front.
+    const stored = store.names();
+    const older = after === undefined ? stored : stored.slice(0, store.firstAfter(stored, Number(after) - 1));
+    const unclaimed =
+      after === undefined ? this.#jobs.all.filter(({ name }) => store.get(name) === undefined) : [];
+    const mayMatch = (name: string): boolean => {
+      const [order, claim, mined] = [this.#orderOf(name), store.get(name), store.progressOf(name)?.mined];
+      const ended =
+        claim?.isChosen && !boundOf(claim)
+          ? 'failed'
+          : mined && hasEnded(mined.state)
+            ? mined.state
+            : undefined;
+      const isPossible = ended === undefined ? state !== 'waiting' || !claim?.isChosen : ended === state;
+      return order !== undefined && isSelected(order) && (state === undefined || isPossible);
+    };
+    const names = unclaimed
+      .map(({ name }) => name)
+      .filter(mayMatch)
+      .reverse()
+      .slice(0, MAX_LISTED_PAYMENTS - 1);
+    let at = older.length;
+    for (const last = at - MAX_SCANNED; at > 0 && at > last && names.length < MAX_LISTED_PAYMENTS; )
+      if (mayMatch(older[--at]!)) names.push(older[at]!);
+    const next = at > 0 ? String(store.changeOf(older[at]!)) : undefined;
+    const payments = (await this.describeAll(names, signal)).filter(
+      (each) => state === undefined || each.state === state,
+    );
+    return { payments: payments.sort((a, b) => Date.parse(b.since) - Date.parse(a.since)), next };
+  }
+
+  #names(): string[] {
+    const { store } = this.#parts.claims;
+    return [
+      ...store.names(),
+      ...this.#jobs.all.map(({ name }) => name).filter((name) => store.get(name) === undefined),
+    ];
+  }
+
+  #orderOf(name: string): Order | undefined {
+    const claim = this.#parts.claims.store.get(name);
+    return this.#jobs.get(name)?.order ?? (claim && bindsOrder(claim) ? claim.order : undefined);
+  }
+
+  /** Whether a job or the outbox of this party follows the payment. */
+  #isFollowed(name: string): boolean {
+    const claim = this.#parts.claims.store.get(name);
+    const tracked = claim && trackedOf(this.#parts, claim.order, boundOf(claim)?.nonce ?? -1);
+    return this.#jobs.get(name) !== undefined || (tracked !== undefined && isWatched(tracked));
+  }
+
+  /** The first check of a payment at this party is usually soon after it was mined. */
+  #mayBeFinal(name: string): boolean {
+    return this.#parts.claims.store.progressOf(name)?.mined !== undefined || !this.#isFollowed(name);
+  }
+
+  /** Asks the holders about the payments whose binding this party does not know. Returns remarks on them. */
+  async #askHolders(names: readonly string[]): Promise<Map<string, string>> {
+    const { claims } = this.#parts;
+    const remarks = new Map<string, string>();
+    const open = names
+      .filter((name) => this.#jobs.get(name) === undefined)
+      .flatMap((name) => claims.store.get(name) ?? [])
+      .filter(({ isChosen }) => !isChosen);
+    for (const key of new Set(open.map(({ order }) => order.key))) {
+      if (claims.copies.holdersOf(key).length === 0) continue;
+      const orders = open.map(({ order }) => order).filter((order) => order.key === key);
+      const { missing, each: leaders } = await claims.read(orders);
+      const orphans = missing.length > 0 ? [] : orders.filter((_, at) => leaders[at]!.length === 0);
+      // A leader has failed between the votes and their count. The same value can be chosen without it.
+      const accepted = orphans.flatMap((order) => {
+        const binding = claims.store.get(nameOf(order))?.accepted?.binding;
+        return binding === undefined ? [] : { order, binding };
+      });
+      await claims.decide(accepted);
+      for (const order of missing.length > 0 ? orders : []) remarks.set(nameOf(order), waitsForText(missing));
+      for (const order of orphans)
+        if (!claims.store.get(nameOf(order))?.isChosen)
+          remarks.set(
+            nameOf(order),
+            'waits, and no connected party works on it: repeat the payment, or cancel it',
+          );
+    }
+    return remarks;
+  }
+
+  async #describe(
+    name: string,
+    remark?: string,
+    peerRequestOf = peerRequests(this.#parts),
+  ): Promise<Payment> {
+    const [claim, job] = [this.#parts.claims.store.get(name), this.#jobs.get(name)];
+    if (claim === undefined && job === undefined)
+      throw new MpcError('USAGE', 'there is no payment with that id any more');
+    return await describePayment(this.#parts, { claim, job, remark, peerRequestOf });
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * Asks this party's node what has become of a payment's nonce. The transaction that has used the nonce
+ * decides, whoever has signed it.
+ */
+import { z } from 'zod';
+import {
+  contentOf,
+  isEventOf,
+  isSameContent,
+  type TransactionContent,
+} from '../../content/ethereum/transfer.js';
+import { transactionHash } from '../../content/ethereum/unsigned.js';
+import type { NonceBinding, Order } from '../../daemon/claims/claim.js';
+import type { Mined } from '../../daemon/claims/progress.js';
+import type { ChainNode } from '../ethereum/chain-node.js';
+import {
+  finalBlock,
+  findTransactionWithNonce,
+  type Receipt,
+  receiptOf,
+  transactionCountOf,
+  unlessRefused,
+} from '../ethereum/chain-queries.js';
+
+const hex = z.string().toLowerCase();
+const quantity = z
+  .string()
+  .regex(/^0x[0-9a-f]{1,64}$/i)
+  .transform(BigInt);
+const transactionSchema = z.object({
+  from: hex,
+  nonce: quantity,
+  to: hex.nullish(),
+  value: quantity,
+  input: hex,
+});
+
+export interface ReadOptions {
+  /** The hash of a transaction that is known to make the payment. It need not be fetched. */
+  readonly original: string | undefined;
+  /** Whether to find out if the block of a paid payment is final. */
+  readonly asksFinal: boolean;
+}
+
+/** Returns `unused` if no transaction has used the nonce, and `unknown` if the node cannot say which has. */
+export async function readMined(
+  node: ChainNode,
+  order: Order,
+  { nonce, transaction, earlier }: NonceBinding,
+  { original, asksFinal }: ReadOptions,
+): Promise<Mined | 'unused' | 'unknown'> {
+  const withContent = async (receipt: Receipt | undefined): Promise<Found | undefined> => {
+    if (receipt === undefined) return undefined;
+    if (receipt.hash === original) return { receipt, content: contentOf(order) };
+    const { data } = transactionSchema.safeParse(
+      await unlessRefused(node.call('eth_getTransactionByHash', receipt.hash)),
+    );
+    // The hashes come from peers, so check that this is the account's transaction with the nonce.
+    if (data?.from !== order.from || data.nonce !== BigInt(nonce)) return undefined;
+    return { receipt, content: { to: data.to ?? '', value: data.value, data: data.input } };
+  };
+  // Read the final block before the receipt. Otherwise the receipt could be of a block that was then undone.
+  const final = asksFinal ? await finalBlock(node) : -1;
+  let found = await withContent(
+    await receiptOf(node, [await transactionHash(transaction), ...earlier.toReversed()]),
+  );
+  if (found === undefined) {
+    if ((await transactionCountOf(node, order.from, 'latest')) <= nonce) return 'unused';
+    found = await withContent(
+      await receiptOf(node, [await findTransactionWithNonce(node, order.from, BigInt(nonce))]),
+    );
+  }
+  return found === undefined ? 'unknown' : minedOf(order, found, found.receipt.blockNumber <= final);
+}
+
+interface Found {
+  readonly receipt: Receipt;
+  readonly content: TransactionContent;
+}
+
+function minedOf(order: Order, found: Found, isFinal: boolean): Mined {
+  const { hash, blockNumber: block, gasUsed, effectiveGasPrice: price, l1Fee = 0n } = found.receipt;
+  const fee = gasUsed === undefined || price === undefined ? undefined : String(gasUsed * price + l1Fee);
+  const mined = { hash, block, fee, final: isFinal || undefined };
+  const problem = problemOf(order, found);
+  if (problem === undefined) return { state: 'paid', ...mined };
+  const { state, reason } = problem;
+  // Until the block is final, the chain could undo it and make the payment after all.
+  return isFinal
+    ? { state, reason, ...mined }
+    : { state: 'sent', reason: `${reason}; that counts once block ${block} is final`, ...mined };
+}
+
+function problemOf(order: Order, { receipt, content }: Found): Pick<Mined, 'state' | 'reason'> | undefined {
+  if (!isSameContent(content, contentOf(order))) {
+    const isCancellation = isSameContent(content, { to: order.from, value: 0n, data: '0x' });
+    return {
+      state: 'failed',
+      reason: isCancellation ? 'it was cancelled' : 'another transaction has used its nonce',
+    };
+  }
+  if (receipt.status !== 1) return { state: 'failed', reason: 'its transaction has reverted' };
+  if (order.token === undefined || receipt.logs?.some((log) => isEventOf(order, log))) return undefined;
+  return {
+    state: 'undecided',
+    reason:
+      "its transaction has succeeded, but the token reports no transfer of this amount: check the recipient's balance",
+  };
+}

@@ -1,0 +1,89 @@
+/** What has each nonce of an account, from the first that the node does not have yet. */
+import { boundOf, type Order } from '../../daemon/claims/claim.js';
+import type { ChainNode } from '../ethereum/chain-node.js';
+import { accountOf, holdsNonce, transactionsOf } from '../ethereum/transaction-store.js';
+import { trackedOf } from './describe.js';
+import type { Account, PaymentParts } from './parts.js';
+
+export type ChainAccount = Account & Pick<Order, 'chain'>;
+
+export class NonceLine {
+  readonly #parts: PaymentParts;
+  readonly #account: ChainAccount;
+  readonly #pending: number;
+  /** The nonce at which the search for a free one continues. */
+  #next: number;
+  #ofPeers: ReadonlySet<number> | undefined;
+
+  /** `pending` is the account's transaction count at the node, with the transactions that are not mined. */
+  constructor(parts: PaymentParts, account: ChainAccount, pending: number) {
+    this.#parts = parts;
+    this.#account = account;
+    this.#pending = pending;
+    this.#next = pending;
+  }
+
+  /** Checks the peers' transactions that the node does not have yet. A forged one would leave a gap. */
+  async dropForged(): Promise<void> {
+    const { claims } = this.#parts;
+    for (let nonce = this.#pending; ; nonce += 1) {
+      const claim = claims.holderOf(this.#account, nonce);
+      if (claim === undefined) return;
+      const isOfPeer =
+        boundOf(claim) !== undefined && trackedOf(this.#parts, claim.order, nonce) === undefined;
+      if (isOfPeer) await claims.prove(claim);
+    }
+  }
+
+  /** Whether a signed transaction has the nonce, other than that of the payment `except`. */
+  isLost(nonce: number, except?: string): boolean {
+    const { service, claims } = this.#parts;
+    const tracked = transactionsOf(service.context).withNonce(accountOf(this.#account), BigInt(nonce));
+    return (
+      nonce < this.#pending ||
+      boundOf(claims.holderOf(this.#account, nonce, except))?.nonce === nonce ||
+      tracked.some((each) => each.head.state !== undefined && holdsNonce(each))
+    );
+  }
+
+  /** Returns the lowest nonce without a signed transaction. `signed` are the nonces of this party's jobs. */
+  firstUnsigned(signed: ReadonlySet<number>): number {
+    let nonce = this.#pending;
+    while (signed.has(nonce) || this.isLost(nonce)) nonce += 1;
+    return nonce;
+  }
+
+  async isFree(node: ChainNode, nonce: number): Promise<boolean> {
+    return (await this.#freeFrom(node, nonce)) === nonce;
+  }
+
+  /** Returns the lowest free nonce that this object has not returned yet. */
+  async takeFree(node: ChainNode): Promise<number> {
+    const nonce = await this.#freeFrom(node, this.#next);
+    this.#next = nonce + 1;
+    return nonce;
+  }
+
+  async #freeFrom(node: ChainNode, lowest: number): Promise<number> {
+    this.#ofPeers ??= this.#noncesOfPeers();
+    const nonce = Number(await this.#parts.transactions.freeNonce(node, this.#account, BigInt(lowest)));
+    return this.#ofPeers.has(nonce) ? await this.#freeFrom(node, nonce + 1) : nonce;
+  }
+
+  /** The nonces of connected peers' open requests, other than those for payments, which have claims. */
+  #noncesOfPeers(): Set<number> {
+    const { context, daemon } = this.#parts.service;
+    const prefix = `${accountOf(this.#account)} `;
+    const consumed = daemon.participant.list().flatMap(({ request: { from, facts, content }, valid }) => {
+      const isHeeded =
+        facts.key === this.#account.key && context.isUp(from) && !context.limits.ignored.includes(from);
+      if (!isHeeded || content.operation !== 'sign' || content.items[0]!.payment !== undefined) return [];
+      return valid?.messages.flatMap(({ consumes = [] }) => consumes) ?? [];
+    });
+    return new Set(
+      consumed.flatMap((each) =>
+        each.toLowerCase().startsWith(prefix) ? Number(each.slice(prefix.length)) : [],
+      ),
+    );
+  }
+}

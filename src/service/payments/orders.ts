@@ -1,0 +1,172 @@
+/** Turns what a caller has written into an order: an asset on a chain, an address, and an exact amount. */
+import { decimal } from '../../content/amount.js';
+import type { Catalog } from '../../content/catalog.js';
+import { COIN_DECIMALS, chainText, payableCoinOf, unlistedChainHint } from '../../content/ethereum/assets.js';
+import { loadEthSigner } from '../../content/packages.js';
+import { MpcError } from '../../core/errors.js';
+import { didYouMean } from '../../core/similar.js';
+import { quoted } from '../../core/untrusted.js';
+import type { Order } from '../../daemon/claims/claim.js';
+import type { OrderParams } from '../payment-schemas.js';
+import { type Account, ADD_NODE_HINT, idText, nodeOf, type PaymentParts } from './parts.js';
+import type { Payer } from './payer.js';
+
+export type Asset = Pick<Order, 'chain' | 'token' | 'asset' | 'decimals'>;
+
+const usage = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
+const isAlike = (a: string, b: string): boolean =>
+  a.normalize().toLowerCase() === b.normalize().toLowerCase();
+
+/** Returns the exact matches, or else those that differ only in case. */
+function matching<T>(all: readonly T[], wanted: string, textOf: (each: T) => string): T[] {
+  const exact = all.filter((each) => textOf(each) === wanted);
+  return exact.length > 0 ? exact : all.filter((each) => isAlike(textOf(each), wanted));
+}
+
+/** Returns the coin of a chain, if it is known, and its listed tokens. */
+export function assetsOf(chain: number, catalog: Partial<Catalog>): Asset[] {
+  const coin = payableCoinOf(chain, catalog);
+  const tokens = (catalog.tokens ?? []).filter((token) => token.chain === chain);
+  return [
+    ...(coin === undefined ? [] : [{ chain, asset: coin, decimals: COIN_DECIMALS }]),
+    ...tokens.map(({ address, symbol, decimals }) => ({
+      chain,
+      token: address.toLowerCase(),
+      asset: symbol,
+      decimals,
+    })),
+  ];
+}
+
+function assetOf(parts: PaymentParts, { asset, chain }: OrderParams): Asset {
+  const { self, cluster } = parts.service.context;
+  const chains = chain === undefined ? parts.nodes.chains : [nodeOf(parts, chain).chain];
+  if (chains.length === 0) throw usage(`${self} has no node for any chain`, ADD_NODE_HINT);
+  const all = chains.flatMap((each) => assetsOf(each, cluster));
+  const found = matching(all, asset, (each) => each.asset);
+  const where = (list: readonly number[]): string => list.map((each) => chainText(each, cluster)).join(', ');
+  if (found.length === 1) return found[0]!;
+  if (found.length > 1)
+    throw usage(
+      `${quoted(asset, 64)} is on several chains: ${where(found.map((each) => each.chain))}`,
+      'name the chain with --chain or `chain`',
+    );
+  const unlisted = chains.find((each) => payableCoinOf(each, cluster) === undefined);
+  const symbols = [...new Set(all.map((each) => each.asset))];
+  throw usage(
+    `${quoted(asset, 64)} is neither the coin nor a listed token of ${where(chains)}`,
+    unlisted !== undefined
+      ? unlistedChainHint(unlisted)
+      : `${didYouMean(asset, symbols)}pay in ${symbols.slice(0, 10).join(', ')}, or add the token to "tokens" in the approval policy`,
+  );
+}
+
+/** Returns the amount in the asset's smallest unit. Nothing is rounded. */
+export function unitsOfAmount(
+  amount: string,
+  { asset, decimals }: Pick<Asset, 'asset' | 'decimals'>,
+): bigint {
+  const [, whole, fraction = ''] = /^(\d+)(?:\.(\d+))?$/.exec(amount) ?? [];
+  if (whole === undefined)
+    throw usage(
+      `${quoted(amount, 40)} is not an amount`,
+      'write digits with a decimal point and nothing else, such as 1250.5',
+    );
+  if (/[1-9]/.test(fraction.slice(decimals)))
+    throw usage(`${amount} has more than the ${decimals} decimal places of ${asset}`, 'round the amount');
+  const units = BigInt(whole + fraction.slice(0, decimals).padEnd(decimals, '0'));
+  if (units === 0n || units >= 2n ** 256n)
+    throw usage(`a payment cannot have the amount ${amount}`, 'pay more than 0, and no more than exists');
+  return units;
+}
+
+/** Returns the address and name of each Ethereum payee that the approval policy names. */
+function payeesOf({ service }: PaymentParts): (readonly [address: string, name: string])[] {
+  const names = service.context.policyApprovals.file.policy?.names ?? [];
+  // An entry without a name has a label that no name may resemble (approvals/lists.ts).
+  return [...names].filter(([address, name]) => address.startsWith('0x') && !name.startsWith('in the list '));
+}
+
+async function recipientOf(
+  parts: PaymentParts,
+  to: string,
+  { client }: Payer,
+): Promise<Pick<Order, 'to' | 'payee'>> {
+  const payees = payeesOf(parts);
+  if (/^0x/i.test(to)) {
+    if (!/^0x[0-9a-fA-F]{40}$/.test(to))
+      throw usage(`${quoted(to, 60)} is not an address`, 'write 0x and 40 hex digits');
+    const address = to.toLowerCase();
+    const { addr } = await loadEthSigner();
+    if (/[a-f]/.test(to) && /[A-F]/.test(to) && addr.addChecksum(address) !== to)
+      throw usage(
+        `the checksum of ${to} is wrong, so the address may have a typing error`,
+        'copy the address again',
+      );
+    return { to: address, payee: payees.find(([each]) => each === address)?.[1] };
+  }
+  const [first, second] = matching(payees, to, ([, name]) => name);
+  if (second !== undefined)
+    throw usage(`several listed addresses have the name ${quoted(to, 60)}`, 'give the address');
+  if (first !== undefined) return { to: first[0], payee: first[1] };
+  // A client must not learn the names of payees by guessing.
+  const meant =
+    client === undefined
+      ? didYouMean(
+          to,
+          payees.map(([, name]) => name),
+        )
+      : '';
+  throw usage(
+    `no listed address has the name ${quoted(to, 60)}`,
+    `${meant}give an address, or list the payee: ecdsa-mpc approvals add-payee`,
+  );
+}
+
+/** Throws `USAGE` if the asset, the amount or the recipient cannot be used. */
+export async function orderOf(
+  parts: PaymentParts,
+  account: Account,
+  params: OrderParams,
+  payer: Payer,
+): Promise<Order> {
+  const { self, clock } = parts.service.context;
+  const asset = assetOf(parts, params);
+  const units = String(unitsOfAmount(params.amount, asset));
+  const recipient = await recipientOf(parts, params.to, payer);
+  if (BigInt(recipient.to) === 0n || recipient.to === asset.token)
+    throw usage(
+      `what is sent to ${recipient.to} is lost: it is ${BigInt(recipient.to) === 0n ? 'the zero address' : "the token's own contract"}`,
+      "give the payee's address",
+    );
+  const { id, note } = params;
+  const origin = { party: self, client: payer.client?.name, by: payer.by, since: clock.now().getTime() };
+  return Object.assign({ id, units, note: note || undefined }, account, asset, recipient, origin);
+}
+
+export const amountOf = ({ units, decimals }: Order): string => decimal(BigInt(units), decimals);
+
+/**
+ * Whether a call repeats `order` in the same words. That holds even if the policy has since dropped the payee
+ * or the token, or the chain has lost its node.
+ */
+export function repeats(params: OrderParams, order: Order): boolean {
+  const amount = params.amount
+    .replace(/^0+(?=\d)/, '')
+    .replace(/(\.\d*?)0+$/, '$1')
+    .replace(/\.$/, '');
+  const isRecipient = [order.to, order.payee].some((each) => each !== undefined && isAlike(each, params.to));
+  return (
+    isRecipient &&
+    amount === amountOf(order) &&
+    isAlike(params.asset, order.asset) &&
+    (params.chain ?? order.chain) === order.chain
+  );
+}
+
+export const otherOrderError = (order: Order): MpcError =>
+  new MpcError(
+    'DISAGREEMENT',
+    `the id ${idText(order.id)} belongs to a payment of ${amountOf(order)} ${quoted(order.asset, 64)} to ${order.to} on chain ${order.chain}`,
+    { hint: 'repeat that payment unchanged, or use a new id for a new payment' },
+  );

@@ -1,0 +1,42 @@
+/** What the files of this folder share. */
+import { MpcError } from '../../core/errors.js';
+import { quoted } from '../../core/untrusted.js';
+import type { Order } from '../../daemon/claims/claim.js';
+import type { Claims } from '../../daemon/claims/claims.js';
+import type { SharedNode } from '../ethereum/chain-node.js';
+import type { Transactions } from '../ethereum/transactions.js';
+import type { Service } from '../service.js';
+
+/** The nodes of the settings. Both members can change while the daemon runs. */
+export interface ChainNodes {
+  readonly chains: readonly number[];
+  of(chain: number): SharedNode | undefined;
+}
+
+export interface PaymentParts {
+  readonly service: Service;
+  readonly claims: Claims;
+  readonly transactions: Transactions;
+  readonly nodes: ChainNodes;
+  /** Logs an error of work that no caller waits for. */
+  readonly warn: (cause: unknown) => void;
+}
+
+/** A key, or one of its derived keys. The path of the key itself is '', and `from` is the address. */
+export type Account = Pick<Order, 'key' | 'path' | 'from'>;
+
+export const ADD_NODE_HINT = 'add one: ecdsa-mpc nodes add URL';
+
+/** Throws `USAGE` if the chain has no node. */
+export function nodeOf({ nodes, service }: PaymentParts, chain: number): SharedNode {
+  const node = nodes.of(chain);
+  if (node !== undefined) return node;
+  throw new MpcError('USAGE', `${service.context.self} has no node for chain ${chain}`, {
+    hint: ADD_NODE_HINT,
+  });
+}
+
+export const idText = (id: string): string => quoted(id, 200);
+
+export const waitsForText = (missing: readonly string[]): string =>
+  `waits for ${missing.join(', ')}: more than half of the key's holders must record each payment`;

@@ -1,0 +1,98 @@
+/** Finds the account that a caller means, within the permissions of a client. */
+import { MpcError } from '../../core/errors.js';
+import { parsePath } from '../../crypto/curve/derivation.js';
+import type { PaymentRef } from '../../daemon/claims/claim.js';
+import { addressOf } from '../../daemon/claims/proof.js';
+import { checkComplete, chooseKey } from '../../party/choose-key.js';
+import { printId } from '../../protocol/key-share.js';
+import { nameOf } from '../../storage/keystore/attributes.js';
+import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import { allowsKind, type Client, forbidden, keyIdsOf, keysOf } from '../clients/clients.js';
+import { allowsPath, checkSigner } from '../clients/paths.js';
+import { ClientView } from '../clients/view.js';
+import type { User } from '../parts.js';
+import type { Service } from '../service.js';
+import type { Account } from './parts.js';
+
+const MAX_KEYS_IN_HINT = 20;
+
+export interface AccountParams {
+  readonly key?: string | undefined;
+  readonly path?: string | undefined;
+}
+
+const signsEthereum = ({ terms: attributes }: ListedKey): boolean => attributes.kinds.includes('ethereum');
+
+/** The operator, a person on the console, or a client. */
+export class Payer {
+  readonly client: Client | undefined;
+  readonly by: string | undefined;
+  readonly #service: Service;
+
+  constructor(service: Service, { client: name, by }: User) {
+    this.#service = service;
+    this.by = by;
+    this.client = service.clients.all.find((each) => each.name === name);
+    if (name !== undefined && this.client === undefined)
+      throw new MpcError('FORBIDDEN', 'the client was removed');
+  }
+
+  /** The access key id of the client, or '' for the operator and the console. */
+  get owner(): string {
+    return this.client?.accessKeyId ?? '';
+  }
+
+  /** Throws `USAGE` or `FORBIDDEN` unless this caller may pay from the account. */
+  async account({ key, path = '' }: AccountParams): Promise<Account> {
+    const stored = this.key(key);
+    checkComplete(stored);
+    if (stored.curve.name !== 'secp256k1')
+      throw new MpcError('USAGE', `the key ${nameOf(stored)} has no Ethereum account`, {
+        hint: 'name a key on secp256k1',
+      });
+    const steps = path === '' ? [] : parsePath(path);
+    if (this.client !== undefined) checkSigner(this.client, steps);
+    return { key: printId(stored.keyId), path, from: await addressOf(stored, path) };
+  }
+
+  /** Returns the named key, or else this caller's only key for Ethereum. */
+  key(wanted: string | undefined): StoredKey {
+    const { client } = this;
+    const { store } = this.#service.context;
+    if (wanted !== undefined) {
+      const stored =
+        client === undefined ? chooseKey(store, wanted) : new ClientView(this.#service, client).key(wanted);
+      if (client === undefined || allowsKind(client, stored.keyId, 'ethereum')) return stored;
+      throw forbidden(client, 'have ethereum signed with this key');
+    }
+    const own = client === undefined ? store.list() : keysOf(client, store);
+    const all = own.filter(
+      (each) => signsEthereum(each) && (!client || allowsKind(client, each.keyId, 'ethereum')),
+    );
+    // The state of a key does not matter here. Else disabling one key would send a retry to another account.
+    const [only, another] = all;
+    if (only !== undefined && another === undefined) return store.key(only.keyId)!;
+    if (only !== undefined)
+      throw new MpcError('USAGE', `${all.length} keys sign Ethereum transactions, and none is named`, {
+        hint: `name one with --key or \`key\`: ${all.slice(0, MAX_KEYS_IN_HINT).map(nameOf).join(', ')}`,
+      });
+    if (client !== undefined) throw forbidden(client, 'have Ethereum transactions signed');
+    throw new MpcError('USAGE', 'no key signs Ethereum transactions', {
+      hint: 'create one: ecdsa-mpc keygen --curve secp256k1 --kinds ethereum --name treasury',
+    });
+  }
+
+  /** Returns a test for the payments that this caller may see, and that `params` selects. */
+  filter({ key, path }: AccountParams): (payment: PaymentRef) => boolean {
+    const { client } = this;
+    const wanted = key === undefined ? undefined : printId(this.key(key).keyId);
+    const own = client && keyIdsOf(client).filter((keyId) => allowsKind(client, keyId, 'ethereum'));
+    const allowed = own && new Set(own.map(printId));
+    return (payment) =>
+      (wanted === undefined || payment.key === wanted) &&
+      (path === undefined || payment.path === path) &&
+      (allowed === undefined || allowed.has(payment.key)) &&
+      (client === undefined ||
+        allowsPath(client, payment.path === '' ? [] : payment.path.split('/').map(Number)));
+  }
+}

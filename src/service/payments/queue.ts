@@ -1,0 +1,516 @@
+/**
+ * Takes the jobs of one account on one chain from their submission to a chosen binding. It works in rounds.
+ * Each round looks at the stored state and does what is due, so a restart needs no special steps.
+ *
+ * A signed transaction is claimed only once every lower nonce is on its way to the chain. Until then it has
+ * not left this party. So its payment can still move to another nonce, if it loses its own or a gap opens.
+ */
+import { contentOf } from '../../content/ethereum/transfer.js';
+import { bytesToBigint } from '../../core/bytes.js';
+import { boundsOf } from '../../core/clock.js';
+import { asMpcError, type ErrorCode } from '../../core/errors.js';
+import { legible } from '../../core/untrusted.js';
+import {
+  type Binding,
+  boundOf,
+  type Claim,
+  isSameOrder,
+  MAX_REASON,
+  nameOf,
+  type Order,
+} from '../../daemon/claims/claim.js';
+import { bindsOrder } from '../../daemon/claims/votes.js';
+import type { PaymentTag } from '../../party/payment-fields.js';
+import { MAX_ITEMS } from '../../protocol/sign.js';
+import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
+import type { ChainNode } from '../ethereum/chain-node.js';
+import { transactionCountOf } from '../ethereum/chain-queries.js';
+import { accountOf, transactionsOf } from '../ethereum/transaction-store.js';
+import { behindText } from './describe.js';
+import { currentFees, type Draft, type Drafted, draft, estimateGas } from './drafts.js';
+import type { Job, Jobs } from './jobs.js';
+import { type ChainAccount, NonceLine } from './nonce-line.js';
+import { otherOrderError } from './orders.js';
+import { idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
+import { requestOf, requestSignatures, resultOf, signingsOf, withdraw } from './signing.js';
+import type { Tracker } from './tracker.js';
+
+/** The time between two rounds if nothing happens. */
+export const TICK_MILLIS = 5_000;
+
+/** The longest random pause after a peer has won a nonce or a ballot. */
+const BACKOFF_MILLIS = 250;
+
+/** How long a peer that has led a payment may be silent before this party takes over. A restart is shorter. */
+export const TAKEOVER_MILLIS = 30_000;
+
+/** How long a payment must have been held up before `status` shows it. */
+const PROBLEM_MILLIS = 60_000;
+
+/** The errors of a signing call that a later try would get, too. */
+const LASTING_ERRORS: readonly ErrorCode[] = ['CONTENT', 'FORBIDDEN'];
+
+/** Splits items into the groups that can share a signing request. */
+export function requestGroupsOf<T>(items: readonly T[], keyOf: (item: T) => string): T[][] {
+  const groups = new Map<string, T[][]>();
+  for (const item of items) {
+    const batches = groups.get(keyOf(item)) ?? [[]];
+    if (batches.at(-1)!.length === MAX_ITEMS) batches.push([]);
+    batches.at(-1)!.push(item);
+    groups.set(keyOf(item), batches);
+  }
+  return [...groups.values()].flat();
+}
+
+export class Queue {
+  readonly #parts: PaymentParts;
+  readonly #store: Jobs;
+  readonly #tracker: Tracker;
+  readonly #account: ChainAccount;
+  readonly #emptied: () => void;
+  readonly #jobs = new Set<Job>();
+  #isRunning = false;
+  #isDue = false;
+  /** Whether the next round asks the node even if no job needs a nonce or is signed. */
+  #isPollDue = false;
+  #timer: Disposable | undefined;
+  /** The lowest nonce that holds up a job, and the monotonic time since which it has. */
+  #blocked: { readonly nonce: number; readonly since: number } | undefined;
+
+  constructor(
+    parts: PaymentParts,
+    store: Jobs,
+    tracker: Tracker,
+    account: ChainAccount,
+    emptied: () => void,
+  ) {
+    this.#parts = parts;
+    this.#store = store;
+    this.#tracker = tracker;
+    this.#account = account;
+    this.#emptied = emptied;
+  }
+
+  get jobs(): readonly Job[] {
+    return [...this.#jobs];
+  }
+
+  add(job: Job): void {
+    this.#jobs.add(job);
+    this.wake();
+  }
+
+  /** Starts a round as soon as the current one has finished. */
+  wake(): void {
+    this.#isDue = true;
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, signal, synced } = this.#parts.service.context;
+    while (this.#isDue && !signal.aborted) {
+      // Other jobs of the same moment can then share the round.
+      await synced().catch(() => {});
+      this.#isDue = false;
+      await this.#round().catch(this.#parts.warn);
+      this.#store.news.changed();
+    }
+    this.#isRunning = false;
+    this.#timer?.[Symbol.dispose]();
+    if (signal.aborted) return;
+    this.#showProblem();
+    if (this.#jobs.size === 0) return this.#emptied();
+    const pauses = this.jobs
+      .map(({ pausedUntil }) => pausedUntil - clock.millis())
+      .filter((each) => each > 0);
+    const millis = pauses.reduce((least, each) => Math.min(least, Math.ceil(each)), TICK_MILLIS);
+    this.#timer = clock.after(millis, () => {
+      this.#isPollDue = true;
+      this.wake();
+    });
+  }
+
+  async #round(): Promise<void> {
+    await this.#readRequests();
+    await this.#finishChosen();
+    const ready = await this.#notFollowing();
+    await this.#close(ready.filter((job) => job.stored.closing !== undefined));
+    const active = ready.filter((job) => this.#jobs.has(job) && job.stored.closing === undefined);
+    if (active.some((job) => this.#isPollDue || this.#mayAdvance(job)))
+      await this.#unlessFailing(active, () => this.#advance(active));
+    this.#isPollDue = false;
+    await this.#finishChosen();
+  }
+
+  /** Whether the job has something to do that is worth a call to the node. */
+  #mayAdvance({ name, stored, signed, behind }: Job): boolean {
+    const { claims } = this.#parts;
+    if (!claims.hasBallot(name) || stored.signing === undefined) return true;
+    if (claims.holderOf(this.#account, stored.nonce!, name)?.accepted !== undefined) return true;
+    if (signed === undefined) return false;
+    return behind === undefined || claims.holderOf(this.#account, behind.nonce)?.accepted !== undefined;
+  }
+
+  /** Takes the results of the signing requests that have ended, and notices jobs that are over. */
+  async #readRequests(): Promise<void> {
+    const parts = this.#parts;
+    const { context, daemon, clients } = parts.service;
+    for (const job of this.#jobs) {
+      const { signing, owner, since, closing } = job.stored;
+      const request = signing && requestOf(parts, signing);
+      if (closing !== undefined) continue;
+      if (owner !== '' && clients.withId(owner) === undefined) {
+        // Another party's caller may still want the payment.
+        if (job.followedAt !== undefined) this.#remove(job);
+        else this.#store.change(job, { closing: 'its client was removed' });
+      } else if (request === undefined) {
+        if (signing !== undefined) this.#store.change(job, { signing: undefined });
+        job.signed = undefined;
+        const isOld = boundsOf(context.clock).settled > since + context.settings.requestTimeoutMillis;
+        if (isOld && job.followedAt === undefined && job.reason !== undefined)
+          this.#store.change(job, { closing: `it has expired: it ${job.reason}` });
+      } else if (job.signed === undefined && !daemon.durable.isOpen(request)) {
+        const result = await resultOf(parts, request, signing!);
+        job.behind = undefined;
+        if ('signed' in result) job.signed = result.signed;
+        else this.#store.change(job, { closing: result.failure });
+      }
+    }
+  }
+
+  /** Ends the jobs whose binding is chosen, and hands their transactions to the outbox. */
+  async #finishChosen(): Promise<void> {
+    const { claims } = this.#parts;
+    for (const job of this.#jobs) {
+      const claim = claims.store.get(job.name);
+      if (!claim?.isChosen) continue;
+      const binding = boundOf(claim);
+      const isOwn = binding !== undefined && binding.transaction === job.signed;
+      if (!isOwn)
+        await this.#leaveRequest(
+          job,
+          binding ? 'another party has made the payment' : 'the payment has failed',
+        );
+      if (!isSameOrder(claim.order, job.order)) {
+        this.#disagree(job, claim.order);
+        continue;
+      }
+      if (binding !== undefined) await this.#tracker.send(claim, job.stored.owner, isOwn);
+      // A forged claim has just been deleted.
+      if (claims.store.get(job.name) === undefined) continue;
+      claims.store.setProgress(job.name, {
+        owner: claims.store.progressOf(job.name)?.owner ?? job.stored.owner,
+      });
+      await this.#tracker.report(job.name);
+      this.#remove(job);
+    }
+  }
+
+  /** Returns the jobs that this party leads or may try to lead. It leaves a job to a peer that works on it. */
+  async #notFollowing(): Promise<Job[]> {
+    const { claims, service } = this.#parts;
+    const { self, clock } = service.context;
+    const due = this.jobs.filter((job) => claims.hasBallot(job.name) || job.pausedUntil <= clock.millis());
+    const known = due.filter(
+      (job) => !claims.hasBallot(job.name) && claims.store.get(job.name) !== undefined,
+    );
+    const { missing, each: leaders } = await claims.read(known.map(({ order }) => order));
+    const skipped = new Set<Job>();
+    for (const [at, job] of known.entries()) {
+      const [claim, [leader]] = [claims.store.get(job.name), leaders[at]!];
+      const hasRequest = job.stored.signing !== undefined;
+      const isOwn = job.signed !== undefined || (hasRequest && claim?.promised.party === self);
+      const yields = leader !== undefined && !isOwn && !job.stored.isCancelled;
+      const isRecent = clock.millis() < (job.followedAt ?? Number.NEGATIVE_INFINITY) + TAKEOVER_MILLIS;
+      const isAbsent =
+        claim !== undefined && claim.promised.party !== self && !service.context.isUp(claim.promised.party);
+      if (claim?.isChosen) skipped.add(job);
+      else if (missing.length > 0) this.#pause(job, waitsForText(missing), TICK_MILLIS);
+      else if (yields && claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order)) {
+        await this.#leaveRequest(job, 'the id belongs to another payment');
+        this.#disagree(job, claim.order);
+      } else if (yields) {
+        await this.#leaveRequest(job, `${leader} has taken the payment over`);
+        this.#store.change(job, { nonce: undefined, closing: undefined });
+        job.followedAt = clock.millis();
+        this.#pause(job, `waits for approval, and ${leader} then sends it`, TICK_MILLIS);
+      } else if (isRecent && isAbsent && job.stored.closing === undefined)
+        this.#pause(job, `waits for ${claim.promised.party}, which is not connected`, TICK_MILLIS);
+      else {
+        job.followedAt = undefined;
+        continue;
+      }
+      skipped.add(job);
+    }
+    return due.filter((job) => !skipped.has(job));
+  }
+
+  async #close(jobs: readonly Job[]): Promise<void> {
+    const wishes = new Map<Job, Binding>();
+    for (const job of jobs) {
+      const { signing, closing, predecessors } = job.stored;
+      const request = signing === undefined ? predecessors?.at(-1) : requestOf(this.#parts, signing);
+      wishes.set(job, { closed: legible(closing!, MAX_REASON - 10), request });
+    }
+    await this.#decide(wishes);
+  }
+
+  /** Does all that needs the node: it claims signed transactions, chooses nonces, and asks for signatures. */
+  async #advance(jobs: readonly Job[]): Promise<void> {
+    const { claims } = this.#parts;
+    const node = nodeOf(this.#parts, this.#account.chain);
+    const pending = Number(await transactionCountOf(node, this.#account.from, 'pending'));
+    const line = new NonceLine(this.#parts, this.#account, pending);
+    await line.dropForged();
+    for (const job of jobs)
+      if (job.stored.nonce !== undefined && line.isLost(job.stored.nonce, job.name))
+        await this.#giveUpNonce(job, `another transaction has taken the nonce ${job.stored.nonce}`);
+    await this.#lead(
+      jobs.filter((job) => !claims.hasBallot(job.name) || job.stored.nonce === undefined),
+      node,
+      line,
+    );
+    const led = jobs.filter(
+      (job) => this.#jobs.has(job) && claims.hasBallot(job.name) && job.stored.nonce !== undefined,
+    );
+    const next = line.firstUnsigned(
+      new Set(led.flatMap(({ signed, stored }) => (signed ? stored.nonce! : []))),
+    );
+    const behind = { nonce: next, payment: claims.holderOf(this.#account, next)?.order.id };
+    for (const job of led) job.behind = job.stored.nonce! > next ? behind : undefined;
+    const signed = led.filter((job) => job.signed !== undefined && job.stored.nonce! < next);
+    await this.#decide(new Map(signed.map((job) => [job, this.#bindingOf(job)])));
+    await this.#request(
+      led.filter(({ stored }) => stored.signing === undefined),
+      node,
+    );
+    await this.#unblock(
+      led.filter((job) => job.behind !== undefined),
+      next,
+      line,
+      node,
+    );
+  }
+
+  #bindingOf({ stored: { nonce, signing }, signed }: Job): Binding {
+    return {
+      nonce: nonce!,
+      transaction: signed!,
+      request: requestOf(this.#parts, signing!)!,
+      revision: 0,
+      earlier: [],
+    };
+  }
+
+  /** Gives the jobs a nonce, unless they have one, and asks the holders for their promises. */
+  async #lead(jobs: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
+    const { claims, transactions } = this.#parts;
+    if (jobs.length === 0) return;
+    {
+      using _turn = await transactions.lockAccount(accountOf(this.#account));
+      for (const job of jobs)
+        if (job.stored.nonce === undefined) this.#store.change(job, { nonce: await line.takeFree(node) });
+    }
+    const { missing, each } = await claims.lead(
+      jobs.map(({ order, stored }) => ({ order, reserved: stored.nonce })),
+    );
+    const bound = new Map<Job, Binding>();
+    for (const [at, job] of jobs.entries()) {
+      const leadership = each[at]!;
+      const { nonce, signing } = job.stored;
+      job.reason = undefined;
+      if (leadership === 'leading') continue;
+      if (leadership === 'bound') bound.set(job, { closed: 'it has not been signed' });
+      else if (leadership !== 'refused' && signing === undefined) {
+        claims.abandon(job.order);
+        this.#disagree(job, leadership);
+      } else {
+        const isTaken =
+          missing.length === 0 && claims.holderOf(this.#account, nonce!, job.name) !== undefined;
+        if (signing === undefined || isTaken)
+          await this.#giveUpNonce(job, `another payment has taken the nonce ${nonce}`);
+        this.#retry(job, missing);
+      }
+    }
+    // These jobs have a ballot with a binding to adopt, which takes the place of the given one.
+    await this.#decide(new Map([...bound].filter(([job]) => claims.hasBallot(job.name))));
+  }
+
+  async #decide(wishes: ReadonlyMap<Job, Binding>): Promise<void> {
+    const { claims } = this.#parts;
+    const missing = await claims.decide(Array.from(wishes, ([{ order }, binding]) => ({ order, binding })));
+    for (const job of wishes.keys()) if (!claims.store.get(job.name)?.isChosen) this.#retry(job, missing);
+    if (wishes.size > 0) await this.#finishChosen();
+  }
+
+  /** Creates the signing requests. The jobs of one call share one, as far as it can hold them. */
+  async #request(jobs: readonly Job[], node: ChainNode): Promise<void> {
+    const parts = this.#parts;
+    const usual = jobs.length > 0 ? await currentFees(node) : undefined;
+    const requests = requestGroupsOf(jobs, ({ stored }) => stored.call).map((group) =>
+      this.#unlessFailing(group, async () => {
+        const [{ stored: first }] = group as [Job];
+        const { messages } = await this.#draft(group, node, usual!);
+        const signings = signingsOf(parts, first.owner, messages);
+        const tags = group.map(
+          ({ order: { id, note }, stored: { by } }): PaymentTag => ({
+            id,
+            ...(by !== undefined && { by }),
+            ...(note !== undefined && group.length > 1 && { note }),
+          }),
+        );
+        const predecessors = [...new Set(group.flatMap(({ stored }) => stored.predecessors ?? []))].slice(
+          -MAX_PREDECESSORS,
+        );
+        for (const [at, job] of group.entries()) this.#store.change(job, { signing: signings[at] });
+        const note = group.length === 1 ? first.order.note : undefined;
+        await requestSignatures(parts, { account: this.#account, signings, tags, note, predecessors });
+        for (const job of group) [job.reason, job.isPlaced] = [undefined, true];
+      }),
+    );
+    await Promise.all(requests);
+  }
+
+  async #draft(
+    jobs: readonly Job[],
+    node: ChainNode,
+    usual: Drafted['fees'],
+    nonce?: number,
+  ): Promise<Drafted> {
+    const drafts: Draft[] = [];
+    for (const job of jobs) {
+      const content = contentOf(job.order);
+      if (job.stored.gas === undefined)
+        this.#store.change(job, { gas: String(await estimateGas(node, job.order.from, content)) });
+      drafts.push({ content, nonce: nonce ?? job.stored.nonce!, gas: BigInt(job.stored.gas!) });
+    }
+    const client = this.#parts.service.clients.withId(jobs[0]!.stored.owner)?.name;
+    const committed = (): bigint => this.jobs.reduce((sum, { order }) => sum + contentOf(order).value, 0n);
+    return await draft(this.#parts, drafts, usual, { account: this.#account, client, committed });
+  }
+
+  /**
+   * Acts on `nonce`, for which the `waiting` jobs wait, once it has done so for a while. If nothing has the
+   * nonce, the job with the highest one moves there.
+   */
+  async #unblock(waiting: readonly Job[], nonce: number, line: NonceLine, node: ChainNode): Promise<void> {
+    const { claims, service } = this.#parts;
+    const now = service.context.clock.millis();
+    if (waiting.length === 0 || this.#blocked?.nonce !== nonce)
+      this.#blocked = waiting.length === 0 ? undefined : { nonce, since: now };
+    if (this.#blocked === undefined || now < this.#blocked.since + TICK_MILLIS || !this.#isPollDue) return;
+    const holder = claims.holderOf(this.#account, nonce);
+    if (holder !== undefined) return await this.#dropIfOrphaned(holder);
+    const last = waiting.reduce((most, job) => (job.stored.nonce! > most.stored.nonce! ? job : most));
+    const above = claims.holderOf(this.#account, last.stored.nonce! + 1);
+    if (!(await line.isFree(node, nonce)) || (above !== undefined && boundOf(above) === undefined)) return;
+    // A signed transaction has counted against the limits, and would count again. Rather wait than fail.
+    if (
+      last.signed !== undefined &&
+      (await this.#draft([last], node, await currentFees(node), nonce)).verdict?.is === 'deny'
+    )
+      return;
+    const request = last.stored.signing && requestOf(this.#parts, last.stored.signing);
+    const entry = request === undefined ? undefined : service.daemon.durable.entry(request);
+    if (entry !== undefined && service.daemon.durable.stateOf(entry) === 'running') return;
+    await this.#giveUpNonce(last, `it asks again with the nonce ${nonce}, which has become free`);
+    this.wake();
+  }
+
+  /** Ends the reservation of a payment on which no party works, as after the loss of its state folder. */
+  async #dropIfOrphaned({ order }: Claim): Promise<void> {
+    const { claims } = this.#parts;
+    if (this.#store.get(nameOf(order)) !== undefined) return;
+    const { missing, each } = await claims.read([order]);
+    if (missing.length === 0 && each[0]!.length === 0 && !claims.store.get(nameOf(order))?.accepted)
+      await claims.lead([{ order }]);
+  }
+
+  async #giveUpNonce(job: Job, reason: string): Promise<void> {
+    await this.#leaveRequest(job, reason);
+    this.#store.change(job, { nonce: undefined });
+  }
+
+  /**
+   * Takes a job out of its signing request, and cancels that. Its other jobs then get a new request. If it is
+   * too late to cancel, this job's transaction is signed, but never sent.
+   */
+  async #leaveRequest(job: Job, reason: string): Promise<void> {
+    const parts = this.#parts;
+    const { signing } = job.stored;
+    const request = signing && requestOf(parts, signing);
+    const wasOpen = request !== undefined && parts.service.daemon.durable.isOpen(request);
+    const isCancelled = wasOpen && (await withdraw(parts, request, reason));
+    const leaving = isCancelled
+      ? this.jobs.filter(({ stored }) => stored.signing?.ticket === signing!.ticket)
+      : [job];
+    for (const each of request === undefined ? [] : leaving) {
+      const predecessors = [...(each.stored.predecessors ?? []), request!].slice(-MAX_PREDECESSORS);
+      this.#store.change(each, { signing: undefined, predecessors });
+      [each.signed, each.behind] = [undefined, undefined];
+    }
+    if (isCancelled) this.wake();
+  }
+
+  /** Runs `act`. If it fails for a reason other than a bug, the jobs wait, and show that reason. */
+  async #unlessFailing(jobs: readonly Job[], act: () => Promise<void>): Promise<void> {
+    try {
+      await act();
+    } catch (cause) {
+      const { code, message } = asMpcError(cause);
+      if (code === 'BUG' || code === 'FILE' || this.#parts.service.context.signal.aborted) throw cause;
+      for (const job of jobs) {
+        const request = job.stored.signing && requestOf(this.#parts, job.stored.signing);
+        if (request !== undefined && job.signed === undefined) continue;
+        if (LASTING_ERRORS.includes(code)) this.#store.change(job, { closing: message });
+        [job.reason, job.isPlaced] = [`cannot go on for now: ${message}`, true];
+      }
+    }
+  }
+
+  #retry(job: Job, missing: readonly string[]): void {
+    const { clock, random } = this.#parts.service.context;
+    if (missing.length > 0) this.#pause(job, waitsForText(missing), TICK_MILLIS);
+    else job.pausedUntil = clock.millis() + 1 + (Number(bytesToBigint(random(2))) % BACKOFF_MILLIS);
+  }
+
+  #pause(job: Job, reason: string, millis: number): void {
+    job.pausedUntil = this.#parts.service.context.clock.millis() + millis;
+    [job.reason, job.isPlaced] = [reason, true];
+  }
+
+  #disagree(job: Job, order: Order): void {
+    job.error = otherOrderError(order);
+    // A caller that was told to wait must hear that this order is not made.
+    if (job.isPlaced) this.#tracker.reportRefused(job).catch(this.#parts.warn);
+    this.#remove(job);
+  }
+
+  #remove(job: Job): void {
+    this.#store.remove(job);
+    this.#jobs.delete(job);
+  }
+
+  #showProblem(): void {
+    const { context } = this.#parts.service;
+    const { problems } = transactionsOf(context);
+    const isLong = (since: number): boolean => context.clock.millis() >= since + PROBLEM_MILLIS;
+    const isOld = (job: Job): boolean => context.clock.now().getTime() >= job.stored.since + PROBLEM_MILLIS;
+    const stalled = this.jobs.find(
+      (job) => job.reason !== undefined && job.followedAt === undefined && isOld(job),
+    );
+    const blocked =
+      this.#blocked && isLong(this.#blocked.since)
+        ? this.jobs.find((job) => job.signed && job.behind)
+        : undefined;
+    const [job, name] = [stalled ?? blocked, `payments ${accountOf(this.#account)}`];
+    if (job === undefined) return void problems.delete(name);
+    const { from, chain, id } = job.order;
+    problems.set(
+      name,
+      `${from} on chain ${chain}: the payment ${idText(id)} ${job.reason ?? behindText(job.behind!)}`,
+    );
+  }
+}

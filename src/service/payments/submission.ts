@@ -1,0 +1,342 @@
+/**
+ * Checks the payments of one call before anything is created. It tells known ids from new ones, and tries the
+ * new ones against the account's balances, the node's estimate of their gas and, for several, the rules.
+ */
+import { decimal } from '../../content/amount.js';
+import { COIN_DECIMALS } from '../../content/ethereum/assets.js';
+import { contentOf } from '../../content/ethereum/transfer.js';
+import type { Fees } from '../../content/ethereum/unsigned.js';
+import { fromHex, toHex } from '../../core/bytes.js';
+import { Semaphore } from '../../core/condition.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
+import { whyNot } from '../../daemon/approvals/refusal.js';
+import { isSameOrder, nameOf, type Order } from '../../daemon/claims/claim.js';
+import { bindsOrder } from '../../daemon/claims/votes.js';
+import { checkEnabled } from '../../party/choose-key.js';
+import { checkUnfrozen } from '../../party/freezes/check.js';
+import { transactionCountOf } from '../ethereum/chain-queries.js';
+import type { User } from '../parts.js';
+import type { OrderParams, PaymentResult } from '../payment-schemas.js';
+import { describeOrder } from './describe.js';
+import { capOf, currentFees, type Drafted, draft, estimateGas, signParamsOf } from './drafts.js';
+import { type Balances, balanceOf, type CostedOrder, checkFunds, coinOfChain, needsOf } from './funds.js';
+import type { Jobs } from './jobs.js';
+import { NonceLine } from './nonce-line.js';
+import { orderOf, otherOrderError, repeats } from './orders.js';
+import { type Account, idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
+import type { Payer } from './payer.js';
+import { requestGroupsOf } from './queue.js';
+
+/** How many estimates of one call the node gets at a time. */
+const PARALLEL_ESTIMATES = 4;
+
+export interface NewOrder {
+  readonly order: Order;
+  readonly gas: bigint;
+}
+
+/** The new orders for one chain, with what the node has said about their account. */
+interface OnChain {
+  readonly orders: readonly NewOrder[];
+  readonly fees: Fees;
+  readonly balances: Balances;
+  /** The account's next nonce. The balances do not reflect the transactions from that nonce on. */
+  readonly latest: number;
+}
+
+export class Submission {
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  readonly #payer: Payer;
+  readonly #account: Account;
+  readonly #params: readonly OrderParams[];
+  /** The name of each payment, in the order of the call. */
+  readonly names: readonly string[];
+  /** The orders that were submitted before, at any party. */
+  known: readonly Order[] = [];
+  #chains: readonly OnChain[] = [];
+
+  constructor(
+    parts: PaymentParts,
+    jobs: Jobs,
+    payer: Payer,
+    account: Account,
+    params: readonly OrderParams[],
+  ) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+    this.#payer = payer;
+    this.#account = account;
+    this.#params = params;
+    this.names = params.map(({ id }) => nameOf({ ...account, id }));
+    const twice = new Set<string>();
+    for (const { id } of params)
+      if (twice.size === twice.add(id).size)
+        throw new MpcError('USAGE', `payment ${JSON.stringify(id)}: the call has this id twice`, {
+          hint: 'give each payment its own id',
+        });
+  }
+
+  get fresh(): NewOrder[] {
+    return this.#chains.flatMap(({ orders }) => orders);
+  }
+
+  /**
+   * Makes the checks, and then calls `accept` without an `await` in between, so that two calls cannot both
+   * take an id or the last funds. A refusal must not pass for the outcome of a payment that a peer has made.
+   * So before this method throws one, it asks the holders about the ids.
+   */
+  async check<T>(accept: () => T, isDryRun = false): Promise<T> {
+    let hasAsked = this.#params.length > 1 || isDryRun;
+    if (hasAsked) await this.#askHolders();
+    for (;;) {
+      const before = this.#knownOrders();
+      const isOutdated = (): boolean =>
+        this.#knownOrders().some((order, at) => (order === undefined) !== (before[at] === undefined));
+      try {
+        await this.#checkAgainst(before, isDryRun);
+        if (isOutdated()) continue;
+        for (const onChain of this.#chains) this.#checkFunds(onChain);
+      } catch (cause) {
+        const error = asMpcError(cause);
+        if (!hasAsked && error.code !== 'BUG' && error.code !== 'DISAGREEMENT') await this.#askHolders(error);
+        hasAsked = true;
+        if (isOutdated()) continue;
+        throw cause;
+      }
+      return accept();
+    }
+  }
+
+  /** Describes the signing requests that the new orders would get. Call {@link check} first. */
+  async describeRequests(user: User): Promise<PaymentResult<'pay-dry-run'>['requests']> {
+    const parts = this.#parts;
+    const requests: PaymentResult<'pay-dry-run'>['requests'] = [];
+    for await (const { orders, nonces, drafted } of this.#drafts()) {
+      const { messages, fees, price } = drafted;
+      const payments = orders.map(async ({ order, gas }, at) => {
+        const { id, from, chain, asset, amount, to, payee } = await describeOrder(parts, order);
+        const [fee, maxFee] = [price, capOf(fees)].map((each) => decimal(gas * each, COIN_DECIMALS)) as [
+          string,
+          string,
+        ];
+        const transaction = {
+          nonce: nonces[at]!,
+          gas: Number(gas),
+          transaction: `0x${toHex(messages[at]!)}`,
+        };
+        return {
+          id,
+          from,
+          chain,
+          asset,
+          amount,
+          to,
+          payee,
+          fee,
+          maxFee,
+          feeAsset: coinOfChain(parts, chain).asset,
+          ...transaction,
+        };
+      });
+      const verdict = await parts.service.run('dry-run', signParamsOf(this.#account, messages), user);
+      // A client must not learn the rules, nor who approves.
+      const shown =
+        user.client === undefined
+          ? verdict
+          : { ...verdict, rules: verdict.rules.map(withoutWords), people: [] };
+      requests.push({ payments: await Promise.all(payments), verdict: shown });
+    }
+    return requests;
+  }
+
+  #knownOrders(): (Order | undefined)[] {
+    return this.names.map((name) => {
+      const claim = this.#parts.claims.store.get(name);
+      return claim?.isChosen
+        ? claim.order
+        : (this.#jobs.get(name)?.order ?? (claim && bindsOrder(claim) ? claim.order : undefined));
+    });
+  }
+
+  async #askHolders(refusal?: MpcError): Promise<void> {
+    const { claims } = this.#parts;
+    const open = this.#params.filter((_, at) => !claims.store.get(this.names[at]!)?.isChosen);
+    const { missing } = await claims.read(open.map(({ id }) => ({ ...this.#account, id })));
+    if (missing.length === 0) return;
+    const also = refusal === undefined ? '' : `. If the id is new, this will stop it: ${refusal.message}`;
+    throw new MpcError('UNREACHABLE', `the call ${waitsForText(missing)}${also}`, {
+      hint: 'repeat the call with the same id later, and do not pay in another way',
+      culprits: missing,
+    });
+  }
+
+  async #checkAgainst(known: readonly (Order | undefined)[], isDryRun: boolean): Promise<void> {
+    const { store, self } = this.#parts.service.context;
+    const fresh: Order[] = [];
+    for (const [at, params] of this.#params.entries())
+      await this.#about(params, async () => {
+        const earlier = known[at];
+        if (earlier !== undefined && repeats(params, earlier)) return;
+        const order = await orderOf(this.#parts, this.#account, params, this.#payer).catch(
+          (error: unknown) => {
+            throw earlier === undefined ? error : otherOrderError(earlier);
+          },
+        );
+        if (earlier === undefined) fresh.push(order);
+        else if (!isSameOrder(earlier, order)) throw otherOrderError(earlier);
+      });
+    this.known = known.filter((order) => order !== undefined);
+    this.#chains = [];
+    if (fresh.length === 0) return;
+    const stored = store.key(fromHex(this.#account.key)!)!;
+    if (!stored.terms.kinds.includes('ethereum'))
+      throw new MpcError('USAGE', `the key does not sign ethereum, only ${stored.terms.kinds.join(', ')}`, {
+        hint: 'use another key, or change what this key signs: `ecdsa-mpc keys terms`',
+      });
+    checkEnabled(stored, self, 'USAGE');
+    checkUnfrozen(store, stored.keyId, 'REJECTED');
+    const chains = [...new Set(fresh.map(({ chain }) => chain))];
+    this.#chains = await Promise.all(
+      chains.map((chain) => this.#readChain(fresh.filter((order) => order.chain === chain))),
+    );
+    // A single payment that the rules deny becomes a request all the same, so that the denial is on record.
+    if (this.#params.length > 1 && !isDryRun) await this.#checkRules();
+  }
+
+  async #readChain(orders: readonly Order[]): Promise<OnChain> {
+    const [{ chain, from }] = orders as [Order];
+    const node = nodeOf(this.#parts, chain);
+    const assets = new Map(
+      [coinOfChain(this.#parts, chain), ...orders].map((asset) => [asset.token ?? '', asset]),
+    );
+    const read = Array.from(
+      assets,
+      async ([token, asset]) => [token, await balanceOf(node, from, asset)] as const,
+    );
+    const [fees, ...entries] = await Promise.all([currentFees(node), ...read]);
+    const balances = new Map(entries);
+    // The node's own words for a lack of funds are less clear, so check the amounts before the estimates.
+    checkFunds(
+      this.#parts,
+      balances,
+      orders.map((order) => ({ order, maxFee: 0n })),
+      [],
+    );
+    const turns = new Semaphore(PARALLEL_ESTIMATES);
+    let hasFailed = false;
+    const estimates = orders.map(async (order): Promise<NewOrder> => {
+      using _turn = await turns.enter(this.#parts.service.context.signal);
+      try {
+        return {
+          order,
+          gas: hasFailed ? 0n : await this.#about(order, () => estimateGas(node, from, contentOf(order))),
+        };
+      } catch (error) {
+        hasFailed = true;
+        throw error;
+      }
+    });
+    // The count is read after the balances. A transaction that is mined in between then is not counted twice.
+    const [latest, ...estimated] = await Promise.all([
+      transactionCountOf(node, from, 'latest'),
+      ...estimates,
+    ]);
+    return { orders: estimated, fees, balances, latest: Number(latest) };
+  }
+
+  #checkFunds(onChain: OnChain): void {
+    const { orders, fees, balances } = onChain;
+    const costed = orders.map(({ order, gas }) => ({ order, maxFee: gas * capOf(fees) }));
+    checkFunds(this.#parts, balances, costed, this.#openOrders(onChain));
+  }
+
+  /** The account's payments that are not mined, at all parties. Their fees are only estimated. */
+  #openOrders({ orders, fees, latest }: OnChain): CostedOrder[] {
+    const { order: account, gas } = orders[0]!;
+    const { claims } = this.#parts;
+    const open = new Map<string, Order>();
+    for (let nonce = latest; ; nonce += 1) {
+      const order = claims.holderOf(account, nonce)?.order;
+      if (order === undefined) break;
+      open.set(order.id, order);
+    }
+    for (const { order, stored } of this.#jobs.all)
+      if (order.from === account.from && order.chain === account.chain && stored.closing === undefined)
+        open.set(order.id, order);
+    return Array.from(open.values(), (order) => ({ order, maxFee: gas * capOf(fees) }));
+  }
+
+  async #checkRules(): Promise<void> {
+    for await (const { orders, drafted, redraft } of this.#drafts()) {
+      if (drafted.verdict?.is !== 'deny') continue;
+      for (const [at, { order }] of orders.entries()) {
+        const { verdict } = await redraft(at);
+        if (verdict?.is === 'deny')
+          await this.#about(order, () => Promise.reject(deniedError(verdict, 'it')));
+      }
+      throw deniedError(
+        drafted.verdict,
+        `the ${orders.length} payments from ${idText(orders[0]!.order.id)} on, as one request`,
+      );
+    }
+  }
+
+  /** Drafts each signing request, with the nonces that are free at the moment. */
+  async *#drafts(): AsyncGenerator<{
+    readonly orders: readonly NewOrder[];
+    readonly nonces: readonly number[];
+    readonly drafted: Drafted;
+    /** Drafts a request with only the order number `at`. */
+    readonly redraft: (at: number) => Promise<Drafted>;
+  }> {
+    for (const onChain of this.#chains) {
+      const account = onChain.orders[0]!.order;
+      const node = nodeOf(this.#parts, account.chain);
+      const line = new NonceLine(
+        this.#parts,
+        account,
+        Number(await transactionCountOf(node, account.from, 'pending')),
+      );
+      const all = [
+        ...onChain.orders.map(({ order }) => ({ order, maxFee: 0n })),
+        ...this.#openOrders(onChain),
+      ];
+      const options = { account, client: this.#payer.client?.name, committed: () => needsOf(all).get('')! };
+      for (const orders of requestGroupsOf(onChain.orders, () => '')) {
+        const nonces: number[] = [];
+        for (const _ of orders) nonces.push(await line.takeFree(node));
+        const drafts = orders.map(({ order, gas }, at) => ({
+          content: contentOf(order),
+          gas,
+          nonce: nonces[at]!,
+        }));
+        const drafted = await draft(this.#parts, drafts, onChain.fees, options);
+        yield {
+          orders,
+          nonces,
+          drafted,
+          redraft: (at) => draft(this.#parts, [drafts[at]!], onChain.fees, options),
+        };
+      }
+    }
+  }
+
+  /** Runs `act`. If the call has several payments, its error names the payment. */
+  async #about<T>({ id }: Pick<Order, 'id'>, act: () => Promise<T>): Promise<T> {
+    try {
+      return await act();
+    } catch (cause) {
+      if (this.#params.length === 1 || !(cause instanceof MpcError) || cause.code === 'UNREACHABLE')
+        throw cause;
+      throw new MpcError(cause.code, `payment ${JSON.stringify(id)}: ${cause.message}`, { hint: cause.hint });
+    }
+  }
+}
+
+const deniedError = ({ judgement }: NonNullable<Drafted['verdict']>, what: string): MpcError =>
+  new MpcError('REJECTED', `the rules deny ${what}: ${whyNot(judgement)}`, {
+    hint: 'nothing was submitted; correct the payment, or leave it out',
+  });
+
+const withoutWords = <R extends object>(rule: R): R => ({ ...rule, description: '' });

@@ -1,0 +1,195 @@
+/**
+ * Follows payments whose binding is chosen. It hands their transactions to the outbox, asks the node what has
+ * become of them, and reports each new state of those that were submitted at this party.
+ */
+import { transactionHash } from '../../content/ethereum/unsigned.js';
+import { asMpcError } from '../../core/errors.js';
+import { hasEnded, type Payment } from '../../core/payment.js';
+import { boundOf, type Claim, chosenOf, nameOf } from '../../daemon/claims/claim.js';
+import type { KeyAccount } from '../../daemon/claims/claims.js';
+import { paymentRecord } from '../../storage/audit/payment-record.js';
+import { type TransactionHead, transactionsOf } from '../ethereum/transaction-store.js';
+import { describeOrder, describePayment, peerRequests, trackedOf } from './describe.js';
+import type { Job, Jobs } from './jobs.js';
+import { readMined } from './mined.js';
+import { nodeOf, type PaymentParts } from './parts.js';
+
+/** The pause before a check is repeated that the node has not answered. */
+const RETRY_MILLIS = 15_000;
+
+export type EndListener = (payment: Payment, owner: string | undefined) => void;
+
+const nameOfHead = ({ key, path = '', paymentId }: TransactionHead): string =>
+  nameOf({ key, path, id: paymentId! });
+
+export class Tracker {
+  readonly listeners: EndListener[] = [];
+  /** Called when a transaction has used the nonce of a payment. */
+  nonceUsed: (name: string) => void = () => {};
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  /** The latest check of each payment that is being checked. Checks of one payment take turns. */
+  readonly #checks = new Map<string, Promise<string | undefined>>();
+  /** The payments to check again, each with whether its block may be final. */
+  readonly #retries = new Map<string, boolean>();
+
+  constructor(parts: PaymentParts, jobs: Jobs) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+  }
+
+  /** Begins to follow the outbox. It also makes the checks that a crash may have cut off. */
+  resume(): void {
+    const { service, claims, warn } = this.#parts;
+    const store = transactionsOf(service.context);
+    store.paymentChanged = ({ head }, before) => {
+      if (head.block !== before.block || head.replacedBy !== before.replacedBy || head.final !== before.final)
+        this.#checkUntilAnswered(nameOfHead(head), head.final === true);
+    };
+    for (const { head } of store.all) {
+      if (head.paymentId === undefined) continue;
+      const { mined, reported } = claims.store.progressOf(nameOfHead(head)) ?? {};
+      const isCurrent =
+        mined?.block === head.block && (!head.final || mined?.final) && reported === (mined?.state ?? 'sent');
+      if (!isCurrent) this.#checkUntilAnswered(nameOfHead(head), head.final === true);
+    }
+    claims.store.watchers.add((_, claim) => {
+      this.#jobs.news.changed();
+      // A peer has replaced the transaction. This party must not go on sending the earlier one.
+      const binding = claim.isChosen && boundOf(claim);
+      const tracked =
+        binding && binding.revision > 0 ? trackedOf(this.#parts, claim.order, binding.nonce) : undefined;
+      if (tracked && !tracked.head.stopped) this.send(claim, tracked.head.owner).catch(warn);
+    });
+  }
+
+  /**
+   * Hands the transaction of a chosen claim to the outbox. Unless `isOwn` says that this party has had it
+   * signed, it is checked first.
+   */
+  async send(claim: Claim, owner: string, isOwn = false): Promise<void> {
+    const { claims, transactions } = this.#parts;
+    const { id: paymentId, chain, from, key, path } = claim.order;
+    const { nonce, transaction, request } = boundOf(claim)!;
+    const tracked = trackedOf(this.#parts, claim.order, nonce)?.head;
+    const isKnown = isOwn || tracked?.hash === (await transactionHash(transaction));
+    if (!isKnown && (await claims.prove(claim)) === undefined) return;
+    await transactions.send(
+      { owner, chain, from, key, path: path || undefined, nonce: String(nonce), request, paymentId },
+      transaction,
+    );
+  }
+
+  /** Sends a peer's transaction that others wait for. Its party may have failed before it could send it. */
+  async continueAt(account: KeyAccount, nonce: number): Promise<void> {
+    const { claims } = this.#parts;
+    const found = claims.holderOf(account, nonce);
+    const binding = boundOf(found);
+    if (found === undefined || binding?.nonce !== nonce) return;
+    const name = nameOf(found.order);
+    if (this.#jobs.get(name) !== undefined || trackedOf(this.#parts, found.order, nonce) !== undefined)
+      return;
+    if ((await claims.prove(found)) === undefined) return;
+    await claims.decide([{ order: found.order, binding }]);
+    const claim = claims.store.get(name);
+    if (claim?.isChosen && boundOf(claim) !== undefined) await this.send(claim, '');
+  }
+
+  /**
+   * Asks the node about a payment, and stores and reports the result. Resolves to a remark if the node has
+   * given no result.
+   */
+  check(name: string, asksFinal: boolean): Promise<string | undefined> {
+    const run = (): Promise<string | undefined> => this.#check(name, asksFinal);
+    const check = (this.#checks.get(name)?.then(run, run) ?? run()).finally(() => {
+      if (this.#checks.get(name) === check) this.#checks.delete(name);
+    });
+    this.#checks.set(name, check);
+    return check;
+  }
+
+  /** Writes the payment's state to the audit log, and tells the listeners of an end, unless that is done. */
+  async report(name: string): Promise<void> {
+    const { service, claims } = this.#parts;
+    const [claim, progress] = [claims.store.get(name), claims.store.progressOf(name)];
+    if (progress?.owner === undefined || chosenOf(claim) === undefined) return;
+    const payment = await describePayment(this.#parts, {
+      claim,
+      job: undefined,
+      peerRequestOf: peerRequests(this.#parts),
+    });
+    const { reported, mined } = claims.store.progressOf(name) ?? {};
+    if (reported === payment.state || mined?.state !== progress.mined?.state) return;
+    service.context.record(paymentRecord(payment));
+    if (hasEnded(payment.state))
+      for (const listener of this.listeners) listener(payment, progress.owner || undefined);
+    claims.store.setProgress(name, { reported: payment.state });
+  }
+
+  /** Tells the listeners that a waiting payment is not made, because its id belongs to another order. */
+  async reportRefused({ order, stored, error }: Job): Promise<void> {
+    const payment: Payment = {
+      ...(await describeOrder(this.#parts, order)),
+      state: 'failed',
+      reason: error!.message,
+    };
+    for (const listener of this.listeners) listener(payment, stored.owner || undefined);
+  }
+
+  async #check(name: string, asksFinal: boolean): Promise<string | undefined> {
+    const { claims } = this.#parts;
+    const claim = claims.store.get(name);
+    const binding = claim?.isChosen && boundOf(claim);
+    if (claim === undefined || !binding) return undefined;
+    const before = claims.store.progressOf(name)?.mined;
+    if (!before?.final) {
+      const original =
+        binding.revision === 0 ? trackedOf(this.#parts, claim.order, binding.nonce)?.head.hash : undefined;
+      let read: Awaited<ReturnType<typeof readMined>>;
+      try {
+        read = await readMined(nodeOf(this.#parts, claim.order.chain), claim.order, binding, {
+          original,
+          asksFinal,
+        });
+      } catch (cause) {
+        const { code, message } = asMpcError(cause);
+        if (code === 'BUG') throw cause;
+        return `it may be mined already, but ${message}`;
+      }
+      if (read === 'unknown') return 'its nonce is used, and the node does not say by which transaction';
+      const mined = read === 'unused' ? undefined : read;
+      if (JSON.stringify(mined) !== JSON.stringify(before)) claims.store.setProgress(name, { mined });
+      if (mined !== undefined) this.nonceUsed(name);
+    }
+    await this.report(name);
+    this.#jobs.news.changed();
+    return undefined;
+  }
+
+  #checkUntilAnswered(name: string, asksFinal: boolean): void {
+    const { service, claims, warn } = this.#parts;
+    const { clock, signal } = service.context;
+    // The outbox and this check may have met nodes that are not equally far.
+    const isBehindOutbox = (): boolean => {
+      const [claim, mined] = [claims.store.get(name), claims.store.progressOf(name)?.mined];
+      const head = claim && trackedOf(this.#parts, claim.order, boundOf(claim)?.nonce ?? -1)?.head;
+      return head !== undefined && !mined?.final && (head.block !== mined?.block || head.final === true);
+    };
+    const again = (): void => {
+      if (signal.aborted) return;
+      if (this.#retries.size === 0)
+        clock.after(RETRY_MILLIS, () => {
+          const due = [...this.#retries];
+          this.#retries.clear();
+          if (!signal.aborted) for (const each of due) this.#checkUntilAnswered(...each);
+        });
+      this.#retries.set(name, asksFinal || this.#retries.get(name) === true);
+    };
+    this.check(name, asksFinal)
+      .then(() => isBehindOutbox() && again())
+      .catch((cause: unknown) => {
+        warn(cause);
+        again();
+      });
+  }
+}

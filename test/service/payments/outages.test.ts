@@ -1,0 +1,167 @@
+// Tests that an id is paid once while parties are down, are lost, or are cut off from each other.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { boundOf, type Claim, nameOf } from '#src/daemon/claims/claim.js';
+import { TAKEOVER_MILLIS } from '#src/service/payments/queue.js';
+import { approveAt } from '../../support/approvals/people.js';
+import { DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
+import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
+import { replaceMachine } from '../../support/daemons/recovering.js';
+import { ETHER, Ledger } from '../../support/network/ledger.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const three = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+const four = new DaemonsWithKey([...PARTIES, 'dave'], 2, curveByName('secp256k1'));
+after(() => {
+  for (const each of [three, four]) each[Symbol.dispose]();
+});
+
+const claimAt = ({ daemons, key }: PayingDaemons, self: string, id: string): Claim | undefined =>
+  daemons.at(self).daemon.claims.store.get(nameOf({ key, path: '', id }));
+
+async function recover(cluster: PayingDaemons, self: string): Promise<void> {
+  await replaceMachine(cluster.daemons, self);
+  await cluster.up(self);
+}
+
+test('concurrent payments at all parties each get a nonce of their own', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const ids = [1, 2, 3, 4, 5, 6];
+  await Promise.all(
+    ids.flatMap((id) => [id, id + 1].map((at) => cluster.pay(PARTIES[at % 3]!, `p${id}`, `0.${id}`))),
+  );
+  for (const id of ids) await cluster.reaches('alice', `p${id}`, 'paid');
+  assert.deepEqual(cluster.ledger.paid.map(([, wei]) => Number((10n * wei) / ETHER)).sort(), ids);
+});
+
+test('two parties pay while the third is down, and it then lists what it has missed', async () => {
+  const cluster = await PayingDaemons.start(three);
+  await cluster.kill('charlie');
+  await cluster.pay('alice', 'invoice');
+  await cluster.reaches('alice', 'invoice', 'paid');
+  await cluster.up('charlie');
+  assert.deepEqual(
+    (await cluster.run('charlie', 'payments', {})).payments.map(({ id, state }) => `${id} ${state}`),
+    ['invoice paid'],
+  );
+});
+
+test('a transaction whose party has died before sending it is sent by the next party that needs its nonce', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const { ledger } = cluster;
+  ledger.fails = (method) => (method === 'eth_sendRawTransaction' ? Ledger.DOWN : undefined);
+  await cluster.pay('alice', 'first');
+  assert.match((await cluster.reaches('alice', 'first', 'sent')).reason!, /cannot be reached/);
+  await cluster.kill('alice');
+  ledger.fails = () => undefined;
+  await cluster.pay('bob', 'second', '0.5');
+  await cluster.reaches('bob', 'second', 'paid');
+  assert.equal((await cluster.pay('charlie', 'first')).state, 'paid');
+  await cluster.up('alice');
+  await cluster.passUntil(() => cluster.ends.includes('alice first paid'), 'the report', 5_000);
+  assert.equal(ledger.paid.length, 2);
+});
+
+test('a waiting payment holds nobody up while its party is down, and moves when that is back', async () => {
+  const cluster = await PayingDaemons.start(three);
+  await cluster.pay('alice', 'large', '5');
+  await cluster.kill('alice');
+  assert.match((await cluster.get('bob', 'large')).reason!, /no connected party works on it/);
+  await cluster.pay('bob', 'small');
+  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 0);
+  await cluster.up('alice');
+  await cluster.pass(10_000);
+  await approveAt(cluster.daemons.at('alice'), cluster.daemons.at('bob'));
+  assert.equal((await cluster.reaches('bob', 'large', 'paid')).nonce, 1);
+});
+
+test('a follower takes over from a leader that stays away, which then gives its own request up', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const { request } = await cluster.pay('alice', 'large', '5');
+  await cluster.pay('bob', 'large', '5');
+  await cluster.kill('alice');
+  await cluster.pass(TAKEOVER_MILLIS / 2);
+  assert.equal(claimAt(cluster, 'charlie', 'large')!.promised.party, 'alice');
+  await cluster.pass(TAKEOVER_MILLIS);
+  assert.equal(claimAt(cluster, 'charlie', 'large')!.promised.party, 'bob');
+  await cluster.up('alice');
+  await cluster.pass(10_000);
+  assert.equal((await cluster.run('alice', 'request-state', { id: request })).state, 'cancelled');
+  await approveAt(cluster.daemons.at('alice'), cluster.daemons.at('bob'));
+  await cluster.reaches('alice', 'large', 'paid');
+  assert.equal(cluster.ledger.paid.length, 1);
+});
+
+test('a signed transaction is not sent without a majority, and never after the payment was cancelled', async () => {
+  const cluster = await PayingDaemons.start(three);
+  cluster.drops = ({ frame }) => 'subject' in frame && Buffer.from(frame.body).includes('accept');
+  const { request } = await cluster.pay('alice', 'invoice');
+  await cluster.passUntil(() => boundOf(claimAt(cluster, 'alice', 'invoice')) !== undefined, 'the claim');
+  await cluster.pass(5_000);
+  assert.equal((await cluster.run('alice', 'request-state', { id: request })).state, 'done');
+  await cluster.kill('alice');
+  cluster.drops = () => false;
+  assert.equal((await cluster.run('bob', 'cancel-payment', { id: 'invoice' })).payment.state, 'failed');
+  await cluster.up('alice');
+  await cluster.reaches('alice', 'invoice', 'failed');
+  assert.deepEqual(cluster.ledger.offered, []);
+});
+
+test('with 2 of 4, two parties can sign but do not pay, and say for whom they wait', async () => {
+  const cluster = await PayingDaemons.start(four, { policy: paymentsPolicy(RULES) });
+  for (const self of ['charlie', 'dave']) await cluster.kill(self);
+  const { state, reason } = await cluster.pay('alice', 'invoice');
+  assert.deepEqual([state, reason?.split(':')[0]], ['waiting', 'waits for charlie, dave']);
+  // Even a wrong amount is not refused for good, because the other two could know the id.
+  await assert.rejects(cluster.pay('bob', 'other', '1000'), { code: 'UNREACHABLE', message: /has 100 ETH/ });
+  assert.deepEqual(recordsOf(cluster.daemons, 'alice', 'requested'), []);
+  await cluster.up('dave');
+  await cluster.reaches('alice', 'invoice', 'paid');
+  assert.equal((await cluster.pay('dave', 'invoice')).state, 'paid');
+});
+
+test('a recovered party does not vote before it has the claims of both others', async () => {
+  const cluster = await PayingDaemons.start(three);
+  await cluster.kill('charlie');
+  await cluster.pay('alice', 'invoice');
+  await cluster.reaches('alice', 'invoice', 'paid');
+  await cluster.kill('bob');
+  await recover(cluster, 'alice');
+  await cluster.up('charlie');
+  assert.match((await cluster.pay('charlie', 'invoice')).reason!, /^waits for alice, bob/);
+  await cluster.up('bob');
+  await cluster.reaches('charlie', 'invoice', 'paid');
+  // The copy keeps the id when the only other party that has voted on it is lost, too.
+  await recover(cluster, 'bob');
+  for (const self of PARTIES) assert.equal((await cluster.pay(self, 'invoice')).state, 'paid');
+  assert.equal(cluster.ledger.offered.length, 1);
+});
+
+test('the reservation of a lost state folder blocks no other payment', async () => {
+  const cluster = await PayingDaemons.start(three);
+  await cluster.pay('alice', 'large', '5');
+  await recover(cluster, 'alice');
+  await cluster.pay('bob', 'small');
+  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 0);
+});
+
+test('a forged claim blocks no nonce, and cannot displace a true one', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const { claims } = cluster.daemons.at('charlie').daemon;
+  await cluster.pay('alice', 'true');
+  await cluster.reaches('alice', 'true', 'paid');
+  const claim = claimAt(cluster, 'charlie', 'true')!;
+  const binding = boundOf(claim)!;
+  claims.replace(claim, { ...binding, revision: 1, transaction: `${binding.transaction.slice(0, -4)}0000` });
+  await claims.decide([
+    { order: { ...claim.order, id: 'forged', to: ACME }, binding: { ...binding, nonce: 1 } },
+  ]);
+  assert.deepEqual(
+    [boundOf(claimAt(cluster, 'bob', 'true')), boundOf(claimAt(cluster, 'bob', 'forged'))?.nonce],
+    [binding, 1],
+  );
+  await cluster.pay('bob', 'next');
+  await cluster.reaches('bob', 'next', 'paid');
+});

@@ -1,0 +1,333 @@
+// Tests payments at a cluster of in-memory daemons: their checks, their states, and what the chain decides.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
+import { approveAt, decisionAt } from '../../support/approvals/people.js';
+import { assertAgreement, DaemonsWithKey, failure, recordsOf } from '../../support/daemons/daemons.js';
+import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
+import { ETHER, GWEI, Ledger, TOKEN } from '../../support/network/ledger.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+const start = (rules = RULES): Promise<PayingDaemons> =>
+  PayingDaemons.start(shared, { policy: paymentsPolicy(rules) });
+const approve = ({ daemons }: PayingDaemons): Promise<void> =>
+  approveAt(daemons.at('alice'), daemons.at('bob'));
+const rows = (...amounts: string[]) =>
+  amounts.map((amount, at) => ({ id: `row-${at}`, amount, asset: 'USDC', to: 'Acme Ltd' }));
+
+test('pays in the coin and in a token, and every party shows the same end', async () => {
+  const cluster = await start();
+  const { ledger, daemons } = cluster;
+  await cluster.pay('alice', 'coin', '0.25');
+  await cluster.pay('bob', 'token', '250.5', { asset: 'usdc', to: 'acme ltd', note: 'Büro' });
+  const paid = await cluster.reaches('bob', 'token', 'paid');
+  assert.deepEqual(ledger.paid, [
+    [ACME, ETHER / 4n],
+    [ACME, 250_500_000n],
+  ]);
+  const { asset, amount, payee, note, party, nonce, hash, fee, feeAsset } = paid;
+  assert.deepEqual(
+    [asset, amount, payee, note, party, nonce, hash, fee, feeAsset],
+    ['USDC', '250.5', 'Acme Ltd', 'Büro', 'bob', 1, ledger.mined[1]!.hash, '0.00066', 'ETH'],
+  );
+  for (const self of PARTIES) {
+    assert.deepEqual(await cluster.get(self, 'token'), paid);
+    const { payments } = await cluster.run(self, 'payments', { state: 'paid' });
+    assert.deepEqual(payments.map(({ id }) => id).sort(), ['coin', 'token']);
+  }
+  assert.deepEqual(cluster.ends, ['alice coin paid', 'bob token paid']);
+  assert.match(recordsOf(daemons, 'bob', 'payment').at(-1)!, new RegExp(`"state":"paid".*${hash}`));
+  const { result } = await cluster.run('bob', 'request-state', { id: paid.request });
+  assert.deepEqual([result?.command, result?.signatures], ['sign', undefined]);
+  const { balances } = await cluster.run('charlie', 'balances', {});
+  assert.deepEqual(
+    balances.map((each) => `${each.amount} ${each.asset}`),
+    ['99.749109 ETH', '749.5 USDC'],
+  );
+  await assertAgreement(daemons);
+});
+
+test('a repeated id pays nothing at any party, and another order under it is refused', async () => {
+  const cluster = await start();
+  const first = await Promise.all(PARTIES.map((self) => cluster.pay(self, 'invoice')));
+  assert.ok(first.every(({ state }) => state !== 'failed'));
+  for (const self of PARTIES) await cluster.reaches(self, 'invoice', 'paid');
+  // The balance would not cover a second payment, and that must not pass for the outcome of the first.
+  cluster.ledger.funds.coin = 2n * ETHER;
+  for (const self of PARTIES) {
+    assert.equal((await cluster.pay(self, 'invoice', '1.00', { to: 'Acme Ltd' })).state, 'paid');
+    for (const other of [{ amount: '0.5' }, { asset: 'USDC' }, { to: `0x${'36'.repeat(20)}` }, { chain: 10 }])
+      assert.equal((await failure(cluster.pay(self, 'invoice', '1', other))).code, 'DISAGREEMENT');
+  }
+  assert.equal(cluster.ledger.offered.filter(({ hash }) => hash !== cluster.ledger.mined[0]!.hash).length, 0);
+});
+
+test('bad input is refused with its cause, and leaves the id free', async () => {
+  const cluster = await start();
+  for (const [fields, message] of [
+    [{ amount: '1,250' }, /"1,250" is not an amount/],
+    [{ amount: '1e3' }, /is not an amount/],
+    [{ amount: '0.0' }, /cannot have the amount 0.0/],
+    [{ amount: '0.0000001', asset: 'USDC' }, /more than the 6 decimal places of USDC/],
+    [{ asset: 'USDT' }, /"USDT" is neither the coin nor a listed token of Ethereum/],
+    [{ chain: 10 }, /alice has no node for chain 10/],
+    [{ to: 'Acme' }, /no listed address has the name "Acme"/],
+    [{ to: '0x3535' }, /is not an address/],
+    [{ to: '0xa0B86991c6218b36c1d19D4a2e9Eb0cE3606eB48' }, /the checksum of 0xa0B8.* is wrong/],
+    [{ to: `0x${'00'.repeat(20)}` }, /the zero address/],
+    [{ to: TOKEN, asset: 'USDC' }, /the token's own contract/],
+    [{ amount: '100' }, /has 100 ETH on chain 1, and this payment needs 100.000441 ETH with the fees/],
+    [{ amount: '1001', asset: 'USDC' }, /has 1000 USDC on chain 1, and this payment needs 1001 USDC/],
+  ] as const)
+    await assert.rejects(cluster.pay('alice', 'id', '1', fields), { code: 'USAGE', message });
+  cluster.ledger.fails = (method) =>
+    method === 'eth_estimateGas'
+      ? new NodeRefusal(3, 'execution reverted: blacklisted', undefined)
+      : undefined;
+  await assert.rejects(cluster.pay('alice', 'id'), {
+    code: 'USAGE',
+    message: /would fail: execution reverted: blacklisted/,
+  });
+  cluster.ledger.fails = () => Ledger.DOWN;
+  await assert.rejects(cluster.pay('alice', 'id'), { code: 'UNREACHABLE', message: /cannot be reached/ });
+  await assert.rejects(cluster.get('bob', 'id'), { code: 'USAGE', message: 'there is no payment "id"' });
+  assert.deepEqual(recordsOf(cluster.daemons, 'alice', 'requested'), []);
+});
+
+test('open payments at any party count against the balance', async () => {
+  const cluster = await start();
+  cluster.ledger.funds.coin = 10n * ETHER;
+  await cluster.pay('alice', 'first', '6');
+  await assert.rejects(
+    cluster.pay('bob', 'second', '6'),
+    /has 10 ETH on chain 1, of which open payments need 6.000441 ETH/,
+  );
+});
+
+test('a client pays only from its own accounts, and sees only their payments', async () => {
+  const cluster = await start();
+  const { clients } = cluster.daemons.at('alice');
+  clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'], path: ['7/*'] });
+  clients.add({ name: 'login', keys: ['treasury'], may: ['sign'], kinds: ['text'] });
+  const [shop, payments] = [{ client: 'shop' }, [{ id: 'same', amount: '0.5', asset: 'ETH', to: ACME }]];
+  await cluster.pay('alice', 'same');
+  await assert.rejects(cluster.run('alice', 'pay', { payments }, shop), { code: 'FORBIDDEN' });
+  await assert.rejects(cluster.run('alice', 'pay', { payments, key: 'treasury' }, { client: 'login' }), {
+    code: 'FORBIDDEN',
+  });
+  await assert.rejects(cluster.run('alice', 'cancel-payment', { id: 'same' }, shop), { code: 'FORBIDDEN' });
+  await cluster.run('alice', 'pay', { payments, path: '7/1' }, shop);
+  const { payment } = await cluster.run('alice', 'payment', { id: 'same', wait: 60_000 }, shop);
+  assert.deepEqual([payment.state, payment.path, payment.client, payment.nonce], ['paid', '7/1', 'shop', 0]);
+  assert.deepEqual((await cluster.run('alice', 'payments', {}, shop)).payments, [payment]);
+  assert.deepEqual((await cluster.run('alice', 'payments', {}, { client: 'login' })).payments, []);
+  await assert.rejects(cluster.get('alice', 'same'), /2 accounts have a payment "same"/);
+});
+
+test('a payment waits for its approvers, with room in its fee cap up to the limit of the rule', async () => {
+  const cluster = await start(RULES.map((rule) => ({ ...rule, fee: '0.001' })));
+  const params = { payments: [{ id: 'large', amount: '5', asset: 'ETH', to: ACME }] };
+  const { requests } = await cluster.run('alice', 'pay-dry-run', params);
+  const [
+    {
+      payments: [tried],
+      verdict,
+    },
+  ] = requests as [(typeof requests)[0]];
+  assert.deepEqual(
+    [tried!.fee, tried!.maxFee, verdict.decision, verdict.rules[0]!.rule],
+    ['0.000231', '0.000861', 'waiting', 'large'],
+  );
+  await assert.rejects(cluster.get('alice', 'large'), /there is no payment/);
+  const waiting = await cluster.pay('alice', 'large', '5');
+  for (const self of ['bob', 'charlie']) {
+    const seen = await cluster.pay(self, 'large', '5');
+    assert.deepEqual([seen.state, seen.request], ['waiting', waiting.request]);
+  }
+  await cluster.pass(60_000);
+  cluster.ledger.baseFee = 35n * GWEI;
+  await approve(cluster);
+  await cluster.reaches('charlie', 'large', 'paid');
+  await cluster.passUntil(() => cluster.ends.length === 3, 'the reports', 5_000);
+  assert.equal(recordsOf(cluster.daemons, 'charlie', 'requested').length, 1);
+});
+
+test('a denied or rejected payment has failed for good, and the one behind it moves into its place', async () => {
+  const cluster = await start();
+  const { daemons, ledger } = cluster;
+  await cluster.pay('alice', 'denied', '11');
+  assert.match((await cluster.reaches('bob', 'denied', 'failed')).reason!, /amount/);
+  const { request } = await cluster.pay('alice', 'rejected', '5');
+  await cluster.pay('bob', 'small');
+  await cluster.pass(65_000);
+  const behind = await cluster.get('bob', 'small');
+  assert.deepEqual([behind.state, behind.behind], ['waiting', { nonce: 0, payment: 'rejected' }]);
+  assert.match(
+    [...transactionsOf(daemons.at('bob').context).problems.values()].join(),
+    /"small" waits behind the payment "rejected"/,
+  );
+  daemons
+    .at('alice')
+    .context.statements.decide(
+      request!,
+      decisionAt(daemons.at('alice'), 'ann', request!, { decision: 'rejected' }),
+    );
+  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 0);
+  for (const self of PARTIES) assert.equal((await cluster.pay(self, 'rejected', '5')).state, 'failed');
+  assert.deepEqual(
+    [ledger.offered.length, cluster.ends],
+    [1, ['alice denied failed', 'alice rejected failed', 'bob small paid']],
+  );
+});
+
+test('a waiting payment moves if another transaction uses its nonce, even one with the same content', async () => {
+  const cluster = await start();
+  const { from, request } = await cluster.pay('alice', 'large', '5');
+  cluster.ledger.mineForeign(from, ACME, 5n * ETHER);
+  await cluster.passUntil(
+    async () => ![request, undefined].includes((await cluster.get('alice', 'large')).request),
+    'the move',
+    5_000,
+  );
+  await approve(cluster);
+  assert.equal((await cluster.reaches('bob', 'large', 'paid')).nonce, 1);
+});
+
+test('several payments share requests, none is made if one is wrong, and a second call adds only the missing', async () => {
+  const cluster = await start([{ ...RULES[1], to: '@payees' }]);
+  const pay = (payments: object[]) => cluster.run('alice', 'pay', { payments });
+  const [one, two, three] = rows('1', '2', '3');
+  await cluster.run('bob', 'pay', { payments: [one] });
+  for (const [wrong, code, message] of [
+    [{ ...three, amount: '3,0' }, 'USAGE', /^payment "row-2": "3,0" is not an amount/],
+    [{ ...three, id: 'row-1' }, 'USAGE', /^payment "row-1": the call has this id twice/],
+    [
+      { ...one, amount: '9' },
+      'DISAGREEMENT',
+      /^payment "row-0": the id "row-0" belongs to a payment of 1 "USDC"/,
+    ],
+    [{ ...three, to: `0x${'36'.repeat(20)}` }, 'REJECTED', /^payment "row-2": the rules deny it/],
+    [{ ...three, amount: '999' }, 'USAGE', /these payments need 1001 USDC/],
+  ] as const)
+    await assert.rejects(pay([two!, wrong]), { code, message });
+  const { payments } = await pay([one!, two!, three!]);
+  assert.deepEqual([payments[0]!.state, payments[1]!.request], ['paid', payments[2]!.request]);
+  await cluster.reaches('alice', 'row-2', 'paid');
+  assert.deepEqual(
+    cluster.ledger.paid.map(([, units]) => units),
+    [1_000_000n, 2_000_000n, 3_000_000n],
+  );
+});
+
+test('a waiting payment is cancelled at any party, and the others of its request are asked for again', async () => {
+  const cluster = await start([{ ...RULES[1], approvals: 2 }]);
+  await cluster.run('alice', 'pay', { payments: rows('1', '2', '3') });
+  const { payment } = await cluster.run('bob', 'cancel-payment', { id: 'row-0' });
+  assert.deepEqual([payment.state, payment.reason], ['failed', 'the operator of bob has cancelled it']);
+  await cluster.pass(30_000);
+  await approve(cluster);
+  for (const id of ['row-1', 'row-2']) await cluster.reaches('charlie', id, 'paid');
+  assert.deepEqual(cluster.ledger.paid.map(([, units]) => units).sort(), [2_000_000n, 3_000_000n]);
+  await assert.rejects(cluster.run('bob', 'cancel-payment', { id: 'row-1' }), {
+    code: 'USAGE',
+    message: /it is paid/,
+  });
+});
+
+test('a stuck payment is sped up at another party, and counts once against the limit', async () => {
+  const cluster = await start([{ ...RULES[0], perDay: '1' }]);
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  await cluster.pay('alice', 'stuck');
+  await cluster.reaches('alice', 'stuck', 'sent');
+  ledger.baseFee = 50n * GWEI;
+  ledger.mine();
+  const { payment } = await cluster.run('charlie', 'speed-up-payment', { id: 'stuck' });
+  assert.deepEqual([payment.replacement?.state, payment.hash], ['sent', ledger.pool[0]!.hash]);
+  ledger.mine();
+  assert.equal((await cluster.reaches('alice', 'stuck', 'paid')).hash, payment.hash);
+  await cluster.passUntil(() => cluster.ends.length === 2, 'the reports', 5_000);
+});
+
+test('a cancelled, displaced or reverted payment has failed only once its block is final', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  const sent = async (id: string, more = {}) => {
+    await cluster.pay('alice', id, '1', more);
+    return await cluster.reaches('alice', id, 'sent');
+  };
+  ledger.isAutomatic = false;
+  const { from } = await sent('cancelled');
+  await cluster.run('bob', 'cancel-payment', { id: 'cancelled' });
+  await assert.rejects(cluster.run('alice', 'speed-up-payment', { id: 'cancelled' }), /is being cancelled/);
+  ledger.mine();
+  await sent('displaced');
+  ledger.mineForeign(from, ACME, 1n);
+  for (const token of ['reverts', 'silent'] as const) {
+    await sent(token, { asset: 'USDC' });
+    ledger.token = token;
+    ledger.mine();
+  }
+  const ids = ['cancelled', 'displaced', 'reverts', 'silent'];
+  for (const id of ids)
+    assert.match((await cluster.get('charlie', id)).reason!, /that counts once block \d+ is final/);
+  assert.deepEqual(cluster.ends, []);
+  ledger.finalise();
+  await cluster.passUntil(
+    () => cluster.ends.length === 5,
+    () => cluster.ends.join(),
+    5_000,
+  );
+  const ends = await Promise.all(ids.map((id) => cluster.get('charlie', id)));
+  assert.deepEqual(
+    ends.map(({ state, reason }) => `${state}: ${reason!.slice(0, 38)}`),
+    [
+      'failed: it was cancelled',
+      'failed: another transaction has used its nonce',
+      'failed: its transaction has reverted',
+      'undecided: its transaction has succeeded, but the',
+    ],
+  );
+});
+
+test('a reorganisation takes a payment back to sent, and a refused one is offered until the node takes it', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  await cluster.pay('alice', 'undone');
+  await cluster.reaches('bob', 'undone', 'paid');
+  ledger.reorganise();
+  ledger.pool = [];
+  ledger.funds.coin = 0n;
+  for (const self of ['alice', 'bob']) await cluster.reaches(self, 'undone', 'sent');
+  await cluster.pass(20_000);
+  assert.match(
+    (await cluster.get('alice', 'undone')).reason!,
+    /the node refuses its transaction for now: insufficient funds/,
+  );
+  ledger.funds.coin = 2n * ETHER;
+  await cluster.reaches('alice', 'undone', 'paid');
+});
+
+test('a party without a node does not take the word of a peer', async () => {
+  const cluster = await start();
+  cluster.withoutNode.add('charlie');
+  await cluster.pay('alice', 'invoice');
+  await cluster.reaches('alice', 'invoice', 'paid');
+  const { state, reason } = await cluster.get('charlie', 'invoice');
+  assert.deepEqual([state, reason], ['sent', 'it may be mined already, but charlie has no node for chain 1']);
+});
+
+test('the payment of a removed client fails', async () => {
+  const cluster = await start();
+  const { clients } = cluster.daemons.at('alice');
+  clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  await cluster.pay('alice', 'large', '5', {}, { client: 'shop' });
+  clients.remove('shop');
+  assert.equal((await cluster.reaches('bob', 'large', 'failed')).reason, 'its client was removed');
+});

@@ -1,0 +1,190 @@
+/** In-memory daemons that make payments on one chain, with a clock whose long timers wait for the test. */
+import assert from 'node:assert/strict';
+import { systemClock } from '#src/core/clock.js';
+import type { MpcError, PartyName } from '#src/core/errors.js';
+import type { Payment, PaymentState } from '#src/core/payment.js';
+import { printId } from '#src/protocol/key-share.js';
+import { decodeFrame } from '#src/protocol/session/frames.js';
+import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import type { ClientsContext } from '#src/service/clients/session.js';
+import type { User } from '#src/service/parts.js';
+import type { OrderParams } from '#src/service/payment-schemas.js';
+import { Payments } from '#src/service/payments/payments.js';
+import { COMMANDS, type CommandName, type CommandResult } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
+import { policyFile } from '../approvals/approvals.js';
+import { Ledger, TOKEN } from '../network/ledger.js';
+import { TestClock } from './clock.js';
+import { type DaemonSettings, type Daemons, type DaemonsWithKey, nobody, settled } from './daemons.js';
+import type { Sent } from './stored-partials.js';
+
+export const ACME = `0x${'35'.repeat(20)}`;
+
+const PAYS = { operation: 'sign', chain: 1, fee: '0.01', approvals: 0 };
+
+/** Small payments and cancellations need nobody. More than 1 ETH needs two approvers, and 10 is the most. */
+export const RULES: readonly object[] = [
+  { ...PAYS, name: 'small', asset: 'ETH', function: 'transfer', amount: '1' },
+  { ...PAYS, name: 'token', asset: 'USDC', function: 'transfer', amount: '100000' },
+  { ...PAYS, name: 'large', asset: 'ETH', function: 'transfer', amount: '10', approvals: 2 },
+];
+
+export const paymentsPolicy = (rules: readonly object[] = RULES): string =>
+  JSON.stringify({
+    ...policyFile(),
+    tokens: [{ chain: 1, address: TOKEN, symbol: 'USDC', decimals: 6 }],
+    lists: { payees: [{ address: ACME, name: 'Acme Ltd' }] },
+    rules,
+  });
+
+/** Pauses of less than a second pass by themselves, and quickly. */
+class PausingClock extends TestClock {
+  readonly #start = systemClock.millis();
+
+  override millis(): number {
+    return 10 * (systemClock.millis() - this.#start) + super.millis();
+  }
+
+  override after(millis: number, act: () => void): Disposable {
+    return millis < 900 ? systemClock.after(millis / 10, act) : super.after(millis, act);
+  }
+}
+
+export class PayingDaemons {
+  readonly ledger = new Ledger();
+  readonly clock = new PausingClock();
+  /** The ends that each party has reported, as `PARTY ID STATE`. */
+  readonly ends: string[] = [];
+  readonly warnings: MpcError[] = [];
+  /** The parties that have no node. */
+  readonly withoutNode = new Set<PartyName>();
+  /** All frames so far, and a test for those that the network drops. */
+  readonly sent: Sent[] = [];
+  drops: (sent: Sent) => boolean = () => false;
+  daemons!: Daemons;
+  key!: string;
+  readonly #running = new Map<PartyName, { readonly context: ClientsContext; readonly payments: Payments }>();
+
+  private constructor(readonly settings: DaemonSettings) {}
+
+  /** `shared` must have a key on secp256k1. Without a policy in `settings`, the daemons get {@link RULES}. */
+  static async start(shared: DaemonsWithKey, settings: DaemonSettings = {}): Promise<PayingDaemons> {
+    const cluster = new PayingDaemons({
+      policy: paymentsPolicy(),
+      requestTimeoutMillis: 86_400_000,
+      ...settings,
+    });
+    const { daemons, sharing } = await shared.make((from, to, bytes) => {
+      const sent = { from, to, frame: decodeFrame(bytes) };
+      cluster.sent.push(sent);
+      return cluster.drops(sent) ? [] : undefined;
+    });
+    [cluster.daemons, cluster.key] = [daemons, printId(sharing.keyId)];
+    for (const self of daemons.homes.parties) {
+      using keystore = await daemons.homes.open(self);
+      keystore.changeAttributes(sharing.keyId, {
+        ...keystore.key(sharing.keyId)!.terms,
+        name: 'treasury',
+        kinds: ['ethereum'],
+      });
+    }
+    for (const self of daemons.homes.parties) await cluster.up(self);
+    return cluster;
+  }
+
+  async up(self: PartyName, more: DaemonSettings = {}): Promise<void> {
+    const { clock, ledger } = this;
+    const started = await this.daemons.start(self, { ...this.settings, clock, resumes: true, ...more });
+    const service = new Service({
+      ...started,
+      approvals: started.waiting,
+      status: () => assert.fail('not asked for'),
+    });
+    const context = { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) };
+    const nodes = {
+      chains: [1],
+      of: (chain: number) => (chain === 1 && !this.withoutNode.has(self) ? ledger : undefined),
+    };
+    const payments = new Payments({ context, nodes, warn: (error) => this.warnings.push(error) });
+    payments.onEnd(({ id, state }) => this.ends.push(`${self} ${id} ${state}`));
+    payments.resume();
+    this.#running.set(self, { context, payments });
+    await settled();
+  }
+
+  /** Kills a daemon, and lets its peers notice. */
+  async kill(self: PartyName): Promise<void> {
+    this.daemons.kill(self);
+    await this.daemons.lose(self);
+  }
+
+  at(self: PartyName): { readonly context: ClientsContext; readonly payments: Payments } {
+    return this.#running.get(self)!;
+  }
+
+  /** Returns the result as a caller receives it. Time passes while the call waits. */
+  async run<N extends CommandName>(
+    self: PartyName,
+    name: N,
+    params: object,
+    user: Partial<User> = {},
+  ): Promise<CommandResult<N>> {
+    let isAnswered = false;
+    const answer = this.at(self).context.service.run(name, params, { ...nobody(), ...user });
+    const end = (): void => {
+      isAnswered = true;
+    };
+    answer.then(end, end);
+    await this.passUntil(() => isAnswered, `the answer to ${name}`);
+    return COMMANDS[name].result.parse(JSON.parse(JSON.stringify(await answer))) as CommandResult<N>;
+  }
+
+  async pay(
+    self: PartyName,
+    id: string,
+    amount = '1',
+    more: Partial<OrderParams> = {},
+    user?: Partial<User>,
+  ): Promise<Payment> {
+    const payments = [{ id, amount, asset: 'ETH', to: ACME, ...more }];
+    return (await this.run(self, 'pay', { payments }, user)).payments[0]!;
+  }
+
+  async get(self: PartyName, id: string): Promise<Payment> {
+    return (await this.run(self, 'payment', { id })).payment;
+  }
+
+  /** Lets time pass until the payment is in `state` at that party. */
+  async reaches(self: PartyName, id: string, state: PaymentState): Promise<Payment> {
+    let payment: Payment | undefined;
+    const isReached = async (): Promise<boolean> => {
+      payment = await this.get(self, id);
+      return payment.state === state;
+    };
+    await this.passUntil(isReached, () => `${state}: ${JSON.stringify(payment)}`, 5_000);
+    return payment!;
+  }
+
+  async passUntil(
+    isTrue: () => boolean | Promise<boolean>,
+    what: string | (() => string),
+    step = 1_000,
+  ): Promise<void> {
+    for (let turn = 0; ; turn += 1) {
+      await settled();
+      assert.deepEqual(
+        this.warnings.filter(({ code }) => code === 'BUG'),
+        [],
+      );
+      if (await isTrue()) return;
+      assert.ok(turn < 60, `waited in vain for ${typeof what === 'string' ? what : what()}`);
+      this.clock.pass(step);
+    }
+  }
+
+  /** Lets this many milliseconds pass, in the steps of the daemons' timers. */
+  async pass(millis: number): Promise<void> {
+    const end = this.clock.now().getTime() + millis;
+    await this.passUntil(() => this.clock.now().getTime() >= end, 'the time', 5_000);
+  }
+}

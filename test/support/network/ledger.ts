@@ -1,0 +1,221 @@
+/**
+ * An Ethereum chain and its node in memory, with balances, one token, a mempool, finality and reorganisations.
+ * A test mines the blocks itself, unless `isAutomatic` is set.
+ */
+import { Transaction } from 'micro-eth-signer';
+import { MpcError } from '#src/core/errors.js';
+import { type ChainNode, hexOf, NodeRefusal, type SharedNode } from '#src/service/ethereum/chain-node.js';
+
+export const TOKEN = `0x${'70'.repeat(20)}`;
+export const [ETHER, GWEI] = [10n ** 18n, 10n ** 9n];
+const TRANSFER_EVENT = '0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef';
+
+export interface Sent {
+  readonly hash: string;
+  readonly from: string;
+  readonly nonce: number;
+  readonly to: string;
+  readonly value: bigint;
+  readonly data: string;
+  readonly gas: bigint;
+  readonly maxFee: bigint;
+  readonly tip: bigint;
+}
+
+interface Included extends Sent {
+  readonly block: number;
+  readonly status: number;
+  readonly price: bigint;
+  readonly logs: readonly object[];
+}
+
+const wordOf = (value: string | bigint): string => `0x${BigInt(value).toString(16).padStart(64, '0')}`;
+
+/** Returns the recipient and the amount of a transaction, in the coin or in the token. */
+export const transferOf = ({ to, value, data }: Pick<Sent, 'to' | 'value' | 'data'>): [string, bigint] =>
+  to === TOKEN ? [`0x${data.slice(34, 74)}`, BigInt(`0x${data.slice(74)}`)] : [to, value];
+
+export class Ledger implements SharedNode {
+  readonly chain = 1;
+  /** The methods that have been called. */
+  readonly calls: string[] = [];
+  /** All transactions that a party has offered, even if they were refused. */
+  readonly offered: Sent[] = [];
+  pool: Sent[] = [];
+  mined: Included[] = [];
+  height = 100;
+  final = 100;
+  baseFee = 10n * GWEI;
+  /** What each account had at the start. */
+  funds = { coin: 100n * ETHER, token: 1_000_000_000n };
+  isAutomatic = true;
+  /** What the token does on a transfer. `silent` succeeds without an event. */
+  token: 'transfers' | 'reverts' | 'silent' = 'transfers';
+  /** Returns an error for the calls that are to fail. */
+  fails: (method: string) => Error | undefined = () => undefined;
+
+  static readonly DOWN = new MpcError('UNREACHABLE', 'the node of chain 1 cannot be reached (ECONNREFUSED)');
+
+  /** The recipients and amounts of the successful transactions that have paid somebody else. */
+  get paid(): [string, bigint][] {
+    return this.mined.filter(({ status, from, to }) => status === 1 && to !== from).map(transferOf);
+  }
+
+  async turnToPoll(): Promise<ChainNode> {
+    return this;
+  }
+
+  async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
+    this.calls.push(method);
+    await new Promise(setImmediate);
+    const error = this.fails(method);
+    if (error !== undefined) throw error;
+    return this.#answer(method, params as [string & { to: string; data: string }, string]);
+  }
+
+  /** Mines one block with the transactions whose fees suffice, and whose nonces are next. */
+  mine(): void {
+    this.height += 1;
+    for (const sent of this.pool.toSorted((a, b) => a.nonce - b.nonce)) {
+      if (sent.nonce !== this.#count(sent.from) || sent.maxFee < this.baseFee) continue;
+      const [to, units] = transferOf(sent);
+      const isToken = sent.to === TOKEN;
+      const status = isToken && (this.token === 'reverts' || units > this.#balance(sent.from, true)) ? 0 : 1;
+      const log = {
+        address: TOKEN,
+        topics: [TRANSFER_EVENT, wordOf(sent.from), wordOf(to)],
+        data: wordOf(units),
+      };
+      const logs = isToken && status === 1 && this.token === 'transfers' ? [log] : [];
+      const price = sent.maxFee < this.baseFee + sent.tip ? sent.maxFee : this.baseFee + sent.tip;
+      this.mined.push({ ...sent, block: this.height, status, price, logs });
+    }
+    this.pool = this.pool.filter(({ from, nonce }) => nonce >= this.#count(from));
+  }
+
+  finalise(): void {
+    this.final = this.height;
+  }
+
+  /** Undoes the blocks that are not final. Their transactions return to the mempool. */
+  reorganise(): void {
+    this.pool.push(...this.mined.filter(({ block }) => block > this.final));
+    this.mined = this.mined.filter(({ block }) => block <= this.final);
+  }
+
+  /** Uses the account's next nonce for a transaction that no daemon knows. */
+  mineForeign(from: string, to: string, value: bigint): void {
+    const [nonce, hash] = [this.#count(from.toLowerCase()), wordOf(BigInt(this.height))];
+    const sent = { hash, from: from.toLowerCase(), nonce, to: to.toLowerCase(), value, data: '0x' };
+    this.pool = [
+      ...this.pool.filter((each) => each.nonce !== nonce),
+      { ...sent, gas: 21_000n, maxFee: ETHER, tip: 0n },
+    ];
+    this.mine();
+  }
+
+  #count(from: string, block = this.height): number {
+    return this.mined.filter((each) => each.from === from && each.block <= block).length;
+  }
+
+  #balance(owner: string, isToken: boolean): bigint {
+    const spent = this.mined
+      .filter(({ from }) => from === owner)
+      .map((each) => {
+        const units =
+          each.status === 1 && (each.to === TOKEN) === isToken && each.to !== owner
+            ? transferOf(each)[1]
+            : 0n;
+        return isToken ? units : units + each.gas * each.price;
+      });
+    return spent.reduce((left, each) => left - each, isToken ? this.funds.token : this.funds.coin);
+  }
+
+  #answer(method: string, [first, second]: [string & { to: string; data: string }, string]): unknown {
+    const describe = (sent: Sent | undefined): object | null =>
+      sent === undefined
+        ? null
+        : {
+            hash: sent.hash,
+            from: sent.from,
+            to: sent.to,
+            input: sent.data,
+            nonce: hexOf(sent.nonce),
+            value: hexOf(sent.value),
+          };
+    switch (method) {
+      case 'eth_blockNumber':
+        return hexOf(this.height);
+      case 'eth_getBalance':
+        return hexOf(this.#balance(first, false));
+      case 'eth_call':
+        return first.to === TOKEN ? wordOf(this.#balance(`0x${first.data.slice(-40)}`, true)) : '0x';
+      case 'eth_estimateGas':
+        return hexOf(first.to === TOKEN ? 50_000 : 21_000);
+      case 'eth_maxPriorityFeePerGas':
+        return hexOf(GWEI);
+      case 'eth_getTransactionCount': {
+        let count = this.#count(first, second.startsWith('0x') ? Number(second) : this.height);
+        while (second === 'pending' && this.pool.some(({ from, nonce }) => from === first && nonce === count))
+          count += 1;
+        return hexOf(count);
+      }
+      case 'eth_getBlockByNumber': {
+        const number = first === 'latest' ? this.height : first === 'finalized' ? this.final : Number(first);
+        const transactions = this.mined.filter(({ block }) => block === number).map(describe);
+        return {
+          number: hexOf(number),
+          baseFeePerGas: hexOf(this.baseFee),
+          gasLimit: hexOf(30_000_000),
+          transactions,
+        };
+      }
+      case 'eth_getTransactionByHash':
+        return describe([...this.mined, ...this.pool].find(({ hash }) => hash === first));
+      case 'eth_getTransactionReceipt': {
+        const found = this.mined.find(({ hash }) => hash === first);
+        if (found === undefined) return null;
+        const { block, status, gas, price, logs } = found;
+        return {
+          blockNumber: hexOf(block),
+          status: hexOf(status),
+          gasUsed: hexOf(gas),
+          effectiveGasPrice: hexOf(price),
+          logs,
+        };
+      }
+      case 'eth_sendRawTransaction':
+        return this.#take(first);
+      default:
+        throw new NodeRefusal(-32601, `the method ${method} does not exist`, undefined);
+    }
+  }
+
+  #take(hex: string): string {
+    const { hash, sender, raw } = Transaction.fromHex(hex) as Transaction<'eip1559'>;
+    const sent: Sent = {
+      ...{ hash, from: sender.toLowerCase(), nonce: Number(raw.nonce), to: raw.to.toLowerCase() },
+      ...{
+        value: raw.value,
+        data: raw.data,
+        gas: raw.gasLimit,
+        maxFee: raw.maxFeePerGas,
+        tip: raw.maxPriorityFeePerGas,
+      },
+    };
+    this.offered.push(sent);
+    const rival = this.pool.find(({ from, nonce }) => from === sent.from && nonce === sent.nonce);
+    const isTooLow = (fee: 'maxFee' | 'tip'): boolean =>
+      rival !== undefined && 10n * sent[fee] < 11n * rival[fee];
+    const refusal =
+      (sent.nonce < this.#count(sent.from) && 'nonce too low') ||
+      (rival?.hash === hash && 'already known') ||
+      ((isTooLow('maxFee') || isTooLow('tip')) && 'replacement transaction underpriced') ||
+      (sent.value + sent.gas * sent.maxFee > this.#balance(sent.from, false) &&
+        'insufficient funds for gas * price + value');
+    if (refusal) throw new NodeRefusal(-32000, refusal, undefined);
+    this.pool = [...this.pool.filter((each) => each !== rival), sent];
+    if (this.isAutomatic) this.mine();
+    return hash;
+  }
+}
