@@ -17,8 +17,8 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /**
- * Matches the idempotency keys that the daemon invents for JSON-RPC calls. No caller knows them, or those of
- * payments, so the audit logs do not get them.
+ * Matches the idempotency keys that the daemon invents for JSON-RPC calls. No caller knows them, so the audit
+ * logs do not get them.
  */
 const OWN_KEY = /^(json-rpc-[0-9a-f-]{36}|in-place-of-[0-9a-f]{64})$/;
 
@@ -55,8 +55,7 @@ export async function handleRequest<N extends OperationName>(
   //    will.
   const content = operation.requestOf(params, requesterContextOf(parts, client, asking.note, requester));
   const { idempotencyKey } = asking;
-  if (idempotencyKey !== undefined && requester.payments === undefined && !OWN_KEY.test(idempotencyKey))
-    content.idempotencyKey = idempotencyKey;
+  if (idempotencyKey !== undefined && !OWN_KEY.test(idempotencyKey)) content.idempotencyKey = idempotencyKey;
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
   const target = operation.backupTarget?.(params);
   if (target !== undefined) context.backups.check(target);

@@ -7,7 +7,7 @@ import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { DurableCatalogue } from '#src/daemon/requests/durable/catalogue.js';
 import { policyWith } from '../support/approvals/people.js';
-import { DaemonsWithKey, failure, hasRequests, nobody } from '../support/daemons/daemons.js';
+import { DaemonsWithKey, failure, hasRequests, nobody, recordsOf } from '../support/daemons/daemons.js';
 import { APPROVED, DurablePair, paramsOf } from '../support/daemons/durable.js';
 import { until } from '../support/until.js';
 
@@ -45,6 +45,17 @@ test('calls with the same idempotency key and content are one request, whatever 
   await pair.restart();
   assert.deepEqual(await (await pair.ask(params)).outcome, result);
   assert.equal(pair.made, 1);
+});
+
+test("a peer records the caller's idempotency key, but none that the daemon has invented", async () => {
+  const pair = await DurablePair.of(shared);
+  for (const idempotencyKey of ['in-place-of-17', `in-place-of-${'a'.repeat(64)}`])
+    await pair.ask(paramsOf(idempotencyKey, { idempotencyKey }));
+  await until(() => pair.bob.daemon.participant.list().length === 2, 'both requests');
+  assert.deepEqual(
+    recordsOf(pair.daemons, 'bob', 'requested').map((line) => JSON.parse(line).idempotencyKey),
+    ['in-place-of-17', undefined],
+  );
 });
 
 test("rejects an idempotency key that is reused with other content, and keeps each client's keys separate", async () => {

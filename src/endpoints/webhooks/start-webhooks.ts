@@ -31,7 +31,9 @@ export function startWebhooks(
     warn: (client, reason) => logger.warn({ client, reason }, 'webhook'),
   });
   durable.onEnd(({ owner, id, until }) => {
-    if (owner !== undefined) webhooks.enqueue(owner, id, until);
+    if (owner === undefined || !clients.withId(owner)?.webhook) return;
+    // The request of a payment gets no message, because its end would be mistaken for that of the payment.
+    if (!durable.find(id)?.facts.isPayment) webhooks.enqueue(owner, id, until);
   });
   return webhooks;
 }

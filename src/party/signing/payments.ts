@@ -56,6 +56,7 @@ export function asPayment(
   const unverified = (name: string, text: string | undefined) =>
     text ? [{ name, value: `${quotedText(text, WHOLE)} (unverified)` }] : [];
   const [to = ''] = read.facts.to ?? [];
+  const listed = names?.get(normalizedAddress(to) ?? to);
   return withMarks({
     ...read,
     summary: `${replaced ? replacementText(read, own, replaced, isSpeedUp) : own}, with the id ${quoted(id, WHOLE)}`,
@@ -70,7 +71,7 @@ export function asPayment(
       id,
       by,
       note: note || undefined,
-      payee: names?.get(normalizedAddress(to) ?? to),
+      payee: listed?.startsWith('in the list ') ? undefined : listed,
       replaces: replaced?.hash,
     },
   });

@@ -119,13 +119,12 @@ const ofPayment =
  * transaction that this one replaces.
  */
 const isRepeated = ({ state, replaces }: Partial<HistoryPayment> = {}): boolean =>
-  state === undefined ? replaces === true : state === 'replaced';
+  state === undefined ? replaces === true : state === 'elsewhere';
 
 /** Only a payment that is paid counts as `mined`, so that one condition selects all rows that have paid. */
 const TRANSACTION_STATES: Partial<Record<NonNullable<HistoryPayment['state']>, string>> = {
   sent: 'sent',
   paid: 'mined',
-  replaced: 'replaced',
 };
 
 type Columns = Readonly<Record<string, (row: CsvRow) => string>>;

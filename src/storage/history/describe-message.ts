@@ -79,15 +79,15 @@ export function actionText(
 
 /** Describes a payment and its outcome in one line. The state of its request says only that it was signed. */
 function paymentText(payment: HistoryPayment): string {
-  const { id, payee, by, replaces, state, replacedBy = '', transactionHash, fee, feeAsset, reason } = payment;
+  const { id, payee, by, replaces, state, countedIn = '', transactionHash, fee, feeAsset, reason } = payment;
   const subject = [
     `${replaces ? 'replacement for the ' : ''}payment ${quoted(id, WHOLE)}`,
     payee && `to ${legible(payee)}`,
     by && `asked for by ${quoted(by)}`,
   ];
   const outcome = [
-    state === 'replaced'
-      ? `see the request ${safe(replacedBy.slice(0, 16))}`
+    state === 'elsewhere'
+      ? `counted in the request ${safe(countedIn.slice(0, 16))}`
       : (state ?? 'no outcome in this history'),
     transactionHash && `transaction ${safe(transactionHash)}`,
     fee && `fee ${safe(fee)}${feeAsset ? ` ${safe(feeAsset)}` : ''}`,

@@ -58,9 +58,9 @@ const paymentSchema = z.strictObject({
   /** Set if the message speeds up or cancels an earlier transaction. */
   replaces: flag,
   ...outcomeSchema.shape,
-  /** `replaced` means that another request has the payment's outcome: the request `replacedBy`. */
-  state: z.enum([...PAYMENT_STATES, 'replaced']).optional(),
-  replacedBy: text,
+  /** `elsewhere` means that another request has the payment's outcome: the request `countedIn`. */
+  state: z.enum([...PAYMENT_STATES, 'elsewhere']).optional(),
+  countedIn: text,
 });
 export type HistoryPayment = z.output<typeof paymentSchema>;
 

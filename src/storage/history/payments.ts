@@ -3,7 +3,7 @@
  *
  * A payment has several requests if it is sped up, cancelled, moved to another nonce, or taken over by
  * another party. It must still count once. So only one request gets its outcome: the one that the payment's
- * latest record names. All others are `replaced`.
+ * latest record names. In all others, its state is `elsewhere`.
  */
 import type { AuditRecord } from '../audit/record.js';
 import { HISTORY_VERSION, type HistoryPayment, type PaymentLine, type StoredHistoryEntry } from './entry.js';
@@ -51,7 +51,7 @@ export function withOutcomes(
     const request = lines.find((line) => line.request !== undefined)?.request;
     if (request === undefined) return message;
     const outcome =
-      request === id ? lines[0]!.outcome : ({ state: 'replaced', replacedBy: request } as const);
+      request === id ? lines[0]!.outcome : ({ state: 'elsewhere', countedIn: request } as const);
     return { ...message, payment: { ...withoutOutcome(payment), ...outcome } };
   });
 }

@@ -31,6 +31,13 @@ export const mutants: readonly Mutant[] = [
     named: 'a log with other payments',
   },
   {
+    name: 'the signing request of a payment is posted to the webhook',
+    file: 'endpoints/webhooks/start-webhooks',
+    edits: [['!durable.find(id)?.facts.isPayment', 'true']],
+    test: 'service/payments/records',
+    named: 'causes no webhook message',
+  },
+  {
     name: 'a payment may hide among other messages',
     file: 'party/operations/sign',
     edits: [['payments.length < items.length', 'false']],

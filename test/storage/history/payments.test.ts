@@ -74,8 +74,8 @@ async function merged(logs: Record<string, readonly AuditEvent[]>, filter: RawHi
 
 test('only the request that has paid has the amount, hash and fee, before and after the history is written', async () => {
   for (const [mined, expected] of [
-    [2, ['paid,mined,2.25,0.002', 'replaced,replaced,,']],
-    [1, ['replaced,replaced,,', 'paid,mined,1.25,0.002']],
+    [2, ['paid,mined,2.25,0.002', 'elsewhere,,,']],
+    [1, ['elsewhere,,,', 'paid,mined,1.25,0.002']],
   ] as const) {
     const folder = newFolder();
     const log = logAt(folder);
@@ -119,7 +119,7 @@ test('an outcome belongs to its own account, and reaches a request that ends lat
 });
 
 test('the merged history counts a payment once, whichever requests and states the parties report', async () => {
-  const paid = ['paid,mined,2.25,0.002', 'replaced,replaced,,'];
+  const paid = ['paid,mined,2.25,0.002', 'elsewhere,,,'];
   const counted = async (logs: Parameters<typeof merged>[0]) =>
     cellsOf(await merged(logs, { payment: ID }), COUNTED, MERGED_CSV_HEAD);
   const bob = [...original, ...speedUp];
@@ -128,7 +128,7 @@ test('the merged history counts a payment once, whichever requests and states th
   assert.deepEqual(await counted({ alice: [becomes('paid', 1)], bob, charlie: [becomes('paid', 2)] }), paid);
   assert.deepEqual(await counted({ bob, alice: [becomes('paid', 2), becomes('sent', 2)] }), [
     'sent,sent,2.25,',
-    'replaced,replaced,,',
+    'elsewhere,,,',
   ]);
   const failed = becomes('failed', 1, { request: undefined, fee: '0.001' });
   assert.deepEqual(await counted({ alice: [...original, becomes('sent', 1), failed] }), [

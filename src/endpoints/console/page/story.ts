@@ -48,7 +48,7 @@ const PAYING: Readonly<Record<NonNullable<HistoryRow['paymentStates']>[number], 
   paid: 'good',
   failed: 'bad',
   undecided: 'caution',
-  replaced: 'plain',
+  elsewhere: 'plain',
 };
 
 export const stateLabel = (state: HistoryRow['state']): string =>
@@ -57,7 +57,10 @@ export const stateLabel = (state: HistoryRow['state']): string =>
 export const stateBadges = ({ state, transaction, paymentStates }: HistoryRow): DomContent => [
   // For the request of a payment, a green "Done" would read as paid.
   paymentStates && state === 'done' ? badge('Signed', 'plain') : badge(stateLabel(state), STATES[state]),
-  paymentStates?.map((each) => [' ', badge(`Payment ${each}`, PAYING[each])]),
+  paymentStates?.map((each) => [
+    ' ',
+    badge(each === 'elsewhere' ? 'Counted elsewhere' : `Payment ${each}`, PAYING[each]),
+  ]),
   transaction && [' ', badge(capital(transaction.state), SENDING[transaction.state])],
 ];
 

@@ -1,0 +1,104 @@
+// Tests what approvers, the history and webhooks are told about the payments of in-memory daemons.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { parse } from 'csv-parse/sync';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { approvalRequest } from '#src/daemon/validate-request.js';
+import { type NotificationSource, waitingEvent } from '#src/endpoints/notifications/events.js';
+import { chatText } from '#src/endpoints/notifications/message.js';
+import { startWebhooks } from '#src/endpoints/webhooks/start-webhooks.js';
+import { readRecord } from '#src/storage/audit/record.js';
+import { CSV_HEAD, csvRows, MERGED_CSV_HEAD } from '#src/storage/history/csv.js';
+import { MergedHistory } from '#src/storage/history/merged-history.js';
+import { waitingAt } from '../../support/approvals/people.js';
+import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
+import { PayingDaemons } from '../../support/daemons/payments.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+const start = (): Promise<PayingDaemons> => PayingDaemons.start(shared, { facts: true });
+
+const rows = (count: number, amount: string, asset: string) =>
+  Array.from({ length: count }, (_, at) => ({
+    id: `row-${at}`,
+    amount,
+    asset,
+    to: 'Acme Ltd',
+    note: `für ${at}`,
+  }));
+
+type Row = Readonly<Record<string, string>>;
+
+/** Returns the rows of payments in alice's own CSV, and those in the CSV of all logs. */
+async function csvsOf(cluster: PayingDaemons): Promise<Row[][]> {
+  await assertAgreement(cluster.daemons);
+  const own = (await cluster.run('alice', 'history', {})).requests.map(csvRows).join('');
+  using history = new MergedHistory();
+  for (const party of PARTIES)
+    for (const record of cluster.daemons.linesOf(party).map((line) => readRecord(Buffer.from(line))))
+      if (typeof record === 'object') history.take(party, record);
+  history.finish();
+  let merged = '';
+  for await (const entry of history.search({}, { warn: assert.fail })) merged += csvRows(entry);
+  return [CSV_HEAD + own, MERGED_CSV_HEAD + merged].map((csv) =>
+    parse<Row>(csv, { columns: true }).filter(({ paymentId }) => paymentId),
+  );
+}
+
+test("a peer's approvers see the total, and each payment's id, note and requester", async () => {
+  const cluster = await start();
+  await cluster.run('alice', 'pay', { payments: rows(7, '1.25', 'ETH') }, { by: 'cleo' });
+  const bob = cluster.daemons.at('bob');
+  const id = await waitingAt(bob);
+  const { request, messages } = await cluster.run('bob', 'request', { id, limits: true });
+  assert.equal(request.total, '8.75 ETH');
+  assert.deepEqual(
+    messages[6]!.fields.slice(-3).map(({ value }) => value),
+    ['"row-6"', '"für 6" (unverified)', '"cleo" (unverified)'],
+  );
+  // Released programs refuse a field that they do not know.
+  assert.equal((await cluster.run('bob', 'request', { id })).request.total, undefined);
+  const waiting = approvalRequest(bob.daemon.participant.find(id)!.valid!);
+  assert.equal(waiting.total, '8.75 ETH');
+  assert.match(
+    chatText({ party: 'bob', time: '', ...waitingEvent(bob as unknown as NotificationSource, waiting) }),
+    /Total: `8.75 ETH`.*Acme Ltd.*"row-4"`\n.*`für 4`\nAnd 2 more.*Asked for by \(unverified\): `cleo`/s,
+  );
+});
+
+test('each payment of a large request has its own complete row, and the request causes no webhook message', async () => {
+  const cluster = await start();
+  const { service } = cluster.at('alice').context;
+  const webhook = 'http://127.0.0.1:1/';
+  service.clients.add({ name: 'shop', keys: [cluster.key], may: ['sign'], webhook });
+  const webhooks = startWebhooks(service, console);
+  const enqueued: string[] = [];
+  webhooks.enqueue = (_, id) => void enqueued.push(id);
+  // Twelve token payments have more than the 4 KiB of decoded fields that another request may record.
+  await cluster.run('alice', 'pay', { payments: rows(12, '2.5', 'USDC') }, { client: 'shop' });
+  await cluster.passUntil(() => cluster.ends.length === 12, 'all ends', 5_000);
+  const { payments } = await cluster.run('alice', 'payments', {});
+  const expected = payments.map(({ id, note, hash, fee }) => [
+    id,
+    note,
+    hash,
+    fee,
+    '2.5',
+    'Acme Ltd',
+    'paid',
+    '',
+  ]);
+  for (const csv of await csvsOf(cluster)) {
+    const cells = csv.map((row) =>
+      'paymentId note transactionHash feePaid amount payeeName paymentState lacksFacts'
+        .split(' ')
+        .map((name) => row[name]!.replace(/^'/, '')),
+    );
+    assert.deepEqual(cells.sort(), expected.sort());
+    assert.equal(new Set(csv.map(({ id }) => id)).size, 1);
+  }
+  assert.deepEqual(enqueued, []);
+});
