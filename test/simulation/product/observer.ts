@@ -229,6 +229,8 @@ export class Observer {
     if (!/denied by the approval policy|exceed a limit/.test(reason)) return;
     if (event === 'failed' && !this.#cluster.trace.last('requested', { id, party: self })) return;
     const party = /^(\w+) refused/.exec(reason)?.[1] ?? self;
+    // A new policy is applied to the open requests at once, so note the policy first.
+    this.look();
     this.#cluster.note({ type: 'denied', party, id, reason });
   }
 

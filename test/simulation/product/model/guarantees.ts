@@ -324,7 +324,10 @@ export const CHECKS = {
       const { what, by, subject } = trace.last('prohibited', { name: refused.name })!;
       // An approver may have at most four freezes on one key, so further ones may be refused.
       const hasRoom = trace.all('prohibited', { by, subject }, refused.n).length <= 4;
-      if (what === 'freeze' && hasRoom && isApprover(trace, refused, by!))
+      // The console of a party that is being removed is no longer in the policy.
+      const hasConsole =
+        refused.party in trace.last('policy', { party: refused.party }, refused.n)!.file.consoles;
+      if (what === 'freeze' && hasRoom && hasConsole && isApprover(trace, refused, by!))
         yield [refused, `${by} cannot freeze ${subject}: ${refused.reason}`];
     }
   },
@@ -397,8 +400,10 @@ export const CHECKS = {
   *'G8 catch-up'(trace) {
     for (const [called, request, answer] of unopposedPayments(trace)) {
       const { party } = called;
-      const own = trace.last('policy', { party }, answer.n)!;
-      const started = trace.last('started', { party }, answer.n)!;
+      // The caller may get the answer only after a restart, so use the moment of the denial.
+      const denial = trace.all('denied', { id: request.id }, answer.n)[0] ?? answer;
+      const own = trace.last('policy', { party }, denial.n)!;
+      const started = trace.last('started', { party }, denial.n)!;
       // Count only changes that this party applies later. A change that failed halfway, or that an operator
       // installed by hand, may never reach this party.
       const missed = trace

@@ -156,8 +156,9 @@ const INTERRUPTS_COUNTING = ['crash', 'fail-disk'];
  * Returns the most that the parties may count towards a limit at some time from `from` to the moment `at`,
  * if they also count the requests for which `isAdded` is true.
  *
- * A request may count once a party has passed its gate, and counts once however often it is tried. A fee bump
- * of a signed transaction may add only the excess of its fee.
+ * A request may count once a party has passed its gate, and counts once however often it is tried. It may
+ * count from the time of its newest replacement. A fee bump of the latest signed transaction of a nonce may
+ * add only the excess of its fee.
  */
 export function mostCounted(
   trace: Trace,
@@ -168,17 +169,32 @@ export function mostCounted(
 ): number {
   const isInterrupted = trace.actions(at.n).some((action) => INTERRUPTS_COUNTING.includes(action));
   const slack = limit.period === 'day' ? EXPIRY_SLACK_MILLIS : 0;
-  const payments = signedPayments(trace).filter(({ rule }) => rule === limit.rule);
-  return trace.all('requested', { operation: 'sign' }, at.n).reduce((total, request) => {
-    const { id, message, n } = request;
-    const gate = trace.last('signing', { id, rule: limit.rule });
-    const latest = isInterrupted ? (trace.last('effect', { id })?.time ?? at.time) : gate?.time;
-    const mayCount = latest !== undefined && isInPeriod(limit, latest + slack, from);
-    if (message === undefined || !(mayCount || isAdded(request))) return total;
-    const bumped = payments
-      .filter((each) => message.transaction && areAlternatives(message, each.message))
-      .filter((each) => each.message.transaction!.payment === message.transaction!.payment)
-      .filter((each) => trace.last('tracked', { id: each.request.id }, n))
+  const payments = signedPayments(trace);
+  const requests = trace.all('requested', { operation: 'sign' }, at.n);
+  const countsFrom = ({ id }: Fact<'requested'>): number | undefined =>
+    isInterrupted
+      ? (trace.last('effect', { id })?.time ?? at.time)
+      : trace.last('signing', { id, rule: limit.rule })?.time;
+  return requests.reduce((total, request) => {
+    const { message, n } = request;
+    if (message === undefined) return total;
+    const isAlternative = (other: { message?: Message | undefined }): boolean =>
+      message.transaction !== undefined &&
+      other.message !== undefined &&
+      areAlternatives(message, other.message);
+    const mayCount =
+      countsFrom(request) !== undefined &&
+      [request, ...requests.filter(isAlternative)]
+        .map(countsFrom)
+        .some((time) => time !== undefined && isInPeriod(limit, time + slack, from));
+    if (!(mayCount || isAdded(request))) return total;
+    const earlier = payments.filter(
+      (each) => isAlternative(each) && trace.last('tracked', { id: each.request.id }, n),
+    );
+    const isBumped = (each: Payment | undefined): boolean =>
+      each?.message.transaction?.payment === message.transaction?.payment;
+    const bumped = (isBumped(earlier.at(-1)) ? earlier : [])
+      .filter((each) => each.rule === limit.rule && isBumped(each))
       .map((each) => sizeOf(limit, each.message));
     return total + Math.max(0, sizeOf(limit, message) - Math.max(0, ...bumped));
   }, 0);

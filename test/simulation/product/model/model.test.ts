@@ -18,6 +18,7 @@ const DISABLED = { ...ENABLED, state: 'disabled' };
 const ETHER = { operation: 'sign', key: 'treasury', kind: 'ethereum', to: ['@payees'] };
 const FILE: ApprovalPolicy = {
   previous: null,
+  consoles: { alice: 'https://alice.example.com' },
   people: { ann: {}, bea: {} },
   lists: { payees: ['shop'] },
   rules: [
@@ -357,6 +358,10 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     'a refused freeze': (wrong) => [
       prohibited({ by: wrong ? 'ann' : 'mallory' }),
       make('refused', { name: 'ban', code: 'FORBIDDEN', reason: '' })(),
+    ],
+    'a freeze at a console that the policy does not list': (wrong) => [
+      prohibited(),
+      make('refused', { name: 'ban', code: 'FORBIDDEN', reason: '' })({ party: wrong ? 'alice' : 'bob' }),
     ],
   },
   'G6 once': {

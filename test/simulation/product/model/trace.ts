@@ -24,6 +24,7 @@ export interface Rule {
 
 /** The part of approvals.json that the model reads. */
 export interface ApprovalPolicy {
+  readonly consoles: Readonly<Record<string, string>>;
   readonly previous: string | null;
   readonly people: Readonly<Record<string, unknown>>;
   readonly lists: { readonly payees: readonly (string | { address: string; notBefore: string })[] };
