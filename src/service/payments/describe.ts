@@ -19,6 +19,8 @@ export const behindText = ({ nonce, payment }: NonNullable<Payment['behind']>): 
     ? `waits until the nonce ${nonce} is used`
     : `waits behind the payment ${idText(payment)}, which has the nonce ${nonce}`;
 
+export const atLeaderText = (leader: string): string => `waits until ${leader} has had it signed`;
+
 /** Returns the outbox's newest transaction of a payment. */
 export const trackedOf = (
   { service }: PaymentParts,
@@ -90,8 +92,8 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
   const signing = job?.stored.signing;
   const request = signing === undefined ? peerRequestOf(order) : requestOf(parts, signing);
   const leader = claim?.promised.party ?? self;
-  const atLeader = isUp(leader)
-    ? `waits for approval, and ${leader} then sends it`
+  const atLeader = leader === self || isUp(leader)
+    ? atLeaderText(leader)
     : `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`;
   const ofJob = job?.reason ?? (job?.signed && job.behind ? behindText(job.behind) : 'waits for approval');
   const reason = job !== undefined ? ofJob : (remark ?? atLeader);

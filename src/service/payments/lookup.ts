@@ -69,7 +69,7 @@ export class Lookup {
         hint: 'ask again later',
       });
     throw new MpcError('USAGE', `there is no payment ${idText(id)}`, {
-      hint: 'see the list: ecdsa-mpc payments',
+      hint: 'check the id in the list of payments',
     });
   }
 

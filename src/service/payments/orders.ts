@@ -5,7 +5,7 @@ import { COIN_DECIMALS, chainText, payableCoinOf, unlistedChainHint } from '../.
 import { loadEthSigner } from '../../content/packages.js';
 import { MpcError } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
-import { quoted } from '../../core/untrusted.js';
+import { legible, quoted } from '../../core/untrusted.js';
 import type { Order } from '../../daemon/claims/claim.js';
 import type { OrderParams } from '../payment-schemas.js';
 import { type Account, ADD_NODE_HINT, idText, nodeOf, type PaymentParts } from './parts.js';
@@ -167,6 +167,6 @@ export function repeats(params: OrderParams, order: Order): boolean {
 export const otherOrderError = (order: Order): MpcError =>
   new MpcError(
     'DISAGREEMENT',
-    `the id ${idText(order.id)} belongs to a payment of ${amountOf(order)} ${quoted(order.asset, 64)} to ${order.to} on chain ${order.chain}`,
+    `the id ${idText(order.id)} belongs to a payment of ${amountOf(order)} ${legible(order.asset, 64)} to ${order.to} on chain ${order.chain}`,
     { hint: 'repeat that payment unchanged, or use a new id for a new payment' },
   );

@@ -26,7 +26,7 @@ import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
 import { transactionCountOf } from '../ethereum/chain-queries.js';
 import { accountOf, transactionsOf } from '../ethereum/transaction-store.js';
-import { behindText } from './describe.js';
+import { atLeaderText, behindText } from './describe.js';
 import { currentFees, type Draft, type Drafted, draft, estimateGas } from './drafts.js';
 import type { Job, Jobs } from './jobs.js';
 import { type ChainAccount, NonceLine } from './nonce-line.js';
@@ -235,7 +235,7 @@ export class Queue {
         await this.#leaveRequest(job, `${leader} has taken the payment over`);
         this.#store.change(job, { nonce: undefined, closing: undefined });
         job.followedAt = clock.millis();
-        this.#pause(job, `waits for approval, and ${leader} then sends it`, TICK_MILLIS);
+        this.#pause(job, atLeaderText(leader), TICK_MILLIS);
       } else if (isRecent && isAbsent && job.stored.closing === undefined)
         this.#pause(job, `waits for ${claim.promised.party}, which is not connected`, TICK_MILLIS);
       else {

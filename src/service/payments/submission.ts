@@ -141,10 +141,10 @@ export class Submission {
       });
       const verdict = await parts.service.run('dry-run', signParamsOf(this.#account, messages), user);
       // A client must not learn the rules, nor who approves.
-      const shown =
-        user.client === undefined
-          ? verdict
-          : { ...verdict, rules: verdict.rules.map(withoutWords), people: [] };
+      const rules = verdict.rules
+        .filter(({ state }) => state !== 'refuses')
+        .map((rule) => ({ ...rule, description: '', reasons: [] }));
+      const shown = user.client === undefined ? verdict : { ...verdict, rules, people: [] };
       requests.push({ payments: await Promise.all(payments), verdict: shown });
     }
     return requests;
@@ -338,5 +338,3 @@ const deniedError = ({ judgement }: NonNullable<Drafted['verdict']>, what: strin
   new MpcError('REJECTED', `the rules deny ${what}: ${whyNot(judgement)}`, {
     hint: 'nothing was submitted; correct the payment, or leave it out',
   });
-
-const withoutWords = <R extends object>(rule: R): R => ({ ...rule, description: '' });

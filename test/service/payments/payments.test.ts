@@ -248,7 +248,9 @@ test('a stuck payment is sped up at another party, and counts once against the l
   await cluster.reaches('alice', 'stuck', 'sent');
   ledger.baseFee = 50n * GWEI;
   ledger.mine();
-  const { payment } = await cluster.run('charlie', 'speed-up-payment', { id: 'stuck' });
+  await cluster.run('charlie', 'speed-up-payment', { id: 'stuck' });
+  await cluster.passUntil(() => ledger.pool[0]!.maxFee >= ledger.baseFee, 'the replacement');
+  const payment = await cluster.get('charlie', 'stuck');
   assert.deepEqual([payment.replacement?.state, payment.hash], ['sent', ledger.pool[0]!.hash]);
   ledger.mine();
   assert.equal((await cluster.reaches('alice', 'stuck', 'paid')).hash, payment.hash);
