@@ -33,11 +33,10 @@ export async function allowSend(
     });
   }
   if (options.json) return printJson({ event: 'console-send', party: self, keys });
+  if (keys.length === 0) return printLine(`Send is off at the console of ${self}`);
+  printLine(`Send is on at the console of ${self} for ${keys.join(', ')}`);
   printLine(
-    keys.length === 0
-      ? `Send is off at the console of ${self}`
-      : `Send is on at the console of ${self} for ${keys.join(', ')}\n` +
-          'A rule that needs no approvals lets any one approver pay there, unless the rule names a client.',
+    'A rule that needs no approvals lets any one approver pay there, unless the rule names a client.',
   );
 }
 

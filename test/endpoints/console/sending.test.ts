@@ -48,9 +48,8 @@ async function start(change: (file: PolicyFile) => unknown = () => {}) {
     async run(name, params, { by, client }) {
       commands.push({ name, params, by, client });
       if (chain.isDown) throw new MpcError('UNREACHABLE', 'the node is down');
-      return { payments: chain.payments, balances: [] } as never;
+      return { payments: chain.payments, balances: [], requests: [] } as never;
     },
-    problems: () => [],
   });
   const call = async <T>(route: string, person?: string, input: object = {}, params = {}): Promise<T> =>
     (await ROUTES.get(route)!({
@@ -221,7 +220,7 @@ test('all windows share one answer about balances, until it is old or a payment 
     return commands.filter(({ name }) => name === 'balances').length;
   };
   assert.deepEqual([await poll(), await poll()], [1, 1]);
-  chain.payments.push({ chain: 1, hash: '0x01', block: 7 });
+  chain.payments.push({ chain: 1, to: PAYEE, hash: '0x01', block: 7 });
   assert.deepEqual([await poll(), await poll()], [2, 2]);
   chain.isDown = true;
   clock.pass(BALANCES_MILLIS);
@@ -236,4 +235,18 @@ test('every session sees the receiving address, also while the payments cannot b
   assert.equal(problem?.message, 'the node is down');
   assert.match(noSend!.message, /sign-in link/);
   assert.deepEqual(payees, [{ name: 'in the list payees', address: PAYEE.toLowerCase() }]);
+});
+
+test('the list has no payments of derived accounts, and labels a listed address without a name', async () => {
+  const { key, chain, commands, call } = await start();
+  chain.payments.push(
+    { chain: 1, to: PAYEE },
+    { chain: 1, to: `0x${'22'.repeat(20)}`, payee: 'A peer’s word' },
+  );
+  const { payments } = (await call<PaymentsView>('GET /payments')).account!;
+  assert.deepEqual(commands[0]!.params, { key, path: '', after: undefined });
+  assert.deepEqual(
+    payments.map(({ payee }) => payee),
+    ['in the list payees', undefined],
+  );
 });

@@ -202,6 +202,17 @@ function paymentList(
 const requestLink = (id: string, text: string): HTMLElement =>
   element('a', { href: addressOf(`requests/${id}`) }, text);
 
+/** The payment's reason says what it waits behind, unless something else holds it back too. */
+const behindNotice = ({ behind, reason }: ShownPayment): DomContent =>
+  behind === undefined || reason?.includes(`the nonce ${behind.nonce}`)
+    ? undefined
+    : notice(
+        'caution',
+        behind.payment === undefined
+          ? `Waits until the nonce ${behind.nonce} is used`
+          : `Waits behind the payment ${behind.payment}`,
+      );
+
 function replacementNotice({ replacement }: ShownPayment): DomContent {
   if (replacement === undefined) return undefined;
   const { kind, state, reason, request } = replacement;
@@ -216,21 +227,7 @@ function replacementNotice({ replacement }: ShownPayment): DomContent {
 }
 
 function item(payment: ShownPayment, mayAct: boolean): HTMLElement {
-  const {
-    id,
-    state,
-    reason,
-    behind,
-    hash,
-    fee,
-    feeAsset = '',
-    block,
-    request,
-    note,
-    by,
-    client,
-    party,
-  } = payment;
+  const { id, state, reason, hash, fee, feeAsset = '', block, request, note, by, client, party } = payment;
   const asker = by ?? (client === undefined ? 'the operator' : `the client ${client}`);
   const action = (text: string, name: string, look?: string): DomContent =>
     button(`${text}…`, name, id, { class: look, 'aria-label': `${text} ${id}` });
@@ -242,14 +239,8 @@ function item(payment: ShownPayment, mayAct: boolean): HTMLElement {
       element('h3', {}, `${money(payment.amount, payment.asset)} `, quiet(`on ${payment.chainName}`)),
       badge(state, TONES[state]),
     ),
-    reason && notice(TONES[state], readable(capital(reason))),
-    behind &&
-      notice(
-        'caution',
-        behind.payment === undefined
-          ? `It waits behind another transaction, with nonce ${behind.nonce}.`
-          : `It waits behind the payment ${behind.payment}.`,
-      ),
+    reason && notice(state === 'sent' ? 'caution' : TONES[state], readable(capital(reason))),
+    behindNotice(payment),
     isOpen(payment) ? replacementNotice(payment) : undefined,
     element(
       'dl',

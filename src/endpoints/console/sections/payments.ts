@@ -16,7 +16,7 @@ import { nameOf } from '../../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';
 import { addressesIn } from './keys.js';
 import type { ConsoleCall, ConsoleSection } from './section.js';
-import { hasSend, paymentChallenge, perform, review, senderOf } from './sending.js';
+import { hasSend, paymentChallenge, perform, review, senderOf, withLabel } from './sending.js';
 
 /** How long all windows share one answer of the nodes about a key's balances. */
 export const BALANCES_MILLIS = 30_000;
@@ -104,8 +104,9 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, after?: str
   const [key, name] = [printId(listed.keyId), nameOf(listed)];
   const address = hasAccount(listed) ? (await addressesIn(store, listed)).ethereum : undefined;
   if (address === undefined) throw new MpcError('USAGE', `the key ${name} signs no Ethereum transactions`);
-  // The receiving address needs neither nodes nor peers, so it is shown even if the list fails.
-  const { payments, next, problem } = await service.run('payments', { key, after }, user).then(
+  // The empty path leaves out derived accounts, whose payments can have the same ids as this account's. The
+  // receiving address needs neither nodes nor peers, so it is shown even if the list fails.
+  const { payments, next, problem } = await service.run('payments', { key, path: '', after }, user).then(
     ({ payments, next }) => ({ payments, next, problem: undefined }),
     (error: unknown) => ({ payments: [], next: undefined, problem: problemOf(error) }),
   );
@@ -122,7 +123,10 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, after?: str
     address,
     noSend: whyNoSend(call, key),
     payees: policy === undefined ? [] : payeesOf(policy),
-    payments: payments.map((payment) => ({ ...payment, chainName: chainName(payment.chain, policy) })),
+    payments: payments.map((payment) => ({
+      ...withLabel(payment, policy),
+      chainName: chainName(payment.chain, policy),
+    })),
     next,
     problem,
   };

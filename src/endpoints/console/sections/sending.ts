@@ -110,11 +110,29 @@ function challengeOf(
   ]);
 }
 
+/** A listed address may have no name. It then gets the label that approvers see on a request. */
+export const withLabel = <P extends Pick<Payment, 'to' | 'payee'>>(
+  payment: P,
+  policy?: ApprovalPolicy,
+): P => ({
+  ...payment,
+  payee: policy?.names.get(payment.to.toLowerCase()),
+});
+
 /** Says what sending would do. Creates nothing. */
-export function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-run'>> {
+export async function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-run'>> {
   const { key, ...order } = parse(reviewSchema, call.input);
-  const { person } = senderOf(call, key);
-  return call.service.run('pay-dry-run', { key, payments: [order] }, { ...call.user, by: person });
+  const { person, policy } = senderOf(call, key);
+  const result = await call.service.run(
+    'pay-dry-run',
+    { key, payments: [order] },
+    { ...call.user, by: person },
+  );
+  const requests = result.requests.map(({ payments, verdict }) => ({
+    payments: payments.map((payment) => withLabel(payment, policy)),
+    verdict,
+  }));
+  return { ...result, requests };
 }
 
 export function paymentChallenge(call: ConsoleCall): NonceChallenge {
