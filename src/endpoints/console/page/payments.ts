@@ -78,7 +78,7 @@ export const PAYMENTS: ConsolePage<PaymentsView> = {
         card(element('h2', {}, 'Balances'), balanceList(knownBalances.get(key))),
         card(element('h2', {}, 'Receive'), receivingAddress(account.address)),
       ),
-      noSend && element('div', { id: 'no-send' }, notice('plain', sentences(noSend))),
+      noSend && element('p', { id: 'no-send', class: 'quiet small' }, sentences(noSend)),
       paymentList(account, pageContext),
     ];
   },
