@@ -6,8 +6,11 @@ import { isUnknownPayment, quotedId, stillOpenError } from '../core/payment-erro
 import { isTemporary, MAX_UNREACHABLE_MILLIS, type PollOptions, pollUntilEnded } from './poll.js';
 
 export interface FollowPaymentsOptions extends Pick<PollOptions, 'signal' | 'hint' | 'away'> {
-  /** Returns a payment when it has left the state `state`, or after some time. */
-  readonly ask: (id: string, state: 'waiting' | 'sent') => Promise<Payment>;
+  /**
+   * Returns a payment when it has left the state `state`, or after some time. Returns undefined if the
+   * payments must be submitted again.
+   */
+  readonly ask: (id: string, state: 'waiting' | 'sent') => Promise<Payment | undefined>;
   /** Submits all the payments again. Undefined if the caller only watches them. */
   readonly repeat?: (() => Promise<readonly Payment[]>) | undefined;
   readonly changed?: ((payment: Payment) => void) | undefined;
@@ -32,13 +35,13 @@ export async function followPayments(
   const poll = async (at: number): Promise<true | undefined> => {
     const { id, state } = payments[at]!;
     if (state !== 'waiting' && state !== 'sent') return true;
-    try {
-      update(await ask(id, state), at);
-    } catch (error) {
+    const payment = await ask(id, state).catch((error: unknown) => {
       // After a fail-over, the new party may never have heard of a payment. Repeating the call is safe.
       if (repeat === undefined || !isUnknownPayment(error)) throw error;
-      (await repeat()).forEach(update);
-    }
+      return undefined;
+    });
+    if (payment !== undefined) update(payment, at);
+    else (await repeat?.())?.forEach(update);
     return hasEnded(payments[at]!.state) || undefined;
   };
   const isLost = (error: MpcError): boolean => isTemporary(error) || isUnknownPayment(error);

@@ -455,7 +455,7 @@ export class Key {
     return this.#account.wait(id, options);
   }
 
-  /** Lists the key's payments, the latest first. */
+  /** Lists the key's payments, the latest first. A stored key also lists those of its derived keys. */
   payments(filter: PaymentFilter = {}): Promise<Payment[]> {
     return this.#account.list(filter);
   }

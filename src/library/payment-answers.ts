@@ -16,7 +16,7 @@ const payment = z.looseObject({
   since: text,
 });
 const payments = z.array(payment);
-const one = z.object({ payment });
+const one = z.object({ party: text, payment });
 
 const planned = z.looseObject({
   ...content,
@@ -41,7 +41,7 @@ const verdict = z.looseObject({
 
 export const PAYMENT_ANSWERS: { readonly [N in keyof PaymentAnswers]: z.ZodType<PaymentAnswers[N]> } = {
   // An empty list would count as "all are paid".
-  pay: z.object({ payments: payments.min(1) }),
+  pay: z.object({ party: text, payments: payments.min(1) }),
   'pay-dry-run': z.object({
     known: payments,
     requests: z.array(z.object({ payments: z.array(planned), verdict })),

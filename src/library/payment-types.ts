@@ -83,9 +83,9 @@ export interface Balance {
 
 /** The parts of the answers to the daemon's payment commands that the SDK reads. */
 export interface PaymentAnswers {
-  readonly pay: { readonly payments: readonly Payment[] };
+  readonly pay: { readonly party: string; readonly payments: readonly Payment[] };
   readonly 'pay-dry-run': PaymentDryRun;
-  readonly payment: { readonly payment: Payment };
+  readonly payment: { readonly party: string; readonly payment: Payment };
   readonly payments: { readonly payments: readonly Payment[]; readonly next?: string | undefined };
   readonly 'speed-up-payment': { readonly payment: Payment };
   readonly 'cancel-payment': { readonly payment: Payment };

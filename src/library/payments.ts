@@ -1,6 +1,6 @@
 /** Implements the methods of `Key` that make and follow the payments of its Ethereum account. */
 import { MpcError } from '../core/errors.js';
-import type { Payment } from '../core/payment.js';
+import { hasEnded, type Payment } from '../core/payment.js';
 import { quotedId, unpaidError } from '../core/payment-error.js';
 import { followPayments } from '../endpoints/follow-payments.js';
 import { isTemporary } from '../endpoints/poll.js';
@@ -12,6 +12,7 @@ import type {
   Balance,
   FollowOptions,
   PaidPayment,
+  PaymentAnswers,
   PaymentDryRun,
   PaymentFilter,
   PaymentOrder,
@@ -21,6 +22,8 @@ import type {
 const WAIT_MILLIS = 5_000;
 
 const REPEAT = 'repeat the call with the same id, at any party: that never pays twice';
+
+type Submitted = PaymentAnswers['pay'];
 
 export class Account {
   readonly #endpoint: Endpoint;
@@ -39,20 +42,20 @@ export class Account {
     const { detach = false } = options;
     checkArgument(typeof detach === 'boolean', 'detach is neither true nor false', 'give { detach: true }');
     const [params, signal] = [{ ...this.#account, payments: parseOrders(orders) }, signalOf(options)];
-    const submit = async (): Promise<readonly Payment[]> =>
-      (await this.#endpoint.payments('pay', params, signal)).payments;
+    const submit = (): Promise<Submitted> => this.#endpoint.payments('pay', params, signal);
     const submitted = await submit().catch((cause: unknown) => {
       signal?.throwIfAborted();
       if (!(cause instanceof MpcError && isTemporary(cause))) throw cause;
       const hint = `${cause.hint === undefined ? '' : `${cause.hint}; then `}${REPEAT}`;
       throw new MpcError('UNREACHABLE', cause.message, { hint, culprits: cause.culprits, cause });
     });
-    return detach ? submitted : await this.#untilPaid(submitted, options, submit);
+    return detach ? submitted.payments : await this.#untilPaid(submitted, options, submit);
   }
 
   async wait(id: string, options: FollowOptions): Promise<PaidPayment> {
     checkFollowOptions(options, []);
-    return (await this.#untilPaid([await this.run('payment', id, signalOf(options))], options))[0]!;
+    const payments = [await this.run('payment', id, signalOf(options))];
+    return (await this.#untilPaid({ party: '', payments }, options))[0]!;
   }
 
   dryRun(orders: readonly PaymentOrder[]): Promise<PaymentDryRun> {
@@ -89,17 +92,26 @@ export class Account {
   }
 
   async #untilPaid(
-    submitted: readonly Payment[],
+    submitted: Submitted,
     options: FollowOptions,
-    repeat?: () => Promise<readonly Payment[]>,
+    submit?: () => Promise<Submitted>,
   ): Promise<PaidPayment[]> {
     const [signal, changed] = [signalOf(options), options.onChange];
-    for (const payment of submitted) changed?.(payment);
-    const ask = async (id: string, state: string): Promise<Payment> => {
+    for (const payment of submitted.payments) changed?.(payment);
+    let latest = submitted;
+    const repeat =
+      submit &&
+      (async (): Promise<readonly Payment[]> => {
+        latest = await submit();
+        return latest.payments;
+      });
+    const ask = async (id: string, state: string): Promise<Payment | undefined> => {
       const params = { ...this.#account, id, wait: WAIT_MILLIS, while: state };
-      return (await this.#endpoint.payments('payment', params, signal)).payment;
+      const { party, payment } = await this.#endpoint.payments('payment', params, signal);
+      // A party continues the payment of a lost party only if it gets that payment itself.
+      return party === latest.party || repeat === undefined || hasEnded(payment.state) ? payment : undefined;
     };
-    const ended = await followPayments(submitted, { ask, repeat, changed, signal, hint: REPEAT });
+    const ended = await followPayments(submitted.payments, { ask, repeat, changed, signal, hint: REPEAT });
     const error = unpaidError(ended);
     if (error !== undefined) throw error;
     return ended as PaidPayment[];

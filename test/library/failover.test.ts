@@ -39,8 +39,12 @@ const payment = (state: string) => ({
   since: '',
   later: 1,
 });
-const submitted = (...states: string[]): Reply => json(200, { payments: states.map(payment) });
-const found = (state: string): Reply => json(200, { payment: payment(state) });
+const fromParty =
+  (value: object): Reply =>
+  (response) =>
+    json(200, { party: response.req.headers.host, ...value })(response);
+const submitted = (...states: string[]): Reply => fromParty({ payments: states.map(payment) });
+const found = (state: string): Reply => fromParty({ payment: payment(state) });
 
 async function party(name: string) {
   const mock = { replies: [] as Reply[], calls: [] as string[], probe: json(200, { keys: [] }) };
@@ -149,6 +153,13 @@ test('a payment is followed at the next party, and submitted again if that does 
   await keyAt().pay(order, { onChange: ({ state }) => seen.push(state) });
   assert.deepEqual(seen, ['waiting', 'sent', 'paid']);
   assert.deepEqual(bob.calls, ['payment', 'pay', 'payment']);
+});
+
+test('a payment that the next party knows is submitted there too, so that this party finishes it', async () => {
+  alice.replies = [submitted('waiting'), stopping];
+  bob.replies = [found('waiting'), submitted('waiting'), found('sent'), found('paid')];
+  await keyAt().pay(order);
+  assert.deepEqual(bob.calls, ['payment', 'pay', 'payment', 'payment']);
 });
 
 test('`pay` resolves only for a paid payment, and an open one never looks failed', async () => {

@@ -27,6 +27,8 @@ export interface PayOptions extends AccountOptions {
 }
 
 type DryRun = PaymentResult<'pay-dry-run'>;
+type Refusal = Pick<MpcError, 'code' | 'hint'>;
+type Rows = PaymentFile['rows'];
 
 /** The daemon names one wrong payment in each answer, and checks all the others again for the next. */
 const MAX_DRY_RUNS = 10;
@@ -87,7 +89,7 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
 
     const orders = file.rows.map(({ order }) => order);
     let payments = await run.submit(orders).catch((error: unknown) => {
-      const problem = problemOf(error, file);
+      const problem = problemOf(error, file.rows);
       throw problem === undefined ? error : wrongRows(run, name, [problem], error as MpcError);
     });
     const known = new Set(dryRun.known.map(({ id }) => id));
@@ -115,14 +117,16 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
 async function checkRows(run: PaymentRun, file: PaymentFile, name: string): Promise<DryRun> {
   const problems = [...file.problems];
   let { rows } = file;
-  let refusal: MpcError | undefined;
+  let refusal: Refusal | undefined;
   for (let runs = 0; runs < MAX_DRY_RUNS && rows.length > 0; runs += 1)
     try {
       const dryRun = await run.ask('pay-dry-run', { payments: rows.map(({ order }) => order) });
+      problems.push(...(await deniedRows(run, dryRun, rows)));
       if (problems.length === 0) return dryRun;
+      refusal ??= { code: 'REJECTED', hint: undefined };
       break;
     } catch (error) {
-      const problem = problemOf(error, file);
+      const problem = problemOf(error, rows);
       if (problem === undefined && problems.length === 0) throw error;
       if (problem === undefined) break;
       refusal ??= error as MpcError;
@@ -132,23 +136,31 @@ async function checkRows(run: PaymentRun, file: PaymentFile, name: string): Prom
   throw wrongRows(run, name, problems, file.problems.length === 0 ? refusal : undefined);
 }
 
-/** Returns the row that the daemon has refused. A node that is down is not the row's fault. */
-function problemOf(error: unknown, { rows }: PaymentFile): RowProblem | undefined {
-  if (!(error instanceof MpcError) || error.exitStatus === 3) return undefined;
+/** Returns the row that the daemon has refused. It names a payment only if the call has several. */
+function problemOf(error: unknown, rows: Rows): RowProblem | undefined {
+  if (!(error instanceof MpcError) || !['USAGE', 'DISAGREEMENT', 'REJECTED'].includes(error.code))
+    return undefined;
   const { message } = error;
-  const named = rows.find(({ order: { id } }) =>
-    [`"${id}"`, quotedId(id)].some((shown) => message.startsWith(`payment ${shown}: `)),
+  const named = rows.find(
+    ({ order }) => rows.length === 1 || message.startsWith(`payment ${JSON.stringify(order.id)}: `),
   );
   return named && { row: named.row, message };
 }
 
+/** Finds the rows that the rules deny by themselves. A dry run has only one verdict for each request. */
+async function deniedRows(run: PaymentRun, { requests }: DryRun, rows: Rows): Promise<RowProblem[]> {
+  const ids = requests.find(isDenied)?.payments.map(({ id }) => id) ?? [];
+  const problems: RowProblem[] = [];
+  for (const { row, order } of rows.filter(({ order }) => ids.includes(order.id))) {
+    const denied = (await run.ask('pay-dry-run', { payments: [order] })).requests.find(isDenied);
+    if (denied !== undefined) problems.push({ row, message: denialOf(denied) });
+    if (problems.length === MAX_DRY_RUNS) break;
+  }
+  return problems;
+}
+
 /** Prints the problems of several rows, and returns the error. It keeps the code of the daemon's `refusal`. */
-function wrongRows(
-  run: PaymentRun,
-  name: string,
-  found: readonly RowProblem[],
-  refusal?: MpcError,
-): MpcError {
+function wrongRows(run: PaymentRun, name: string, found: readonly RowProblem[], refusal?: Refusal): MpcError {
   const problems = found.toSorted((a, b) => a.row - b.row);
   const lines = problems.map(({ row, message }) => `${name}, row ${row}: ${message}`);
   if (run.options.json) for (const problem of problems) printJson({ event: 'wrong-row', ...problem });
@@ -159,17 +171,20 @@ function wrongRows(
   return new MpcError(refusal?.code ?? 'USAGE', `${what}; nothing was sent`, { hint });
 }
 
+type PlannedRequest = DryRun['requests'][number];
+
+const isDenied = ({ verdict }: PlannedRequest): boolean => verdict.decision === 'rejected';
+
+function denialOf({ payments: [first, ...others], verdict }: PlannedRequest): string {
+  const more = others.length === 0 ? '' : ` together with ${others.length} more`;
+  const reasons = verdict.rules.flatMap(({ rule, reasons }) => reasons.map((why) => `"${rule}": ${why}`));
+  return `payment ${quotedId(first!.id)} would be denied${more}: ${reasons.join('; ') || verdict.summary}`;
+}
+
 function checkVerdicts({ requests }: DryRun): void {
-  const denied = requests.find(({ verdict }) => verdict.decision === 'rejected');
-  if (denied === undefined) return;
-  const [first, ...others] = denied.payments;
-  const what = `payment ${quotedId(first!.id)}${others.length === 0 ? '' : ` and ${others.length} more`}`;
-  const reasons = denied.verdict.rules.flatMap(({ rule, reasons }) =>
-    reasons.map((why) => `${rule}: ${why}`),
-  );
-  throw new MpcError('REJECTED', [`${what} would be denied, so nothing was sent`, ...reasons].join('; '), {
-    hint: denied.verdict.hint,
-  });
+  const denied = requests.find(isDenied);
+  if (denied !== undefined)
+    throw new MpcError('REJECTED', `${denialOf(denied)}; nothing was sent`, { hint: denied.verdict.hint });
 }
 
 /** Says which payments are new, with their totals, and what has become of the others. */

@@ -25,15 +25,12 @@ const because = (reason: string | undefined): string =>
 
 /** Returns the state of a payment, and then its details. Payments that wait together get the same lines. */
 export function stateLines(payment: Payment): string[] {
-  const { state, reason, request, hash, block, fee, feeAsset, final, behind, replacement } = payment;
-  const blocker =
-    behind?.payment === undefined ? `nonce ${behind?.nonce}` : `payment ${quotedId(behind.payment)}`;
+  const { state, reason, request, hash, block, fee, feeAsset, final, replacement } = payment;
   const details = [
     state === 'waiting' && request !== undefined && `request ${shortId(request)}`,
     hash !== undefined && `transaction ${hash}`,
     block !== undefined && `block ${block}${final ? ', final' : ''}`,
     fee !== undefined && `fee ${amountOf({ amount: fee, asset: feeAsset ?? '' })}`,
-    behind !== undefined && `waits behind ${blocker}`,
     replacement !== undefined &&
       `${replacement.kind === 'cancel' ? 'cancellation' : 'speed-up'} ${replacement.state}${because(replacement.reason)}`,
   ];
