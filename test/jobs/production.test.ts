@@ -229,6 +229,7 @@ test('the production guide leads to a payment approved on phones, with 28 comman
   await ann.page.getByRole('heading', { name: /0\.05 ETH.*Acme Ltd/ }).waitFor();
   await ann.page.getByText('0 of 2 approvals').waitFor();
   await look(ann.page, '4-request');
+  await payment.prints(/Waiting for approvers/);
   await approve(ann, '5-dialog');
   await ann.page.getByText('1 of 2 approvals').waitFor();
   await assertReachable(ann.page, 'Reject…');

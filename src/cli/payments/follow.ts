@@ -14,6 +14,7 @@ import { whenDaemonIsUp } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { printJson, printLine } from '../ui.js';
+import { waitingLines } from '../waiting.js';
 import { stateLines } from './text.js';
 
 export interface AccountOptions extends SharedOptions {
@@ -51,6 +52,7 @@ export class PaymentRun {
   #socket: Promise<string> | undefined;
   /** The lines that were printed last about a payment's state. */
   #shown = '';
+  #explained = '';
 
   constructor(
     readonly self: PartyName,
@@ -104,7 +106,7 @@ export class PaymentRun {
       current = id;
       const { payment } = await this.ask('payment', { id, wait, while: state });
       // A payment that has not moved for a whole wait holds up the command, so say what it waits for.
-      if (payment.state === state && wait === WAIT_MILLIS && !this.options.json) this.showState(payment);
+      if (payment.state === state && wait === WAIT_MILLIS && !this.options.json) await this.#explain(payment);
       return payment;
     };
     const repeat = orders && (async () => (await this.ask('pay', { payments: orders })).payments);
@@ -126,6 +128,18 @@ export class PaymentRun {
     if (this.options.json) printPayment(payment);
     else if (lines.join() !== this.#shown) this.say(lines);
     this.#shown = lines.join();
+  }
+
+  /** Prints the state of a payment, and whom its request waits for, if that has changed. */
+  async #explain(payment: Payment): Promise<void> {
+    this.showState(payment);
+    const { state, request: id } = payment;
+    if (state !== 'waiting' || id === undefined) return;
+    const client = { socket: await this.#findDaemon(), signal: this.#signal };
+    // The request may have ended, or be unknown here. The payment's own state tells what matters.
+    const lines = await runCommand(client, 'waits-for', { id, limits: true }).then(waitingLines, () => []);
+    if (lines.join() !== this.#explained) this.say(lines.map((line) => `  ${line}`));
+    this.#explained = lines.join();
   }
 
   /** Prints text that `--json` leaves out. */
