@@ -1,5 +1,5 @@
 // Tests the Payments page on a phone, with real daemons and a real node. `PICTURES=FOLDER` saves a picture of
-// each step. docs/approvals/payments.png is `paid-390.png`.
+// each step. docs/approvals/payments.png is `waiting-390.png`.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -137,6 +137,7 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   const approve = async (link: string, step: string): Promise<void> => {
     await payment.getByRole('link', { name: link, exact: true }).click();
     await tap('Approve…');
+    await page.getByRole('dialog').getByText('"ann" (unverified)').waitFor();
     await look(page, step);
     await tap('Approve with passkey');
     await page.getByRole('dialog').waitFor({ state: 'detached' });
