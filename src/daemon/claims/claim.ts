@@ -56,6 +56,8 @@ const nonceBindingSchema = z.strictObject({
   /** The latest signed transaction with this nonce, and its signing request. It may be a cancellation. */
   transaction: z.string().regex(/^0x[0-9a-f]{2,1024}$/),
   request: requestHexField,
+  /** The request of the first transaction, once that is replaced. The history counts the payment there. */
+  firstRequest: requestHexField.optional(),
   /** How often the transaction has been replaced, and the hashes of the latest replaced ones. */
   revision: z.int().min(0),
   earlier: z.array(hashField).max(MAX_EARLIER),

@@ -154,6 +154,7 @@ export class Replacements {
           nonce,
           transaction: result.signed,
           request: request!,
+          firstRequest: before.firstRequest ?? before.request,
           revision: revision + 1,
           earlier: [...earlier, replaced!].slice(-MAX_EARLIER),
         });

@@ -120,7 +120,9 @@ export class Tracker {
     });
     const { reported, mined } = claims.store.progressOf(name) ?? {};
     if (reported === payment.state || mined?.state !== progress.mined?.state) return;
-    service.context.record(paymentRecord(payment));
+    service.context.record(
+      paymentRecord({ ...payment, request: boundOf(claim)?.firstRequest ?? payment.request }),
+    );
     if (hasEnded(payment.state))
       for (const listener of this.listeners) listener(payment, progress.owner || undefined);
     claims.store.setProgress(name, { reported: payment.state });

@@ -102,3 +102,33 @@ test('each payment of a large request has its own complete row, and the request 
   }
   assert.deepEqual(enqueued, []);
 });
+
+test('a payment that is mined after its speed-up and its cancellation were signed counts once, in full', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  await cluster.pay('alice', 'stuck', '0.5');
+  const { hash } = await cluster.reaches('alice', 'stuck', 'sent');
+  await cluster.passUntil(() => ledger.pool.length === 1, 'the original');
+  const original = ledger.pool[0]!;
+  for (const [self, command] of [
+    ['charlie', 'speed-up-payment'],
+    ['bob', 'cancel-payment'],
+  ] as const) {
+    const before = ledger.pool[0]!.hash;
+    await cluster.run(self, command, { id: 'stuck' });
+    await cluster.passUntil(() => ledger.pool[0]!.hash !== before, command);
+  }
+  ledger.pool = [original];
+  ledger.mine();
+  await cluster.reaches('alice', 'stuck', 'paid');
+  const [own, merged] = await csvsOf(cluster);
+  assert.equal(merged!.length, 3);
+  for (const csv of [own!, merged!])
+    assert.deepEqual(
+      csv
+        .filter(({ amount, transactionState }) => amount || transactionState)
+        .map(({ amount, transactionState, transactionHash }) => [amount, transactionState, transactionHash]),
+      [['0.5', 'mined', hash]],
+    );
+});
