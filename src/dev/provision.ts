@@ -97,6 +97,7 @@ export async function writeFiles(
       audit: { facts: true },
       nodes,
       api: party === 'alice' ? { address: api, tls: false, insecureSecrets: true } : undefined,
+      consoleSend: people && nodes ? [TREASURY.name] : undefined,
       console: people || policy ? { address: consoles[party], signIn: true } : undefined,
     });
     loadSettings({ stateFolder: store.folder });
