@@ -1,4 +1,4 @@
-// Tests `ecdsa-mpc nodes`, without a daemon and with running ones.
+// Tests `ecdsa-mpc nodes` without a daemon and with running ones, and payments while nodes fail.
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,17 +10,21 @@ import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { startAnvil } from '../support/programs/anvil.js';
+import { until } from '../support/until.js';
 
 reuseProcesses();
 
 const NAMES = ['alice', 'bob'];
-const { cwd } = await clusterFolders()('nodes', NAMES);
+const { cwd } = await clusterFolders()('nodes', NAMES, { multiplication: 'ot' });
 const daemons = await DaemonProcesses.prepare(cwd, NAMES, () => ({}));
 const file = join(daemons.stateOf('alice'), 'settings.json');
 const [known, unknown] = [await TestNode.start(1), await TestNode.start(59144)];
 known.instead = (method, response) => method === 'eth_blockNumber' && response.end('{"result":"0x10"}');
-after(() => {
-  for (const node of [known, unknown]) node.stop();
+const [anvil, standIn] = [await startAnvil(), await TestNode.start(31337)];
+const down = `http://127.0.0.1:${await freePort()}/${API_KEY}`;
+after(async () => {
+  for (const node of [known, unknown, standIn]) node.stop();
+  await anvil.stop();
 });
 
 /** Runs `nodes`, checks its exit status and that it prints no API key, and returns all its output. */
@@ -33,7 +37,6 @@ async function nodes(status: number, args: readonly string[], input = '', self =
 }
 
 test('without a daemon, nodes are added, checked and removed, and the other settings stay as they are', async () => {
-  const down = `http://127.0.0.1:${await freePort()}/${API_KEY}`;
   const api = `"api": {"address": "127.0.0.1:8443", "nodes": [{"chain": 1, "url": "${down}"}]}`;
   const before = `{\n\t"keepResults": "8d",\n\t${api}`;
   writeFileSync(file, `${before}\n}\n`);
@@ -63,17 +66,85 @@ test('without a daemon, nodes are added, checked and removed, and the other sett
   });
 });
 
-test('running daemons take a node without a restart, and pay through it on anvil', async (context) => {
-  const anvil = await startAnvil();
-  context.after(() => anvil.stop());
+const PAYEE = `0x${'35'.repeat(20)}`;
+const pay = (id: string) =>
+  daemons.call('alice', 'pay', { payments: [{ id, amount: '1', asset: 'ETH', to: PAYEE }] });
+
+const paid = (id: string, self = 'alice') =>
+  until(async () => {
+    const { payment } = await daemons.call(self, 'payment', { id, wait: 10_000 });
+    return payment.state === 'paid' ? payment : undefined;
+  }, `${id} is paid`);
+
+const etherOfPayee = async (): Promise<number> =>
+  Number(await anvil.call('eth_getBalance', PAYEE, 'latest')) / 1e18;
+
+/** Gives alice these nodes for anvil's chain, without checking them. */
+async function useNodes(...urls: string[]): Promise<void> {
+  daemons.configure('alice', { nodes: urls.map((url) => ({ chain: anvil.chainId, url })) });
+  await daemons.call('alice', 'reload', {});
+}
+
+test('running daemons with default settings take a node without a restart, and pay through it', async () => {
   daemons.configure('alice', {});
   await daemons.startAll();
+  const key = daemons.request('alice', 'keygen', {
+    name: 'treasury',
+    curve: 'secp256k1',
+    kinds: ['ethereum'],
+  });
+  await Promise.all([key, daemons.approve(['bob'])]);
+  await anvil.fund((await daemons.call('alice', 'public-key', {})).ethereum!);
+  await assert.rejects(pay('first'), { hint: /nodes add/ });
   for (const self of NAMES)
     assert.match(
       await nodes(0, ['add', anvil.url], '', self),
       /^✓ Added node 1 for chain 31337.*\n.* uses it\n$/,
     );
   assert.match(await nodes(0, []), /✓ at block 0, in use/);
+  await pay('first');
+  await daemons.approve(['bob']);
+  assert.equal((await paid('first')).hash, (await paid('first', 'bob')).hash);
+  assert.equal(await etherOfPayee(), 1);
+});
+
+test('while no node works, a payment is refused with the reasons, and is made once one is added', async () => {
+  standIn.instead = (_, response) => response.writeHead(429, { 'retry-after': '1' }).end();
+  await useNodes(down, unknown.url, standIn.url);
+  await assert.rejects(pay('second'), {
+    code: 'UNREACHABLE',
+    message: /node 1 cannot be reached \(ECONNREFUSED\); node 2 serves chain 59144; node 3 limits its calls/,
+  });
+  // The third node hangs from here on, and the fourth is asked as well.
+  standIn.instead = () => {};
+  await useNodes(down, unknown.url, `${standIn.url}/hangs`, anvil.url);
+  await pay('second');
+  await daemons.approve(['bob']);
+  await paid('second');
+  assert.equal(await etherOfPayee(), 2);
+});
+
+test('a payment whose only node fails after taking it says so, and is made once', async () => {
+  let isDown = false;
+  standIn.instead = async (method, response) => {
+    if (isDown) return response.destroy();
+    const result = await anvil.call(method, ...JSON.parse(standIn.calls.at(-1)!.text).params);
+    isDown ||= method === 'eth_sendRawTransaction';
+    return isDown ? response.destroy() : response.end(JSON.stringify({ result }));
+  };
+  await useNodes(`${standIn.url}/fails`);
+  await pay('third');
+  await daemons.approve(['bob']);
+  await until(async () => {
+    const { state, reason = '' } = (await daemons.call('alice', 'payment', { id: 'third' })).payment;
+    return state === 'sent' && /cannot be reached/.test(reason);
+  }, 'the payment names the outage');
+  await nodes(0, ['add', anvil.url]);
+  await pay('third');
+  await paid('third');
+  assert.equal(await etherOfPayee(), 3);
+  assert.match(daemons.at('alice').stderr(), /node 1 of chain 31337 cannot be reached.*node 2 takes over/);
+  assert.ok(!daemons.at('alice').stderr().includes(API_KEY));
 });
 
 test('a change of api.nodes needs no restart, and a change that the daemon has not taken is reported', async () => {
