@@ -30,7 +30,8 @@ const decode = (fields: object, payment?: PaymentTag, tokens = TOKENS) =>
   decodeItem({ ...transaction(fields), kind: 'ethereum', path: [], ...(payment && { payment }) }, key, {
     ...{ tokens, chains: [], contracts: [], wallets: [] },
     names,
-  } as Parameters<typeof decodeItem>[2]);
+    hosts: new Map(),
+  });
 
 test('the id, note and requester of a payment are shown as text, and rules see the same as without them', async () => {
   const note = 'Mai\n\x01999\x06 "paid"';

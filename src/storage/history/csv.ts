@@ -65,6 +65,10 @@ export function textCell(value: unknown): string {
 export const numberCell = (value: unknown): string =>
   EXACT.test(String(value)) ? String(value) : textCell(value);
 
+/** A paid fee has up to 18 decimals. A spreadsheet may round it, because a sum would leave out any text. */
+const feeCell = (value: unknown): string =>
+  /^\d+(\.\d+)?$/.test(String(value)) ? String(value) : textCell(value);
+
 const ofEntry =
   (name: keyof StoredHistoryEntry) =>
   ({ entry }: CsvRow): string =>
@@ -182,7 +186,7 @@ const LAST_COLUMNS: Columns = {
   paymentId: ofPayment('id'),
   paymentState: ofPayment('state'),
   payeeName: ofPayment('payee'),
-  feePaid: ofPayment('fee', numberCell),
+  feePaid: ofPayment('fee', feeCell),
   feeAsset: ofPayment('feeAsset'),
   askedBy: ofPayment('by'),
   idempotencyKey: ofEntry('idempotencyKey'),

@@ -229,7 +229,8 @@ export class HistoryLineBuilder {
       note: draft.note,
       messages,
       lacksFacts: draft.lacksFacts,
-      signatures: end.signatures,
+      // With the signature, a reader could send a payment that is reported as failed.
+      signatures: messages?.[0]?.payment ? undefined : end.signatures,
       payees: payees.length === 0 ? undefined : [...new Set(payees.map((to) => String(to).toLowerCase()))],
       hasAllPayees: draft.hasAllPayees,
       replacesEarlier: isAgain || undefined,

@@ -18,7 +18,6 @@ import {
   signContent,
 } from '../../support/daemons/daemons.js';
 import { newSession } from '../../support/daemons/gate.js';
-import { itemOf } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
@@ -29,7 +28,7 @@ const policy = policyWith(TWO_PEOPLE, { name: 'changes', operation: 'approvals',
 const requestFor = (...kinds: string[]) => ({
   ...{ id: '00'.repeat(32), from: 'alice', operation: 'sign' as const, summary: '' },
   messages: kinds.map((kind) => ({
-    ...{ ...itemOf(randomBytes(1)), kind },
+    ...{ kind, path: [], message: randomBytes(1) },
     ...{ summary: '', fields: [], facts: {}, digests: [] },
   })),
 });

@@ -67,17 +67,9 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
 
 test('the end of a payment is posted once, with its hash, unless the settings leave its event out', async () => {
   const paid = {
-    ...{ id: '@channel', state: 'paid', key: KEY, from: '0xa', chain: 1, asset: 'USDC', amount: '250.5' },
-    ...{
-      to: '0xb',
-      payee: 'Acme Ltd',
-      party: 'bob',
-      by: 'ann',
-      since: '',
-      hash: '0xc',
-      fee: '0.1',
-      feeAsset: 'ETH',
-    },
+    ...{ id: '@channel', key: KEY, from: '0xa', chain: 1, asset: 'USDC', amount: '250.5', to: '0xb' },
+    ...{ payee: 'Acme Ltd', party: 'bob', by: 'ann', since: '', hash: '0xc', fee: '0.1', feeAsset: 'ETH' },
+    state: 'paid',
   } as const;
   const ends = [
     paid,

@@ -95,10 +95,11 @@ test('each payment of a large request has its own complete row, and the request 
     const cells = csv.map((row) =>
       'paymentId note transactionHash feePaid amount payeeName paymentState lacksFacts'
         .split(' ')
-        .map((name) => row[name]!.replace(/^'/, '')),
+        .map((name) => row[name]!),
     );
     assert.deepEqual(cells.sort(), expected.sort());
     assert.equal(new Set(csv.map(({ id }) => id)).size, 1);
+    assert.ok(csv.every(({ signatures }) => signatures === ''));
   }
   assert.deepEqual(enqueued, []);
 });

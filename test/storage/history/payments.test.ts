@@ -21,6 +21,7 @@ import {
 
 const newFolder = stateFolders();
 const [MAY, JUNE] = ['2026-05-31T10:00:00.000Z', '2026-06-01T10:00:00.000Z'];
+const FEE = '0.002000000000000001';
 const ID = '=Inv {"1"}';
 const hashOf = (number: number): string => `0x${String(number).repeat(64)}`;
 
@@ -38,7 +39,7 @@ const becomes = (
 ): AuditEvent => ({
   ...{ event: 'payment', payment: ID, key: KEY, state },
   ...{ request: requestId(number), transactionHash: hashOf(number) },
-  ...(state === 'paid' && { fee: '0.002', feeAsset: 'ETH' }),
+  ...(state === 'paid' && { fee: FEE, feeAsset: 'ETH' }),
   ...more,
 });
 
@@ -74,8 +75,8 @@ async function merged(logs: Record<string, readonly AuditEvent[]>, filter: RawHi
 
 test('only the request that has paid has the amount, hash and fee, before and after the history is written', async () => {
   for (const [mined, expected] of [
-    [2, ['paid,mined,2.25,0.002', 'elsewhere,,,']],
-    [1, ['elsewhere,,,', 'paid,mined,1.25,0.002']],
+    [2, [`paid,mined,2.25,${FEE}`, 'elsewhere,,,']],
+    [1, ['elsewhere,,,', `paid,mined,1.25,${FEE}`]],
   ] as const) {
     const folder = newFolder();
     const log = logAt(folder);
@@ -93,7 +94,7 @@ test('only the request that has paid has the amount, hash and fee, before and af
       for (const lines of [listedLines(one[0]!), detailLines(one[0]!)])
         assert.match(
           lines.join(''),
-          /payment "=Inv {'1'}" to Acme Ltd asked for by "ann": paid, .*fee 0.002 ETH/,
+          /payment "=Inv {'1'}" to Acme Ltd asked for by "ann": paid, .*fee.* 0.002\d+ ETH/,
         );
       await writerIn(folder).write();
     }
@@ -114,12 +115,12 @@ test('an outcome belongs to its own account, and reaches a request that ends lat
   log(JUNE, ...signs(3));
   await writerIn(folder).write();
   const { entries, warnings } = await found(folder);
-  assert.deepEqual([cellsOf(entries, COUNTED), warnings], [['paid,mined,3.25,0.002', ',,1.25,'], []]);
+  assert.deepEqual([cellsOf(entries, COUNTED), warnings], [[`paid,mined,3.25,${FEE}`, ',,1.25,'], []]);
   assert.match(listedLines(entries[1]!).join(), /no outcome in this history/);
 });
 
 test('the merged history counts a payment once, whichever requests and states the parties report', async () => {
-  const paid = ['paid,mined,2.25,0.002', 'elsewhere,,,'];
+  const paid = [`paid,mined,2.25,${FEE}`, 'elsewhere,,,'];
   const counted = async (logs: Parameters<typeof merged>[0]) =>
     cellsOf(await merged(logs, { payment: ID }), COUNTED, MERGED_CSV_HEAD);
   const bob = [...original, ...speedUp];
