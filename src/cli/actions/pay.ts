@@ -147,7 +147,7 @@ function problemOf(error: unknown, rows: Rows): RowProblem | undefined {
   return named && { row: named.row, message };
 }
 
-/** Finds the rows that the rules deny by themselves. A dry run has only one verdict for each request. */
+/** Finds the rows that the rules deny by themselves. A dry run has one verdict for each request. */
 async function deniedRows(run: PaymentRun, { requests }: DryRun, rows: Rows): Promise<RowProblem[]> {
   const ids = requests.find(isDenied)?.payments.map(({ id }) => id) ?? [];
   const problems: RowProblem[] = [];
@@ -159,7 +159,7 @@ async function deniedRows(run: PaymentRun, { requests }: DryRun, rows: Rows): Pr
   return problems;
 }
 
-/** Prints the problems of several rows, and returns the error. It keeps the code of the daemon's `refusal`. */
+/** Prints the problems of several rows, and returns an error with the code of the daemon's `refusal`. */
 function wrongRows(run: PaymentRun, name: string, found: readonly RowProblem[], refusal?: Refusal): MpcError {
   const problems = found.toSorted((a, b) => a.row - b.row);
   const lines = problems.map(({ row, message }) => `${name}, row ${row}: ${message}`);

@@ -14,7 +14,7 @@ import { COMMANDS, type CommandName } from '../../service/schemas.js';
 import { transactionField } from '../../storage/audit/fields.js';
 import { MAX_BATCH } from './ethereum/calls.js';
 import { FORWARDED_METHODS, OWN_METHODS } from './ethereum/methods.js';
-import { onePaymentBody, paymentsBody } from './payments.js';
+import { accountBody, onePaymentBody, paymentsBody } from './payments.js';
 
 /**
  * The operations on keys at `POST /v1/NAME`, each with its OpenAPI summary. These operations wait for
@@ -210,7 +210,13 @@ const paymentList = {
 const paymentResponses = { 200: answer(payment), default: failed };
 
 const replacement = (operationId: string, summary: string) => ({
-  post: { operationId, summary, parameters: [paymentId, ...account], responses: paymentResponses },
+  post: {
+    operationId,
+    summary,
+    parameters: [paymentId],
+    requestBody: body(schemaOf(accountBody, 'input')),
+    responses: paymentResponses,
+  },
 });
 
 function paymentPaths(): object {
