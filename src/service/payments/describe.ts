@@ -92,10 +92,11 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
   const signing = job?.stored.signing;
   const request = signing === undefined ? peerRequestOf(order) : requestOf(parts, signing);
   const leader = claim?.promised.party ?? self;
-  const atLeader = leader === self || isUp(leader)
-    ? atLeaderText(leader)
-    : `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`;
-  const ofJob = job?.reason ?? (job?.signed && job.behind ? behindText(job.behind) : 'waits for approval');
+  const atLeader =
+    leader === self || isUp(leader)
+      ? atLeaderText(leader)
+      : `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`;
+  const ofJob = job?.reason ?? (job?.heldBehind ? behindText(job.heldBehind) : 'waits for approval');
   const reason = job !== undefined ? ofJob : (remark ?? atLeader);
   return {
     state: 'waiting',

@@ -32,6 +32,8 @@ export interface Drafted {
   readonly price: bigint;
   /** Undefined unless this party applies rules. */
   readonly verdict: Verdict | undefined;
+  /** Whether this party would approve the request at once. */
+  readonly needsNobody: boolean;
 }
 
 export interface DraftOptions {
@@ -126,9 +128,10 @@ export async function draft(
     );
     const price = 'gasPrice' in fees ? fees.gasPrice : baseFeeIn(usual) + fees.maxPriorityFeePerGas;
     if (!policyApprovals.isInForce || policyApprovals.file.policy === undefined)
-      return { messages, fees, price, verdict: undefined };
+      return { messages, fees, price, verdict: undefined, needsNobody: settings.approval?.by === 'auto' };
     const request = await service.decode(signParamsOf(account, messages), client);
-    return { messages, fees, price, verdict: currentVerdict(service.context, approvalRequest(request)) };
+    const verdict = currentVerdict(service.context, approvalRequest(request));
+    return { messages, fees, price, verdict, needsNobody: verdict.is === 'allow' };
   };
   const plain = await withCap(USUAL_CAP);
   if ('gasPrice' in usual) return plain;

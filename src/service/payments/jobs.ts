@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { Condition } from '../../core/condition.js';
 import type { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
-import { nameOf, type Order, orderSchema } from '../../daemon/claims/claim.js';
+import { type Ballot, nameOf, type Order, orderSchema } from '../../daemon/claims/claim.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { signingSchema } from './signing.js';
@@ -40,10 +40,14 @@ export class Job {
   /** What the payment waits for, unless that is its signing request. */
   reason: string | undefined;
   behind: Payment['behind'];
+  /** Set if the rules have allowed the job's latest draft without approvers. */
+  needsNobody = false;
   /** The monotonic time before which this party does not try to lead the payment again. */
   pausedUntil = 0;
   /** Set while a peer leads the payment, to the monotonic time at which that was last seen. */
   followedAt: number | undefined;
+  /** The ballot of the payment's latest leader, when this party has found that nobody works on it. */
+  seen: Ballot | undefined;
   /** Set once the first attempt to lead the payment has had an outcome, which the caller then gets. */
   isPlaced = false;
   /** Set if the id has turned out to belong to another order. */
@@ -55,6 +59,12 @@ export class Job {
 
   get order(): Order {
     return this.stored.order;
+  }
+
+  /** The lower nonce that the job waits for, if it waits for nothing else. */
+  get heldBehind(): Payment['behind'] {
+    const isReady = this.signed !== undefined || (this.needsNobody && this.stored.signing === undefined);
+    return isReady ? this.behind : undefined;
   }
 }
 

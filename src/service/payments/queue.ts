@@ -14,6 +14,7 @@ import {
   type Binding,
   boundOf,
   type Claim,
+  compareBallots,
   isSameOrder,
   MAX_REASON,
   nameOf,
@@ -239,7 +240,7 @@ export class Queue {
       } else if (isRecent && isAbsent && job.stored.closing === undefined)
         this.#pause(job, `waits for ${claim.promised.party}, which is not connected`, TICK_MILLIS);
       else {
-        job.followedAt = undefined;
+        [job.followedAt, job.seen] = [undefined, claim?.promised];
         continue;
       }
       skipped.add(job);
@@ -282,10 +283,7 @@ export class Queue {
     for (const job of led) job.behind = job.stored.nonce! > next ? behind : undefined;
     const signed = led.filter((job) => job.signed !== undefined && job.stored.nonce! < next);
     await this.#decide(new Map(signed.map((job) => [job, this.#bindingOf(job)])));
-    await this.#request(
-      led.filter(({ stored }) => stored.signing === undefined),
-      node,
-    );
+    await this.#request(led, node, line);
     await this.#unblock(
       led.filter((job) => job.behind !== undefined),
       next,
@@ -305,14 +303,26 @@ export class Queue {
   }
 
   /** Gives the jobs a nonce, unless they have one, and asks the holders for their promises. */
-  async #lead(jobs: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
+  async #lead(wanted: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
     const { claims, transactions } = this.#parts;
-    if (jobs.length === 0) return;
+    if (wanted.length === 0) return;
+    // A peer may have got the same payment while the node was asked. The next round then follows that peer.
+    const isContested = (job: Job): boolean => {
+      const promised = claims.store.get(job.name)?.promised;
+      const isOfPeer = promised !== undefined && promised.party !== this.#parts.service.context.self;
+      return isOfPeer && (job.seen === undefined || compareBallots(promised, job.seen) !== 0);
+    };
     {
       using _turn = await transactions.lockAccount(accountOf(this.#account));
-      for (const job of jobs)
-        if (job.stored.nonce === undefined) this.#store.change(job, { nonce: await line.takeFree(node) });
+      for (const job of wanted)
+        if (job.stored.nonce === undefined && !isContested(job))
+          this.#store.change(job, { nonce: await line.takeFree(node) });
     }
+    for (const job of wanted.filter(isContested)) {
+      if (job.stored.signing === undefined) this.#store.change(job, { nonce: undefined });
+      this.wake();
+    }
+    const jobs = wanted.filter((job) => !isContested(job) && job.stored.nonce !== undefined);
     const { missing, each } = await claims.lead(
       jobs.map(({ order, stored }) => ({ order, reserved: stored.nonce })),
     );
@@ -345,32 +355,59 @@ export class Queue {
     if (wishes.size > 0) await this.#finishChosen();
   }
 
-  /** Creates the signing requests. The jobs of one call share one, as far as it can hold them. */
-  async #request(jobs: readonly Job[], node: ChainNode): Promise<void> {
-    const parts = this.#parts;
-    const usual = jobs.length > 0 ? await currentFees(node) : undefined;
-    const requests = requestGroupsOf(jobs, ({ stored }) => stored.call).map((group) =>
-      this.#unlessFailing(group, async () => {
-        const [{ stored: first }] = group as [Job];
-        const { messages } = await this.#draft(group, node, usual!);
-        const signings = signingsOf(parts, first.owner, messages);
-        const tags = group.map(
-          ({ order: { id, note }, stored: { by } }): PaymentTag => ({
-            id,
-            ...(by !== undefined && { by }),
-            ...(note !== undefined && group.length > 1 && { note }),
-          }),
-        );
-        const predecessors = [...new Set(group.flatMap(({ stored }) => stored.predecessors ?? []))].slice(
-          -MAX_PREDECESSORS,
-        );
-        for (const [at, job] of group.entries()) this.#store.change(job, { signing: signings[at] });
-        const note = group.length === 1 ? first.order.note : undefined;
-        await requestSignatures(parts, { account: this.#account, signings, tags, note, predecessors });
-        for (const job of group) [job.reason, job.isPlaced] = [undefined, true];
+  /**
+   * Creates the signing requests that are due. The jobs of one call share one, as far as it can hold them.
+   *
+   * A transaction counts against the limits once it is signed, and again if its payment must move to another
+   * nonce. So if it needs no approvers, it is signed only once every lower nonce is signed, or is about to be.
+   */
+  async #request(led: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
+    const noncesOf = (jobs: readonly Job[]): Set<number> => new Set(jobs.map(({ stored }) => stored.nonce!));
+    const firstDoubtful = (): number =>
+      line.firstUnsigned(noncesOf(led.filter((job) => job.signed !== undefined || job.needsNobody)));
+    const isDue = (group: readonly Job[], doubtful: number): boolean =>
+      group.some((job) => !job.needsNobody) || group.some(({ stored }) => stored.nonce! < doubtful);
+    const before = firstDoubtful();
+    const groups = requestGroupsOf(
+      led.filter(({ stored }) => stored.signing === undefined),
+      ({ stored }) => stored.call,
+    ).filter((group) => isDue(group, before));
+    if (groups.length === 0) return;
+    const usual = await currentFees(node);
+    const drafts = new Map<readonly Job[], Drafted>();
+    await Promise.all(
+      groups.map((group) =>
+        this.#unlessFailing(group, async () => {
+          const drafted = await this.#draft(group, node, usual);
+          for (const job of group) [job.needsNobody, job.reason] = [drafted.needsNobody, undefined];
+          drafts.set(group, drafted);
+        }),
+      ),
+    );
+    const doubtful = firstDoubtful();
+    const requests = Array.from(drafts, async ([group, { messages }]) => {
+      if (isDue(group, doubtful)) await this.#unlessFailing(group, () => this.#requestGroup(group, messages));
+      for (const job of group) job.isPlaced = true;
+    });
+    await Promise.all(requests);
+  }
+
+  async #requestGroup(group: readonly Job[], messages: readonly Uint8Array[]): Promise<void> {
+    const [{ stored: first }] = group as [Job];
+    const signings = signingsOf(this.#parts, first.owner, messages);
+    const tags = group.map(
+      ({ order: { id, note }, stored: { by } }): PaymentTag => ({
+        id,
+        ...(by !== undefined && { by }),
+        ...(note !== undefined && group.length > 1 && { note }),
       }),
     );
-    await Promise.all(requests);
+    const predecessors = [...new Set(group.flatMap(({ stored }) => stored.predecessors ?? []))].slice(
+      -MAX_PREDECESSORS,
+    );
+    for (const [at, job] of group.entries()) this.#store.change(job, { signing: signings[at] });
+    const note = group.length === 1 ? first.order.note : undefined;
+    await requestSignatures(this.#parts, { account: this.#account, signings, tags, note, predecessors });
   }
 
   async #draft(
@@ -502,9 +539,7 @@ export class Queue {
       (job) => job.reason !== undefined && job.followedAt === undefined && isOld(job),
     );
     const blocked =
-      this.#blocked && isLong(this.#blocked.since)
-        ? this.jobs.find((job) => job.signed && job.behind)
-        : undefined;
+      this.#blocked && isLong(this.#blocked.since) ? this.jobs.find((job) => job.heldBehind) : undefined;
     const [job, name] = [stalled ?? blocked, `payments ${accountOf(this.#account)}`];
     if (job === undefined) return void problems.delete(name);
     const { from, chain, id } = job.order;

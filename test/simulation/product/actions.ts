@@ -7,6 +7,7 @@ import { chainHandlers } from './chain/actions.js';
 import type { Cluster } from './cluster.js';
 import { falseTotals } from './false-totals.js';
 import { editPolicy, PAYEES } from './fixtures.js';
+import type { INVOICE_DRAWS } from './invoices/draws.js';
 import { turnsOf } from './limits.js';
 import { holdersOf, payeesAt, quorumOf, sharingOf } from './model/state.js';
 import type { Span } from './overlaps.js';
@@ -26,7 +27,12 @@ const PATIENCE_MILLIS = 5 * SECOND;
  * - `undefined`: the step is over when its handler finishes.
  */
 type Outcome = boolean | string | undefined;
-type Handlers = { readonly [A in Action]: (step: Step<A>, site: Site) => Outcome | Promise<unknown> };
+type Handlers = {
+  readonly [A in Exclude<Action, keyof typeof INVOICE_DRAWS>]: (
+    step: Step<A>,
+    site: Site,
+  ) => Outcome | Promise<unknown>;
+};
 
 const chosen = <T>(all: readonly T[], { choice }: { readonly choice: number }): T | undefined =>
   all.at(-1 - (choice % all.length));
@@ -99,7 +105,8 @@ export class Actions {
     cluster.note({ type: 'step', party, action });
     const begun = { action, from: cluster.world.time, until: Infinity, outcome: undefined as unknown };
     this.#begun.set(step, begun);
-    const handler = this.#handlers[action] as (step: Step, site: Site) => unknown;
+    const handlers = { ...this.#handlers, ...cluster.invoices.handlers((each) => this.#during(each)) };
+    const handler = handlers[action] as (step: Step, site: Site) => unknown;
     const outcome = Promise.resolve(handler(step, cluster.at(party)));
     begun.outcome = (await succeeds(cluster, party, outcome)) && (await outcome);
     begun.until = cluster.world.time;

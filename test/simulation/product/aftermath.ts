@@ -53,6 +53,7 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   const ignored = await overruleLiars(cluster);
   await liftSuspensions(cluster);
   await finishRequests(cluster);
+  if (cluster.plan.paysInvoices) return await probe(cluster, 'treasury');
   await settlePayments(cluster, () => finishRequests(cluster));
   await alignPolicies(cluster);
   noteFigures(cluster);
@@ -381,6 +382,8 @@ async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void
     if (keys.find(({ keyId }) => keyId === cluster.idOf(key))?.frozen?.operators.includes(party))
       await lift(cluster, cluster.at(party), { what: 'freeze', subject: key });
   }
+
+  if (cluster.plan.paysInvoices) return await cluster.invoices.settle(() => finishRequests(cluster));
 
   // Every holder takes part in at least one signing. The amount is small enough for all these payments to fit
   // into the lowest daily limit.

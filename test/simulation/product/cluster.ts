@@ -10,6 +10,7 @@ import { clusterOf } from '../scenario.js';
 import { Wires, World } from '../world.js';
 import { Endpoint } from './chain/endpoint.js';
 import { firstPolicy } from './fixtures.js';
+import { Invoices } from './invoices/invoices.js';
 import { type Message, type Observation, Trace } from './model/trace.js';
 import { foundersOf, PARTIES, type Plan, SHAPES } from './plan.js';
 import { Site } from './site.js';
@@ -30,6 +31,7 @@ export class Cluster implements Disposable {
   readonly trace: Trace;
   /** The JSON-RPC endpoint of one party, and the chain behind it. */
   readonly endpoint: Endpoint;
+  readonly invoices: Invoices;
   readonly authority: Authority;
   /** All parties, including those that have not joined yet or have left. */
   readonly allSites: readonly Site[];
@@ -72,6 +74,7 @@ export class Cluster implements Disposable {
     this.agreedPolicy = firstPolicy(plan);
     this.#keyIds = snapshot?.keyIds ?? new Map();
     this.endpoint = new Endpoint(this);
+    this.invoices = new Invoices(this);
     this.allSites = parties.map((name) => new Site(name, this, snapshot?.disks.get(name)));
   }
 
@@ -94,6 +97,11 @@ export class Cluster implements Disposable {
       'Ed25519',
     );
     return { ...config, path: join(this.folder, 'cluster.json'), tokens: [] };
+  }
+
+  /** What makes the payments of this run. */
+  get payer(): Pick<Endpoint, 'started' | 'recorded'> {
+    return this.plan.paysInvoices ? this.invoices : this.endpoint;
   }
 
   at(party: string): Site {

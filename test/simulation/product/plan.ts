@@ -5,6 +5,7 @@
  */
 import { Dice } from '../world.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
+import { FIRST_INVOICE_SEED, INVOICE_AREAS, INVOICE_DRAWS } from './invoices/draws.js';
 import type { Rule } from './model/trace.js';
 
 export const PARTIES = ['alice', 'bob', 'carol', 'dave', 'erin'] as const;
@@ -50,6 +51,8 @@ export interface Setup {
   readonly holdEndsAt?: number | undefined;
   /** Whether the rule for refreshes covers all keys, or only the treasury. */
   readonly refreshesAllKeys: boolean;
+  /** Whether every party makes payments with ids. No party then serves JSON-RPC. */
+  readonly paysInvoices?: true | undefined;
   readonly presignatures: number;
   readonly hasRealSessions: boolean;
   /** The delay of every message, in milliseconds. If undefined, each message gets a random delay. */
@@ -291,10 +294,12 @@ const DRAWS = {
     how: dice.pick(['too much', 'too much', 'too little', 'too little', 'nothing', 'reserves'] as const),
   }),
   ...NODE_DRAWS,
+  ...INVOICE_DRAWS,
 } satisfies Record<string, Draw>;
 
 export type Action = keyof typeof DRAWS;
-export const ACTIONS = Object.keys(DRAWS) as readonly Action[];
+/** The actions of plans without invoices. */
+export const ACTIONS = Object.keys(DRAWS).filter((name) => !(name in INVOICE_DRAWS)) as readonly Action[];
 
 /**
  * An action at `party`. It starts `at` milliseconds into the run, and first waits until the daemons have sent
@@ -437,16 +442,28 @@ function actionsOf(dice: Dice): Action[] {
   return others.toSpliced(others.length - dice.below(3), 0, ...loss);
 }
 
+/** G6 holds while a majority of the holders keeps its state, so such a plan loses at most one machine. */
+function invoiceActionsOf(dice: Dice): Action[] {
+  const area: readonly Action[] = dice.pick(INVOICE_AREAS);
+  const chosen = [...distinct(dice, 2 + dice.below(3), area), dice.pick(INVOICE_AREAS.flat())];
+  const later = Array.from({ length: 4 + dice.below(8) }, () =>
+    dice.oneIn(3) ? 'invoice' : dice.pick(chosen),
+  );
+  const loss = later.findIndex((action) => action.startsWith('lose'));
+  return ['invoice', ...later.filter((action, at) => !action.startsWith('lose') || at === loss)];
+}
+
 export function planOf(seed: number): Plan {
   const dice = new Dice(seed);
-  const actions = actionsOf(dice);
-  const setup = setupOf(dice, actions);
+  const paysInvoices = seed >= FIRST_INVOICE_SEED || undefined;
+  const actions = paysInvoices ? invoiceActionsOf(dice) : actionsOf(dice);
+  const setup = { ...setupOf(dice, actions), paysInvoices };
   let at = 0;
   const founders = foundersOf(setup);
   let party = dice.pick(founders);
   // Simulating a whole day would take too long with scheduled refreshes, or with an outbox that polls its
   // node.
-  const mayTakeDays = !actions.includes('schedule') && !actions.includes('send');
+  const mayTakeDays = !actions.includes('schedule') && !actions.includes('send') && !paysInvoices;
   // A day also takes long while requests wait, for approvers or because of a dishonest party.
   const isIdleBetweenBursts = !setup.hasLargePayments && setup.dishonest.length === 0;
   const steps = actions.map((action, i) => {
@@ -473,7 +490,7 @@ function setupOf(dice: Dice, actions: readonly Action[]): Setup {
   const shape = dice.pick<Setup['shape']>([
     ...(['2 of 3', '2 of 3', '2 of 3', '2 of 3', '3 of 4', 'nested', '2 of 4'] as const),
     // With 3 of 3, every party takes part in every payment, so it knows the cluster's total anyway.
-    presses && !dice.oneIn(4) ? '2 of 4' : '3 of 3',
+    (presses || actions.includes('invoice')) && !dice.oneIn(4) ? '2 of 4' : '3 of 3',
   ]);
   const { holders, tolerates } = SHAPES[shape];
   const hasSpare = actions.some((action) => action.startsWith('reshare')) && !dice.oneIn(3);

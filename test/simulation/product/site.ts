@@ -111,7 +111,7 @@ export class Site {
           started: (_, life) => this.#serve(life),
           recorded: (_, event) => {
             this.#observer.recorded(event);
-            cluster.endpoint.recorded(name, event);
+            cluster.payer.recorded(name, event);
             if (event.event === 'signing') for (const call of this.atGate.splice(0)) call();
             if (event.event === 'backup')
               cluster.note({
@@ -361,7 +361,7 @@ export class Site {
       return first && new ClientSession(shared, clients.withId(first.accessKeyId)!);
     };
     this.#running = { ...life, ...shared, schedule, client };
-    this.#cluster.endpoint.started(this.name, this.#running);
+    this.#cluster.payer.started(this.name, this.#running);
     this.#observer.started();
     schedule.start();
     for (const resume of this.#awaitingStart.splice(0)) resume();

@@ -70,7 +70,7 @@ export class Ledger implements SharedNode {
     await new Promise(setImmediate);
     const error = this.fails(method);
     if (error !== undefined) throw error;
-    return this.#answer(method, params as [string & { to: string; data: string }, string]);
+    return this.answer(method, params);
   }
 
   /** Mines one block with the transactions whose fees suffice, and whose nonces are next. */
@@ -114,24 +114,9 @@ export class Ledger implements SharedNode {
     this.mine();
   }
 
-  #count(from: string, block = this.height): number {
-    return this.mined.filter((each) => each.from === from && each.block <= block).length;
-  }
-
-  #balance(owner: string, isToken: boolean): bigint {
-    const spent = this.mined
-      .filter(({ from }) => from === owner)
-      .map((each) => {
-        const units =
-          each.status === 1 && (each.to === TOKEN) === isToken && each.to !== owner
-            ? transferOf(each)[1]
-            : 0n;
-        return isToken ? units : units + each.gas * each.price;
-      });
-    return spent.reduce((left, each) => left - each, isToken ? this.funds.token : this.funds.coin);
-  }
-
-  #answer(method: string, [first, second]: [string & { to: string; data: string }, string]): unknown {
+  /** Answers a JSON-RPC call at once. Throws a `NodeRefusal` for an error. */
+  answer(method: string, params: readonly unknown[]): unknown {
+    const [first, second] = params as [string & { to: string; data: string }, string];
     const describe = (sent: Sent | undefined): object | null =>
       sent === undefined
         ? null
@@ -144,6 +129,8 @@ export class Ledger implements SharedNode {
             value: hexOf(sent.value),
           };
     switch (method) {
+      case 'eth_chainId':
+        return hexOf(this.chain);
       case 'eth_blockNumber':
         return hexOf(this.height);
       case 'eth_getBalance':
@@ -189,6 +176,23 @@ export class Ledger implements SharedNode {
       default:
         throw new NodeRefusal(-32601, `the method ${method} does not exist`, undefined);
     }
+  }
+
+  #count(from: string, block = this.height): number {
+    return this.mined.filter((each) => each.from === from && each.block <= block).length;
+  }
+
+  #balance(owner: string, isToken: boolean): bigint {
+    const spent = this.mined
+      .filter(({ from }) => from === owner)
+      .map((each) => {
+        const units =
+          each.status === 1 && (each.to === TOKEN) === isToken && each.to !== owner
+            ? transferOf(each)[1]
+            : 0n;
+        return isToken ? units : units + each.gas * each.price;
+      });
+    return spent.reduce((left, each) => left - each, isToken ? this.funds.token : this.funds.coin);
   }
 
   #take(hex: string): string {

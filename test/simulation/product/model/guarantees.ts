@@ -2,6 +2,7 @@
  * Checks a trace against the guarantees G1 to G9 of docs/security/guarantees.md. Each check yields the
  * observations that violate its guarantee, each with a description.
  */
+import { INVOICE_CHECKS } from './invoice-guarantees.js';
 import { LIMIT_CHECKS } from './limit-guarantees.js';
 import { limitsOf } from './limit-state.js';
 import { PAYMENT_CHECKS } from './payment-guarantees.js';
@@ -120,6 +121,7 @@ const areWithin = (rule: Rule, requests: readonly Fact<'requested'>[]): boolean 
 
 export const CHECKS = {
   ...PAYMENT_CHECKS,
+  ...INVOICE_CHECKS,
   ...LIMIT_CHECKS,
 
   *'G1 quorum'(trace) {

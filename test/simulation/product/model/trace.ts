@@ -2,6 +2,7 @@
  * The trace of a run: the list of observations that the model checks. Nothing in this folder imports from
  * `src`, so the model is independent of the product.
  */
+import type { InvoiceObservations } from './invoice-trace.js';
 import type { LimitObservations } from './limit-trace.js';
 import type { PaymentObservations, Purpose } from './payment-trace.js';
 
@@ -53,7 +54,7 @@ export interface Attributes {
  * The fields of each type of observation. Keys are identified by their original names, and requests by their
  * ids.
  */
-export interface Observations extends PaymentObservations, LimitObservations {
+export interface Observations extends PaymentObservations, LimitObservations, InvoiceObservations {
   /** A step of the plan has begun. */
   step: { action: string };
   /** A caller asks for an operation. `retry` says how the daemon can recognise a repetition of this call. */

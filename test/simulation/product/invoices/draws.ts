@@ -1,0 +1,53 @@
+/**
+ * This folder simulates payments with ids (docs/develop/payments.md), which are called *invoices* here to tell
+ * them from the signatures of the action `pay`. Every party has the real payment service, and all use one
+ * chain. The seeds from {@link FIRST_INVOICE_SEED} on have such plans.
+ *
+ * This file draws their actions. It imports only types from the plan's module, which imports this file.
+ */
+import type { Dice } from '../../world.js';
+import type { Setup } from '../plan.js';
+
+export const FIRST_INVOICE_SEED = 1_000_001;
+
+const duration = (dice: Dice): { millis: number } => ({
+  millis: dice.pick([3_000, 20_000, 40_000, 150_000]),
+});
+/** Draws an index into the invoices that exist when the step runs. Index 0 is the newest. */
+const choice = (dice: Dice): { choice: number } => ({ choice: dice.pick([0, 0, 0, 1, 2]) });
+
+export const INVOICE_DRAWS = {
+  /** One call with `count` new ids. The caller repeats it at other parties, without waiting for an answer. */
+  invoice: (dice: Dice, { parties }: Setup) => ({
+    /** The amount in tenths of an ether. An amount of 30 needs approvers. */
+    amount: dice.pick([1, 1, 1, 1, 4, 30, 30]),
+    count: dice.pick([1, 1, 1, 3]),
+    approveAfter: dice.pick([500, 500, 4_000, 40_000, undefined]),
+    repeats: Array.from({ length: dice.pick([0, 1, 1, 2]) }, () => ({
+      party: dice.pick(parties),
+      after: dice.pick([0, 0, 30, 300, 3_000, 45_000]),
+    })),
+  }),
+  /** With `isChanged`, the caller uses the id for another amount. */
+  'repeat-invoice': (dice: Dice) => ({ ...choice(dice), isChanged: dice.oneIn(3) }),
+  'look-up-invoice': choice,
+  'speed-up-invoice': choice,
+  'cancel-invoice': choice,
+  /** The base fee is too high for the transactions that were signed before. */
+  'raise-fees': duration,
+  /** The blocks that are not final are undone. With `isLost`, the node forgets all unmined transactions. */
+  'undo-blocks': (dice: Dice) => ({ isLost: dice.oneIn(2) }),
+  /** A transaction that no daemon knows uses the account's next nonce. */
+  'take-nonce': () => ({}),
+  'cut-node': (dice: Dice) => ({ ...duration(dice), how: dice.pick(['down', 'loses answers'] as const) }),
+};
+
+/** Besides invoices, a plan has actions from one of these groups, and one from any. */
+export const INVOICE_AREAS = [
+  ['kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay', 'repeat-invoice'],
+  ['kill', 'crash', 'fail-disk', 'partition', 'cancel-invoice', 'repeat-invoice'],
+  ['lose-and-restore', 'lose-and-reshare', 'kill', 'partition', 'repeat-invoice', 'cancel-invoice'],
+  ['reshare', 'refresh', 'kill', 'partition', 'repeat-invoice', 'look-up-invoice'],
+  ['raise-fees', 'speed-up-invoice', 'cancel-invoice', 'undo-blocks', 'take-nonce', 'cut-node', 'kill'],
+  ['reject', 'cancel', 'change-policy', 'freeze', 'cancel-invoice', 'repeat-invoice', 'crash'],
+] as const;

@@ -1,0 +1,251 @@
+/** Runs the payment service of every party, and plays the callers that pay invoices. */
+import { Transaction } from 'micro-eth-signer';
+import { decimal } from '#src/content/amount.js';
+import { asMpcError, type MpcError } from '#src/core/errors.js';
+import { hasEnded, type Payment } from '#src/core/payment.js';
+import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
+import { Payments } from '#src/service/payments/payments.js';
+import type { AuditEvent } from '#src/storage/audit/record.js';
+import { GWEI } from '../../../support/network/ledger.js';
+import { approveByTwo, succeeds } from '../approvers.js';
+import { urlOf } from '../chain/http.js';
+import type { RawFields } from '../chain/intended-payments.js';
+import type { Cluster } from '../cluster.js';
+import { PAYEES, sha256 } from '../fixtures.js';
+import { OWN } from '../model/payment-trace.js';
+import { holdersOf, sharingOf } from '../model/state.js';
+import { MINUTE, type Step } from '../plan.js';
+import type { Running, Site } from '../site.js';
+import type { INVOICE_DRAWS } from './draws.js';
+import { Network } from './network.js';
+
+/** What a caller wants paid. The value in wei is unique, so it identifies the order on the chain. */
+interface Order {
+  readonly id: string;
+  readonly wei: bigint;
+  readonly amount: number;
+  readonly approveAfter: number | undefined;
+}
+
+type Handlers = {
+  readonly [A in keyof typeof INVOICE_DRAWS]: (step: Step<A>, site: Site) => false | Promise<unknown>;
+};
+
+export class Invoices {
+  readonly #cluster: Cluster;
+  readonly #network: Network;
+  readonly #orders: Order[] = [];
+  /** The daemons whose payment service has started. */
+  readonly #open = new WeakSet<Running>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.#network = new Network(cluster);
+  }
+
+  /** Called when a daemon starts. Like `serve`, this resumes payments after the durable requests. */
+  started(party: string, running: Running): void {
+    const { daemon, end } = running;
+    const [validate, resume] = [daemon.validate.bind(daemon), daemon.durable.resume.bind(daemon.durable)];
+    daemon.validate = (content) => {
+      for (const { kind, message } of content.operation === 'sign' ? content.items : [])
+        if (kind === 'ethereum') this.#register(message);
+      return validate(content);
+    };
+    daemon.durable.resume = async () => {
+      await resume();
+      if (!end.signal.aborted) this.#resume(party, running);
+    };
+  }
+
+  /** Called for each audit record. Schedules the approvals for the requests of invoices. */
+  recorded(party: string, event: AuditEvent): void {
+    if (event.event !== 'requested' || event.from !== party) return;
+    const { trace, world } = this.#cluster;
+    const number = trace.last('requested', { id: event.id })?.message?.transaction?.payment;
+    const after = this.#orders[number ?? -1]?.approveAfter;
+    if (after !== undefined) world.after(after, () => approveByTwo(this.#cluster, event.id));
+  }
+
+  handlers(during: (step: { readonly millis: number }) => Promise<void>): Handlers {
+    const network = this.#network;
+    const { ledger } = network;
+    const withChosen =
+      <S extends { readonly choice: number }>(act: (order: Order, step: S, site: Site) => Promise<unknown>) =>
+      (step: S, site: Site): false | Promise<unknown> => {
+        const order = this.#orders.at(-1 - (step.choice % this.#orders.length));
+        return order !== undefined && act(order, step, site);
+      };
+    return {
+      invoice: async ({ amount, count, approveAfter, party, repeats }) => {
+        const orders = Array.from({ length: count }, () =>
+          this.#add(`invoice-${this.#orders.length}`, amount, approveAfter),
+        );
+        const calls = [{ party, after: 0 }, ...repeats].map(async (call) => {
+          await during({ millis: call.after });
+          await this.#pay(this.#cluster.at(call.party), orders);
+        });
+        await Promise.all(calls);
+      },
+      'repeat-invoice': withChosen((order, { isChanged }: Step<'repeat-invoice'>, site) =>
+        this.#pay(site, [isChanged ? this.#add(order.id, 1, 500) : order]),
+      ),
+      'look-up-invoice': withChosen(({ id }, _, site) => this.#ask(site, 'payment', id)),
+      'speed-up-invoice': withChosen(({ id }, _, site) => this.#ask(site, 'speed-up-payment', id)),
+      'cancel-invoice': withChosen(({ id }, _, site) => this.#ask(site, 'cancel-payment', id)),
+      'raise-fees': async (step) => {
+        ledger.baseFee += 30n * GWEI;
+        await during(step);
+        ledger.baseFee -= 30n * GWEI;
+      },
+      'undo-blocks': async ({ isLost }) => {
+        ledger.reorganise();
+        if (isLost) ledger.pool = [];
+        network.changed();
+      },
+      'take-nonce': async () => {
+        const [first] = ledger.offered;
+        if (first !== undefined) ledger.mineForeign(first.from, PAYEES[1], 0n);
+        network.changed();
+      },
+      'cut-node': async (step) => {
+        network.cuts.add(step);
+        await during(step);
+        network.cuts.delete(step);
+      },
+    };
+  }
+
+  /**
+   * The final phase. As the manual says, callers repeat each payment that has not ended, at any holder. At
+   * last, every holder is asked about every id.
+   */
+  async settle(finishRequests: () => Promise<void>): Promise<void> {
+    const cluster = this.#cluster;
+    const { trace, world } = cluster;
+    const holders = holdersOf(sharingOf(trace, 'treasury')!.policy).map((name) => cluster.at(name));
+    const ids = [...new Set(this.#orders.map(({ id }) => id))];
+    for (let round = 0, open = ids; round < 4 && open.length > 0; round += 1) {
+      const answers = open.map(async (id) => {
+        const site = world.dice.pick(holders);
+        const known = await this.#ask(site, 'payment', id);
+        const order = this.#orders.find((each) => each.id === id && (!known || weiOf(known) === each.wei))!;
+        if (known !== undefined && hasEnded(known.state)) return [];
+        await this.#pay(site, [order]);
+        return [id];
+      });
+      open = (await Promise.all(answers)).flat();
+      await world.sleep(MINUTE);
+      await finishRequests();
+      await world.sleep(2 * MINUTE);
+    }
+    for (const site of holders)
+      for (const id of ids) {
+        const { state, reason } = (await this.#ask(site, 'payment', id)) ?? {};
+        cluster.note({ type: 'closed books', party: site.name, id, state, reason });
+      }
+  }
+
+  #add(id: string, amount: number, approveAfter: number | undefined): Order {
+    const order = {
+      id,
+      amount,
+      approveAfter,
+      wei: BigInt(amount) * 10n ** 17n - BigInt(this.#orders.length),
+    };
+    this.#orders.push(order);
+    return order;
+  }
+
+  async #pay(site: Site, orders: readonly Order[]): Promise<void> {
+    const cluster = this.#cluster;
+    const party = site.name;
+    if (!this.#isOpen(site)) return;
+    const payments = orders.map(({ id, wei }) => ({
+      id,
+      amount: decimal(wei, 18),
+      asset: 'ETH',
+      to: PAYEES[0],
+    }));
+    for (const { id, wei } of orders) cluster.note({ type: 'invoiced', party, id, wei: String(wei) });
+    const call = site.command('pay', { key: cluster.idOf('treasury'), payments }).then(
+      (answer) => answer.payments.map((each) => this.#told(party, each)),
+      (cause: unknown) => {
+        const { code, message: reason } = asMpcError(cause);
+        // After these errors, or if one of several ids is taken, the manual says that payments may go on.
+        const isOpen =
+          code === 'UNREACHABLE' || code === 'FILE' || (code === 'DISAGREEMENT' && orders.length > 1);
+        for (const { id, wei } of isOpen ? [] : orders)
+          cluster.note({ type: 'invoice refused', party, id, wei: String(wei), reason });
+        throw cause;
+      },
+    );
+    await succeeds(cluster, party, call);
+  }
+
+  async #ask(
+    site: Site,
+    command: 'payment' | 'speed-up-payment' | 'cancel-payment',
+    id: string,
+  ): Promise<Payment | undefined> {
+    if (!this.#isOpen(site)) return undefined;
+    const call = site.command(command, { key: this.#cluster.idOf('treasury'), id });
+    if (!(await succeeds(this.#cluster, site.name, call))) return undefined;
+    const { payment } = await call;
+    this.#told(site.name, payment);
+    return payment;
+  }
+
+  #isOpen({ running }: Site): boolean {
+    return running !== undefined && this.#open.has(running);
+  }
+
+  #told(party: string, payment: Payment): void {
+    const { id, state, hash, reason } = payment;
+    this.#cluster.note({ type: 'told', party, id, wei: String(weiOf(payment)), state, hash, reason });
+  }
+
+  /** Registers an unsigned transaction that a daemon has made, so that the observer recognises it. */
+  #register(unsigned: Uint8Array): void {
+    const { messages } = this.#cluster;
+    const digest = sha256(unsigned).toString('hex');
+    if (messages.has(digest)) return;
+    const { raw, fee } = Transaction.fromBytes(unsigned);
+    const { value, nonce, to } = raw as RawFields;
+    const payment = this.#orders.findIndex(({ wei }) => wei === value);
+    messages.set(digest, {
+      number: messages.size,
+      kind: 'ethereum',
+      amount: this.#orders[payment]?.amount ?? 0,
+      fee: Number(fee / GWEI),
+      payee: value === 0n ? OWN : to,
+      transaction: { payment, nonce: Number(nonce) },
+    });
+  }
+
+  #resume(party: string, running: Running): void {
+    const cluster = this.#cluster;
+    const { service, requests, announcements, end } = running;
+    const warn = ({ code, message }: MpcError): void =>
+      code === 'BUG'
+        ? cluster.note({ type: 'broke', party, reason: `reports a bug: ${message}` })
+        : cluster.world.log(party, `warns: ${message}`);
+    try {
+      const nodes = new Nodes(
+        [{ chain: 1, url: urlOf(this.#network.serverFor(party), end.signal) }],
+        service.context,
+      );
+      const payments = new Payments({ context: { service, requests, announcements }, nodes, warn });
+      payments.onEnd((payment) => void (end.signal.aborted || this.#told(party, payment)));
+      payments.resume();
+      this.#open.add(running);
+    } catch (error) {
+      if (!end.signal.aborted) cluster.at(party).exit('does not start', error);
+    }
+  }
+}
+
+function weiOf({ amount }: Payment): bigint {
+  const [whole, fraction = ''] = amount.split('.');
+  return BigInt(whole + fraction.padEnd(18, '0'));
+}

@@ -1,0 +1,89 @@
+/** The chain of a run with invoices, and the node through which each party reaches it. */
+import { addr, Transaction } from 'micro-eth-signer';
+import { bytesToBigint } from '#src/core/bytes.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import { ETHER, Ledger } from '../../../support/network/ledger.js';
+import { FINAL_DEPTH } from '../chain/chain.js';
+import type { Reply, Server } from '../chain/http.js';
+import type { Cluster } from '../cluster.js';
+import type { Step } from '../plan.js';
+
+const BLOCK_MILLIS = 4_000;
+
+// In the simulated group, the nonce point is ±r and the public key is the private key x. So the signer follows
+// from s·(±r) = digest + r·x.
+Object.assign(Transaction.prototype, {
+  recoverSender(this: { raw: { r: bigint; s: bigint; yParity: number }; calcHash(_: false): Uint8Array }) {
+    const curve = curveByName('secp256k1');
+    const { r, s, yParity } = this.raw;
+    const x = ((yParity === 1 ? -s : s) * r - bytesToBigint(this.calcHash(false))) * curve.invert(r);
+    return { address: addr.fromPublicKey(curve.multiplyBase(x).toBytes()) };
+  },
+});
+
+export class Network {
+  readonly ledger = new Ledger();
+  /** The active failures of nodes. */
+  readonly cuts = new Set<Step<'cut-node'>>();
+  readonly #cluster: Cluster;
+  #isBlockPlanned = false;
+  /** The hashes of the mined transactions that the trace knows. */
+  #noted = new Map<string, bigint>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.ledger.isAutomatic = false;
+    this.ledger.funds.coin = 1_000n * ETHER;
+  }
+
+  serverFor(party: string): Server {
+    const { world } = this.#cluster;
+    const travel = (arrive: () => void): void => void world.after(5 + world.dice.below(60), arrive);
+    return (body, reply) =>
+      travel(() => {
+        const { method, params } = JSON.parse(body);
+        const given = this.#replyTo(party, method, params);
+        world.log('node', () => `${party} ${method} ${JSON.stringify([params, given]).slice(0, 200)}`);
+        travel(() => reply(given));
+      });
+  }
+
+  /** Adds the chain's changes to the trace, and mines blocks until all transactions are final. */
+  changed(): void {
+    const { ledger } = this;
+    const cluster = this.#cluster;
+    const mined = new Map(ledger.mined.map(({ hash, value }) => [hash, value]));
+    for (const hash of this.#noted.keys())
+      if (!mined.has(hash)) cluster.note({ type: 'undone', party: '', hash });
+    for (const [hash, value] of mined)
+      if (!this.#noted.has(hash)) cluster.note({ type: 'transferred', party: '', hash, wei: String(value) });
+    this.#noted = mined;
+    const isBusy = ledger.pool.length > 0 || ledger.mined.some(({ block }) => block > ledger.final);
+    if (this.#isBlockPlanned || !isBusy) return;
+    this.#isBlockPlanned = true;
+    cluster.world.after(BLOCK_MILLIS, () => {
+      this.#isBlockPlanned = false;
+      ledger.mine();
+      ledger.final = Math.max(ledger.final, ledger.height - FINAL_DEPTH);
+      this.changed();
+    });
+  }
+
+  #replyTo(party: string, method: string, params: readonly unknown[]): Reply {
+    const how = [...this.cuts].find((each) => each.party === party)?.how;
+    if (how === 'down') return { code: 'ECONNREFUSED' };
+    let answer: object;
+    try {
+      answer = { result: this.ledger.answer(method, params) };
+    } catch (error) {
+      if (!(error instanceof NodeRefusal)) throw error;
+      answer = { error: { code: -32000, message: error.message } };
+    }
+    if (method === 'eth_sendRawTransaction') {
+      this.changed();
+      if (how === 'loses answers') return { code: 'ECONNRESET' };
+    }
+    return { status: 200, body: JSON.stringify({ jsonrpc: '2.0', id: 1, ...answer }) };
+  }
+}

@@ -1,0 +1,19 @@
+/**
+ * The types of the model's observations about payments with ids. An id can be submitted with several orders.
+ * Each order has its own value `wei`, which also identifies it on the chain.
+ */
+
+export interface InvoiceObservations {
+  /** A caller submits an order. */
+  invoiced: { id: string; wei: string };
+  /** That call has ended with an error which says that it has created nothing. */
+  'invoice refused': { id: string; wei: string; reason: string };
+  /** The party shows a caller this state of the payment, or reports it to a webhook. */
+  told: { id: string; wei: string; state: string; hash?: string | undefined; reason?: string | undefined };
+  /** The transaction is in a block. */
+  transferred: { hash: string; wei: string };
+  /** A reorganisation has removed the transaction from its block. */
+  undone: { hash: string };
+  /** The state at a holder long after all failures have stopped, and callers have repeated their payments. */
+  'closed books': { id: string; state: string | undefined; reason?: string | undefined };
+}
