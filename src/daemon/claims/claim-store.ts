@@ -1,6 +1,6 @@
 /**
- * Keeps this party's claims in the journal, in the order of their last change, and finds them by nonce. Memory
- * holds only the names of all claims, and the values of recently used ones.
+ * Keeps this party's claims in the journal, in the order of their last change, and finds them by nonce.
+ * Memory holds only the names of all claims, and the values of recently used ones.
  */
 import { z } from 'zod';
 import { boundsOf, type Clock } from '../../core/clock.js';

@@ -18,7 +18,9 @@ export const MAX_EARLIER = 16;
 const address = z.string().regex(/^0x[0-9a-f]{40}$/);
 const nonce = z.int().min(0);
 
-/** Names a payment. The id belongs to the account, which is a key and a path. The key itself has the path ''. */
+/**
+ * Names a payment. The id belongs to the account, which is a key and a path. The key itself has the path ''.
+ */
 export const paymentRefSchema = z.strictObject({
   key: keyHexField,
   path: z.string().regex(/^(\d{1,10}(\/\d{1,10}){0,9})?$/),

@@ -1,7 +1,7 @@
 /**
- * Copies claims between the holders of a key. A holder thus learns of the payments that it has missed while it
- * was down, and fills the gaps that a lost state folder or a resharing has left. See `standing.ts` for when
- * it may vote again.
+ * Copies claims between the holders of a key. A holder thus learns of the payments that it has missed while
+ * it was down, and fills the gaps that a lost state folder or a resharing has left. See `standing.ts` for
+ * when it may vote again.
  */
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';

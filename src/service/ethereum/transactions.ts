@@ -207,7 +207,9 @@ export class Transactions {
     return freeNonce(node, pending, withNonce, isReserved, this.#service.context.clock);
   }
 
-  /** Returns the lowest free nonce from `lowest` on. Hold the lock of {@link lockAccount} until it is taken. */
+  /**
+   * Returns the lowest free nonce from `lowest` on. Hold the lock of {@link lockAccount} until it is taken.
+   */
   freeNonce(node: ChainNode, account: KeyAccount, lowest: bigint): Promise<bigint> {
     return freeNonce(
       node,

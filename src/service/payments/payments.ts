@@ -1,7 +1,7 @@
 /**
- * This folder makes payments on Ethereum and its chains: each id is paid at most once, at whichever parties it
- * is submitted (docs/develop/payments.md). Payments are signed by ordinary durable requests, and sent by the
- * outbox of `../ethereum`. The holders of the key agree on each id through daemon/claims.
+ * This folder makes payments on Ethereum and its chains: each id is paid at most once, at whichever parties
+ * it is submitted (docs/develop/payments.md). Payments are signed by ordinary durable requests, and sent by
+ * the outbox of `../ethereum`. The holders of the key agree on each id through daemon/claims.
  *
  * - This file has the commands. `payer.ts` checks the caller's permissions, and `describe.ts` builds answers.
  * - `submission.ts` checks new payments, with `orders.ts` and `funds.ts`, and `jobs.ts` stores them.

@@ -42,7 +42,9 @@ export const TICK_MILLIS = 5_000;
 /** The longest random pause after a peer has won a nonce or a ballot. */
 const BACKOFF_MILLIS = 250;
 
-/** How long a peer that has led a payment may be silent before this party takes over. A restart is shorter. */
+/**
+ * How long a peer that has led a payment may be silent before this party takes over. A restart is shorter.
+ */
 export const TAKEOVER_MILLIS = 30_000;
 
 /** How long a payment must have been held up before `status` shows it. */
@@ -209,7 +211,9 @@ export class Queue {
     }
   }
 
-  /** Returns the jobs that this party leads or may try to lead. It leaves a job to a peer that works on it. */
+  /**
+   * Returns the jobs that this party leads or may try to lead. It leaves a job to a peer that works on it.
+   */
   async #notFollowing(): Promise<Job[]> {
     const { claims, service } = this.#parts;
     const { self, clock } = service.context;
@@ -359,7 +363,8 @@ export class Queue {
    * Creates the signing requests that are due. The jobs of one call share one, as far as it can hold them.
    *
    * A transaction counts against the limits once it is signed, and again if its payment must move to another
-   * nonce. So if it needs no approvers, it is signed only once every lower nonce is signed, or is about to be.
+   * nonce. So if it needs no approvers, it is signed only once every lower nonce is signed, or is about to
+   * be.
    */
   async #request(led: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
     const noncesOf = (jobs: readonly Job[]): Set<number> => new Set(jobs.map(({ stored }) => stored.nonce!));

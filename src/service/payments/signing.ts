@@ -85,7 +85,8 @@ export async function resultOf(
   // Every client of the key will see the reason, so take it in the form that is meant for clients.
   const ending = resultOfDurable(service, request, { client: '', hasOwnKeys: false });
   const error = asMpcError(await ending.catch((cause: unknown) => cause));
-  // The advice for an unknown outcome does not apply, because nothing is sent that this party has not claimed.
+  // The advice for an unknown outcome does not apply, because nothing is sent that this party has not
+  // claimed.
   return { failure: error.code === 'UNDECIDED' ? error.message : withHint(error) };
 }
 

@@ -117,7 +117,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a party reports in the name of another',
     file: 'daemon/limits/limit-exchange',
-    edits: [['head.signature.party !== party', 'false']],
+    edits: [[' || signature.party !== party', '']],
     test: 'daemon/limits/reports',
     named: 'invalid or oversized report',
   },

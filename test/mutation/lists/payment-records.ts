@@ -1,4 +1,6 @@
-/** Approvers see what a payment's transaction really replaces, and the records of a payment fit its request. */
+/**
+ * Approvers see what a payment's transaction really replaces, and the records of a payment fit its request.
+ */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [

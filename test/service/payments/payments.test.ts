@@ -179,6 +179,7 @@ test('a denied or rejected payment has failed for good, and the one behind it mo
       decisionAt(daemons.at('alice'), 'ann', request!, { decision: 'rejected' }),
     );
   assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 0);
+  assert.equal(recordsOf(daemons, 'bob', 'signing').length, 1);
   for (const self of PARTIES) assert.equal((await cluster.pay(self, 'rejected', '5')).state, 'failed');
   assert.deepEqual(
     [ledger.offered.length, cluster.ends],
@@ -210,7 +211,7 @@ test('several payments share requests, none is made if one is wrong, and a secon
     [
       { ...one, amount: '9' },
       'DISAGREEMENT',
-      /^payment "row-0": the id "row-0" belongs to a payment of 1 "USDC"/,
+      /^payment "row-0": the id "row-0" belongs to a payment of 1 USDC/,
     ],
     [{ ...three, to: `0x${'36'.repeat(20)}` }, 'REJECTED', /^payment "row-2": the rules deny it/],
     [{ ...three, amount: '999' }, 'USAGE', /these payments need 1001 USDC/],

@@ -305,3 +305,16 @@ test("refuses a value that does not match the table's schema, and keeps the earl
   assert.throws(() => table.put('one', 'too long'));
   assert.equal(table.get('one'), 'short');
 });
+
+test('putLast moves a key to the end, also after a restart', () => {
+  const folder = newFolder();
+  folder.fill(['a', 'b', 'c']);
+  {
+    using journal = folder.open();
+    notesOf(journal).put('b', 'changed');
+    notesOf(journal).putLast('a', 'changed');
+    assert.deepEqual(notesOf(journal).keys(), ['b', 'c', 'a']);
+    journal.sync();
+  }
+  assert.deepEqual(folder.keys(), ['b', 'c', 'a']);
+});

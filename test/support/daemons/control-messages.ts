@@ -7,6 +7,7 @@ import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
+import type { Claim } from '#src/daemon/claims/claim.js';
 import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';
 import type { Statement, StatementOf } from '#src/daemon/statements/statement.js';
 import type { OperationName, OperationRequest } from '#src/party/operations/table.js';
@@ -149,6 +150,20 @@ export const STATEMENTS: { readonly [T in Statement['type']]: StatementOf<T> } =
   },
 };
 
+const ballot = { number: 1, party: 'alice' };
+const CLAIM: Claim = {
+  order: {
+    ...{ key: 'ab'.repeat(16), path: '', id: 'invoice-1', chain: 1, units: '5', asset: 'ETH', decimals: 18 },
+    ...{ from: `0x${'11'.repeat(20)}`, to: `0x${'35'.repeat(20)}`, party: 'alice', since: 1_800_000_000_000 },
+  },
+  promised: ballot,
+  accepted: {
+    ballot,
+    binding: { nonce: 3, transaction: '0x02c0', request: 'cd'.repeat(32), revision: 0, earlier: [] },
+  },
+};
+const claimKey = { key: CLAIM.order.key };
+
 export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   time: { time: 1_800_000_000_000, wantsAnswer: true },
   greeting: { version: '0.2.0', policy: null, console: null },
@@ -195,6 +210,14 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   },
   'reports-held': { held: [{ party: 'alice', folder: FOLDER, number: 1 }] },
   report: { ...reportHead, folder: FOLDER, lines: [LINE] },
+  'claim-call': { step: 'accept', call: 1, ...claimKey, holders: ['alice', 'bob'], claims: [CLAIM] },
+  'claim-votes': { call: 1, votes: [{ agrees: false, claim: CLAIM, rival: CLAIM, isLeading: false }] },
+  'claims-held': { keys: [CLAIM.order.key] },
+  'claims-wanted': { keys: [{ ...claimKey, after: 0 }] },
+  claims: {
+    claims: [CLAIM],
+    keys: [{ ...claimKey, upTo: 1, standing: { holders: ['alice'], basis: [], hasGaps: true } }],
+  },
   'backed-up': { anew: true, folder: 'ready' as const, shares: [{ key: common.key, shid: id }] },
   unconfirmed: { key: common.key, above: 1 },
   certificate: { sharing, certificate: { sid: id, proofs: [randomBytes(65)] } },

@@ -1,6 +1,6 @@
 /**
- * An Ethereum chain and its node in memory, with balances, one token, a mempool, finality and reorganisations.
- * A test mines the blocks itself, unless `isAutomatic` is set.
+ * An Ethereum chain and its node in memory, with balances, one token, a mempool, finality and
+ * reorganisations. A test mines the blocks itself, unless `isAutomatic` is set.
  */
 import { Transaction } from 'micro-eth-signer';
 import { MpcError } from '#src/core/errors.js';
@@ -196,7 +196,8 @@ export class Ledger implements SharedNode {
   }
 
   #take(hex: string): string {
-    const { hash, sender, raw } = Transaction.fromHex(hex) as Transaction<'eip1559'>;
+    const { hash, sender, raw: fields } = Transaction.fromHex(hex);
+    const raw = fields as Extract<typeof fields, { maxFeePerGas: bigint }>;
     const sent: Sent = {
       ...{ hash, from: sender.toLowerCase(), nonce: Number(raw.nonce), to: raw.to.toLowerCase() },
       ...{

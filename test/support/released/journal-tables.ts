@@ -2,6 +2,8 @@
 
 import { z } from 'zod';
 import { storedGroupSchema } from '#src/approvals/replacements.js';
+import { nonceGroupSchema, storedClaimSchema } from '#src/daemon/claims/claim-store.js';
+import { basisSchema, cursorSchema } from '#src/daemon/claims/copies.js';
 import { earlierRejectionSchema } from '#src/daemon/history/earlier-rejections.js';
 import { keptSchema } from '#src/daemon/history/kept-requests.js';
 import { endedSchema, openSchema } from '#src/daemon/requests/durable/store.js';
@@ -12,17 +14,26 @@ import { storedNotification } from '#src/endpoints/notifications/notifications.j
 import { undeliveredSchema } from '#src/endpoints/webhooks/webhooks.js';
 import { labelsSchema } from '#src/service/clients/key-labels.js';
 import { storedSchema } from '#src/service/ethereum/transaction-store.js';
+import { jobSchema } from '#src/service/payments/jobs.js';
+import { replacementSchema } from '#src/service/payments/replacements.js';
 import { transactionField } from '#src/storage/audit/fields.js';
 
 export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'attempts given up': givenUpSchema,
   cancellations: z.literal(true),
+  'claim bases': basisSchema,
+  'claim counts': z.int(),
+  'claim cursors': cursorSchema,
+  'claimed nonces': nonceGroupSchema,
+  claims: storedClaimSchema,
   'ethereum outcomes': transactionField,
   'ethereum transactions': storedSchema,
   'kept requests': keptSchema,
   'key labels': labelsSchema,
   'lasting-ended': endedSchema,
   'lasting-open': openSchema,
+  'payment jobs': jobSchema,
+  'payment replacements': replacementSchema,
   prohibitions: prohibitionEntry,
   'rejected messages': earlierRejectionSchema,
   rejections: relayedRejection,

@@ -1,7 +1,7 @@
 /**
- * This folder simulates payments with ids (docs/develop/payments.md), which are called *invoices* here to tell
- * them from the signatures of the action `pay`. Every party has the real payment service, and all use one
- * chain. The seeds from {@link FIRST_INVOICE_SEED} on have such plans.
+ * This folder simulates payments with ids (docs/develop/payments.md), which are called *invoices* here to
+ * tell them from the signatures of the action `pay`. Every party has the real payment service, and all use
+ * one chain. The seeds from {@link FIRST_INVOICE_SEED} on have such plans.
  *
  * This file draws their actions. It imports only types from the plan's module, which imports this file.
  */

@@ -11,8 +11,8 @@ import type { Step } from '../plan.js';
 
 const BLOCK_MILLIS = 4_000;
 
-// In the simulated group, the nonce point is ±r and the public key is the private key x. So the signer follows
-// from s·(±r) = digest + r·x.
+// In the simulated group, the nonce point is ±r and the public key is the private key x. So the signer
+// follows from s·(±r) = digest + r·x.
 Object.assign(Transaction.prototype, {
   recoverSender(this: { raw: { r: bigint; s: bigint; yParity: number }; calcHash(_: false): Uint8Array }) {
     const curve = curveByName('secp256k1');

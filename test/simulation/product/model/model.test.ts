@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type Violation, violationsOf } from './guarantees.js';
+import type { INVOICE_CHECKS } from './invoice-guarantees.js';
 import { pressuresOf } from './limit-guarantees.js';
 import type { PAYMENT_CHECKS } from './payment-guarantees.js';
 import { DAY, EPOCH, intactHolders, quorumOf, satisfies } from './state.js';
@@ -158,8 +159,8 @@ function traceOf(entries: readonly Entry[]): Trace {
   return trace;
 }
 
-/** The checks that are tested here. The examples for the payment checks are in payment-guarantees.test.ts. */
-type Check = Exclude<Violation['check'], keyof typeof PAYMENT_CHECKS>;
+/** The checks that are tested here. The checks of payments and invoices have their own test files. */
+type Check = Exclude<Violation['check'], keyof typeof PAYMENT_CHECKS | keyof typeof INVOICE_CHECKS>;
 
 const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[]>> = {
   'G1 quorum': {

@@ -1,0 +1,68 @@
+/** An id has one binding, and its state comes from the chain. */
+import type { Mutant } from '../mutant.js';
+
+const INTERLEAVED = { file: 'daemon/claims/votes', test: 'daemon/claims/votes', named: 'at most one value' };
+const STANDING = { file: 'daemon/claims/standing', test: 'daemon/claims/standing' };
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'a holder promises a lower ballot',
+    edits: [['compareBallots(promised, stored.promised) <= 0', 'false']],
+    ...INTERLEAVED,
+  },
+  {
+    name: 'a holder accepts what it has promised to refuse',
+    edits: [['compareBallots(accepted.ballot, stored.promised) < 0', 'false']],
+    ...INTERLEAVED,
+  },
+  {
+    name: 'a leader ignores a binding that may have been chosen',
+    edits: [['2 * possible > count', 'false']],
+    ...INTERLEAVED,
+  },
+  {
+    name: 'a ballot is used for two values',
+    edits: [['isRepeated && !isSameValue(stored, asked)', 'false']],
+    ...INTERLEAVED,
+    named: 'a ballot is not used',
+  },
+  {
+    name: 'an id is promised for another order',
+    edits: [['if (!isSameOrder(stored.order, order))', 'if (false)']],
+    ...INTERLEAVED,
+    named: 'promised for another order',
+  },
+  {
+    name: 'a peer with gaps counts as copied from',
+    edits: [['standingOf(party)?.hasGaps !== false', 'party === self || !standingOf(party)']],
+    ...STANDING,
+    named: 'has gaps itself',
+  },
+  {
+    name: 'a peer that has missed a resharing counts as copied from',
+    edits: [['isSame(standing.holders, voters) === isSame(own.holders, voters)', 'true']],
+    ...STANDING,
+    named: 'after a resharing',
+  },
+  {
+    name: 'a payment fails before its block is final',
+    file: 'service/payments/mined',
+    edits: [['return isFinal ?', 'return true ?']],
+    test: 'service/payments/payments',
+    named: 'only once its block is final',
+  },
+  {
+    name: 'a token that reports no transfer counts as paid',
+    file: 'service/payments/mined',
+    edits: [['isEventOf(order, log))', 'true) || true']],
+    test: 'service/payments/payments',
+    named: 'only once its block is final',
+  },
+  {
+    name: 'a payment is signed ahead of one that waits for approvers',
+    file: 'service/payments/queue',
+    edits: [['stored.nonce < doubtful', 'true']],
+    test: 'service/payments/payments',
+    named: 'the one behind it moves',
+  },
+];

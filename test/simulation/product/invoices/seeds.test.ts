@@ -1,0 +1,42 @@
+// Runs seeds with payments that have ids, and checks that the simulation finds a bug that is injected.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Calls } from '#src/daemon/claims/calls.js';
+import { assertNothingNew } from '../findings.js';
+import { simulate } from '../history.js';
+import { at, TWO_OF_THREE } from '../pinned-plans.js';
+import type { Plan } from '../plan.js';
+import { FIRST_INVOICE_SEED } from './draws.js';
+
+/** alice and bob get one id at the same moment. */
+const AT_ONCE: Plan = {
+  ...TWO_OF_THREE,
+  paysInvoices: true,
+  latency: undefined,
+  steps: [0, 20, 40, 60].map((seconds) =>
+    at(seconds, 'alice', {
+      ...{ action: 'invoice', amount: 1, count: 1, approveAfter: undefined },
+      repeats: [{ party: 'bob', after: 5 * seconds }],
+    }),
+  ),
+};
+
+test('4 seeds with invoices show no violation', async () => {
+  for (let seed = FIRST_INVOICE_SEED; seed < FIRST_INVOICE_SEED + 4; seed += 1) await assertNothingNew(seed);
+});
+
+test('an id that two parties get at once is signed once', async () => {
+  const { violations, trace } = await simulate(AT_ONCE);
+  const signed = new Set(trace.all('signing').map(({ id }) => id));
+  assert.deepEqual([violations, trace.all('transferred').length, signed.size], [[], 4, 4]);
+});
+
+test('finds that an id pays twice if a party counts votes that were never given', async ({ mock }) => {
+  mock.method(
+    Calls.prototype,
+    'make',
+    async (...[call, own]: Parameters<Calls['make']>) => new Map(call.holders.map((each) => [each, own])),
+  );
+  const { violations } = await simulate(AT_ONCE);
+  assert.ok(violations.some(({ check }) => check === 'G6 one payment for an id'));
+});

@@ -1,0 +1,47 @@
+// Tests the checks of payments with ids. Each example has one form that violates its check, and one that does not.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { INVOICE_CHECKS } from './invoice-guarantees.js';
+import { type Observation, Trace } from './trace.js';
+
+const make =
+  <T extends Observation['type']>(type: T, defaults: Omit<Observation<T>, 'type' | 'party'>) =>
+  (fields: Partial<Observation<T>> = {}): Observation =>
+    ({ type, party: 'alice', ...defaults, ...fields }) as Observation;
+
+const order = { id: 'one', wei: '1' };
+const invoiced = make('invoiced', order);
+const transferred = make('transferred', { hash: 'first', wei: '1' });
+const told = make('told', { ...order, state: 'failed', reason: 'denied by the approval policy' });
+
+const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observation | false)[]> = {
+  'G6 one payment for an id': (wrong) => [
+    invoiced({ wei: '2' }),
+    transferred(),
+    !wrong && make('undone', { hash: 'first' })(),
+    transferred({ hash: 'second', wei: '2' }),
+  ],
+  'G6 failed is final': (wrong) => [told({ wei: wrong ? '1' : '2' }), transferred()],
+  'G6 paid is true': (wrong) => [transferred(), told({ state: 'paid', hash: wrong ? 'other' : 'first' })],
+  'G6 refused payment': (wrong) => [
+    make('invoice refused', { ...order, reason: '' })(),
+    !wrong && invoiced({ party: 'bob' }),
+    transferred(),
+  ],
+  'G8 payment ends': (wrong) => [make('closed books', { id: 'one', state: wrong ? 'waiting' : 'failed' })()],
+  'G8 payment without obstacle': (wrong) => [
+    make('step', { action: wrong ? 'kill' : 'cancel-invoice' })(),
+    told({ reason: 'it was cancelled' }),
+  ],
+};
+
+function failedChecks(entries: readonly (Observation | false)[]): string[] {
+  const trace = new Trace({ parties: ['alice', 'bob'], dishonest: [], approval: 'policy' });
+  for (const entry of [invoiced(), ...entries]) if (entry) trace.add(entry, 0);
+  return Object.entries(INVOICE_CHECKS).flatMap(([check, find]) => [...find(trace)].map(() => check));
+}
+
+for (const [check, entries] of Object.entries(EXAMPLES))
+  test(check, () => {
+    assert.deepEqual([failedChecks(entries(true)), failedChecks(entries(false))], [[check], []]);
+  });
