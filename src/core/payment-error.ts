@@ -72,3 +72,18 @@ export function stillOpenError(
 /** Whether a party has answered that it does not know a payment. Such a payment has not failed. */
 export const isUnknownPayment = (error: unknown): boolean =>
   error instanceof MpcError && error.code === 'USAGE' && error.message.startsWith('there is no payment ');
+
+/**
+ * Returns `later`, which is a newer state of `payment`. Throws `DISAGREEMENT` if the id has gone to another
+ * order, as it can if a caller has submitted two at different parties.
+ */
+export function laterStateOf(payment: Payment, later: Payment): Payment {
+  const { id, amount, asset, to, chain } = later;
+  if (amount === payment.amount && asset === payment.asset && to === payment.to && chain === payment.chain)
+    return later;
+  throw new MpcError(
+    'DISAGREEMENT',
+    `the id ${quotedId(id)} belongs to a payment of ${amount} ${asset} to ${to} on chain ${chain}`,
+    { hint: 'look at that payment before you pay under a new id' },
+  );
+}

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { MpcError } from '../core/errors.js';
 import { hasEnded, type Payment } from '../core/payment.js';
-import { isUnknownPayment, quotedId, stillOpenError } from '../core/payment-error.js';
+import { isUnknownPayment, laterStateOf, quotedId, stillOpenError } from '../core/payment-error.js';
 import { isTemporary, MAX_UNREACHABLE_MILLIS, type PollOptions, pollUntilEnded } from './poll.js';
 
 export interface FollowPaymentsOptions extends Pick<PollOptions, 'signal' | 'hint' | 'away'> {
@@ -29,7 +29,7 @@ export async function followPayments(
   const payments = [...submitted];
   const update = (payment: Payment, at: number): void => {
     if (isDeepStrictEqual(payment, payments[at])) return;
-    payments[at] = payment;
+    payments[at] = laterStateOf(payments[at]!, payment);
     changed?.(payment);
   };
   const poll = async (at: number): Promise<true | undefined> => {

@@ -73,7 +73,10 @@ export class FailoverEndpoint implements Endpoint {
     params: object,
     signal?: AbortSignal,
   ): Promise<PaymentAnswers[N]> {
-    return this.#atAny((endpoint, own) => endpoint.payments(command, params, own), isTemporary, signal);
+    // A party that has given no answer may make the payment. So the next party's refusal is not the outcome.
+    const movesOn = (error: MpcError, earlier: readonly MpcError[]): boolean =>
+      isTemporary(error) || (command === 'pay' && earlier.some(isAway) && error.code !== 'DISAGREEMENT');
+    return this.#atAny((endpoint, own) => endpoint.payments(command, params, own), movesOn, signal);
   }
 
   sign(params: SignParams, signal: AbortSignal | undefined): Promise<SdkSignResult> {
@@ -102,7 +105,11 @@ export class FailoverEndpoint implements Endpoint {
   }
 
   /** Tries each party once. Throws `UNREACHABLE` with the reasons of all if `movesOn` accepts each error. */
-  async #atAny<T>(call: Call<T>, movesOn: (error: MpcError) => boolean, signal?: AbortSignal): Promise<T> {
+  async #atAny<T>(
+    call: Call<T>,
+    movesOn: (error: MpcError, earlier: readonly MpcError[]) => boolean,
+    signal?: AbortSignal,
+  ): Promise<T> {
     const [first, errors] = [this.#current, [] as MpcError[]];
     for (const step of this.#parties.keys()) {
       const at = (first + step) % this.#parties.length;
@@ -114,7 +121,7 @@ export class FailoverEndpoint implements Endpoint {
         signal?.throwIfAborted();
         // A party that does not know a payment works, and gets the repeated payment next.
         if (isUnknownPayment(error)) this.#current = at;
-        if (!(error instanceof MpcError && movesOn(error))) throw error;
+        if (!(error instanceof MpcError && movesOn(error, errors))) throw error;
         errors.push(error);
       }
     }

@@ -162,6 +162,18 @@ test('a payment that the next party knows is submitted there too, so that this p
   assert.deepEqual(bob.calls, ['payment', 'pay', 'payment', 'payment']);
 });
 
+test('a refusal is not the outcome of a payment that an earlier party may have taken', async () => {
+  const frozen = json(403, { code: 'REJECTED', message: 'the key is frozen' });
+  [alice.replies, bob.replies] = [[stopping, frozen], [frozen]];
+  await assert.rejects(keyAt().pay(order), { code: 'UNREACHABLE', message: /the key is frozen/ });
+  await assert.rejects(keyAt().pay(order), { code: 'REJECTED' });
+});
+
+test('`pay` does not take another payment under its id for its own', async () => {
+  alice.replies = [submitted('waiting'), fromParty({ payment: { ...payment('paid'), amount: '2' } })];
+  await assert.rejects(keyAt().pay(order), { message: /belongs to a payment of 2 ETH/ });
+});
+
 test('`pay` resolves only for a paid payment, and an open one never looks failed', async () => {
   const refusal = json(403, { code: 'REJECTED', message: 'the key is frozen' });
   for (const [replies, code, state, exitStatus] of [

@@ -19,6 +19,7 @@ import { Announcements, ClientRequests } from '#src/service/clients/requests.js'
 import { ClientSession } from '#src/service/clients/session.js';
 import { describeStatus } from '#src/service/describe.js';
 import type { ServiceParts } from '#src/service/parts.js';
+import { PAYMENT_COMMANDS } from '#src/service/payment-schemas.js';
 import { COMMANDS, type CommandResult, type OperationResult, type Status } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
@@ -129,6 +130,7 @@ test('a client with all permissions is still refused every command and operation
     'request-state',
     'cancel',
     'lasting-requests',
+    ...Object.keys(PAYMENT_COMMANDS),
   ];
   for (const name of [...Object.keys(COMMANDS), 'constructor'].filter((each) => !given.includes(each)))
     await assert.rejects(bot.run(name, { key: 'quick' }), { code: 'FORBIDDEN' }, name);
@@ -139,6 +141,9 @@ test('a client with all permissions is still refused every command and operation
     const asked = isOperation(name) ? idle.ask(name, {}) : idle.run(name, {});
     await assert.rejects(asked, { code: 'FORBIDDEN' }, name);
   }
+  const withoutSigning = clientWith(PERMISSIONS.filter((name) => name !== 'sign'));
+  for (const name of Object.keys(PAYMENT_COMMANDS))
+    await assert.rejects(withoutSigning.run(name, { key: 'quick' }), { code: 'FORBIDDEN' }, name);
   const dryRun = { KeyId: 'alias/quick', Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256', DryRun: true };
   await assert.rejects(answerKms(idle, 'TrentService.Sign', dryRun), { code: 'FORBIDDEN' });
   await assert.rejects(answerKms(bot, 'TrentService.Sign', dryRun), { type: 'DryRunOperationException' });

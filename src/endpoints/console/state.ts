@@ -130,7 +130,7 @@ export class ConsoleSnapshot {
       spent: (context.policyApprovals.file.policy?.rules ?? []).flatMap((rule) =>
         limitsOf(rule).map(({ sum, period }) => context.policyApprovals.spent(rule.name, sum, period)),
       ),
-      records: context.audit.newest.map(withoutText),
+      records: context.audit.newest.map(shownRecord),
       words: WORDS,
     };
     this.#common = fragmentOf(shownJson(common).slice(1, -1));
@@ -200,11 +200,16 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
   };
 }
 
-/** Removes the long policy text from an audit record. The policy in force is shown on another page. */
-const withoutText = (record: AuditRecord): AuditRecord =>
-  record.event === 'approval-policy'
+/**
+ * Removes the long policy text from an audit record, because the policy in force is shown on another page. Also
+ * removes signatures. With one of them, a reader could send a payment that has since been cancelled.
+ */
+export function shownRecord(record: AuditRecord): AuditRecord {
+  if (record.event === 'done' && record.signatures !== undefined) return { ...record, signatures: [] };
+  return record.event === 'approval-policy'
     ? { ...record, text: '', approvals: undefined, gateRecords: undefined }
     : record;
+}
 
 function explanationOf(
   service: Service,

@@ -6,7 +6,7 @@ import type { Hono } from 'hono';
 import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
-import { unpaidError } from '../../core/payment-error.js';
+import { laterStateOf, unpaidError } from '../../core/payment-error.js';
 import type { CallParams } from '../../service/clients/clients.js';
 import { MAX_WAIT_MILLIS } from '../../service/clients/permissions.js';
 import { parse } from '../../service/parse.js';
@@ -70,7 +70,7 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
       // The payment exists, so an error of the wait, as in a stopping daemon, must not look like a refusal.
       const later =
         wait > 0 && (await run(call, 'payment', { key, path, id: payment.id, wait }).catch(ignore));
-      payments.push(later ? later.payment : payment);
+      payments.push(later ? laterStateOf(payment, later.payment) : payment);
     }
     return answerSubmitted(call, isList ? { payments } : payments[0]!, payments);
   });

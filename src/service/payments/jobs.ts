@@ -48,6 +48,8 @@ export class Job {
   followedAt: number | undefined;
   /** The ballot of the payment's latest leader, when this party has found that nobody works on it. */
   seen: Ballot | undefined;
+  /** Set once this party has taken the payment back from a peer that was working on it. */
+  hasOusted = false;
   /** Set once the first attempt to lead the payment has had an outcome, which the caller then gets. */
   isPlaced = false;
   /** Set if the id has turned out to belong to another order. */

@@ -45,16 +45,16 @@ export class Lookup {
    */
   async find(params: PaymentParams<'cancel-payment'>, payer: Payer): Promise<string> {
     const { claims } = this.#parts;
-    const { id, key } = params;
+    const { id, key, path = '' } = params;
     if (key === undefined) {
-      const [suffix, isSelected] = [idSuffixOf(id), payer.filter(params)];
+      const [suffix, isSelected] = [idSuffixOf(id), payer.filter({ path })];
       const names = this.#names().filter((name) => name.endsWith(suffix));
       const orders = names
         .flatMap((name) => this.#orderOf(name) ?? [])
         .filter((each) => each.id === id && isSelected(each));
       if (orders.length > 1)
-        throw new MpcError('USAGE', `${orders.length} accounts have a payment ${idText(id)}`, {
-          hint: 'name the key, and the path of a derived key',
+        throw new MpcError('USAGE', `${orders.length} keys have a payment ${idText(id)}`, {
+          hint: 'name one with --key or `key`',
         });
       if (orders.length === 1) return nameOf(orders[0]!);
     }
@@ -121,15 +121,13 @@ export class Lookup {
     return isTrue();
   }
 
-  /** Describes several payments. It asks the node only about those that have not ended. */
+  /** Describes several payments. It asks the node only about those that are not final. */
   async describeAll(names: readonly string[], signal: AbortSignal): Promise<Payment[]> {
     const { claims, warn } = this.#parts;
     const remarks = await this.#askHolders(names);
     const due = names.filter((name) => {
       const [claim, mined] = [claims.store.get(name), claims.store.progressOf(name)?.mined];
-      return (
-        claim?.isChosen && boundOf(claim) && !(mined && hasEnded(mined.state)) && !this.#isFollowed(name)
-      );
+      return claim?.isChosen && boundOf(claim) && !mined?.final && !this.#isFollowed(name);
     });
     const unchecked = new Set(due);
     let isOver = false;

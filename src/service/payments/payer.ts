@@ -1,5 +1,6 @@
 /** Finds the account that a caller means, within the permissions of a client. */
 import { MpcError } from '../../core/errors.js';
+import type { Payment } from '../../core/payment.js';
 import { parsePath } from '../../crypto/curve/derivation.js';
 import type { PaymentRef } from '../../daemon/claims/claim.js';
 import { addressOf } from '../../daemon/claims/proof.js';
@@ -53,6 +54,13 @@ export class Payer {
     const steps = path === '' ? [] : parsePath(path);
     if (this.client !== undefined) checkSigner(this.client, steps);
     return { key: printId(stored.keyId), path, from: await addressOf(stored, path) };
+  }
+
+  /** Throws `FORBIDDEN` unless this caller may speed up or cancel the payment. */
+  checkMayChange({ client: owner }: Pick<Payment, 'client'>): void {
+    const { client } = this;
+    if (client !== undefined && client.name !== owner && !client.may.includes('reject'))
+      throw forbidden(client, "speed up or cancel another caller's payment");
   }
 
   /** Returns the named key, or else this caller's only key for Ethereum. */

@@ -232,6 +232,7 @@ export class Payments {
     const name = await this.#lookup.find(params, payer);
     const answer = (payment: Payment): PaymentResult<'payment'> => ({ ...this.#head('payment'), payment });
     let payment = await this.#lookup.current(name);
+    payer.checkMayChange(payment);
     if (kind === 'cancel' && payment.state === 'waiting') {
       const job = this.#jobOf(this.#jobs.get(name)?.order ?? claims.store.get(name)!.order, payer, '');
       const who =

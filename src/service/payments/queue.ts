@@ -136,6 +136,14 @@ export class Queue {
   }
 
   async #round(): Promise<void> {
+    if (this.#parts.claims.copies.holdersOf(this.#account.key).length === 0) {
+      // Only the holders can decide on these payments, so they are not reported as failed here.
+      for (const job of this.#jobs) {
+        await this.#leaveRequest(job, 'this party no longer holds the key');
+        this.#remove(job);
+      }
+      return;
+    }
     await this.#readRequests();
     await this.#finishChosen();
     const ready = await this.#notFollowing();
@@ -226,7 +234,10 @@ export class Queue {
     for (const [at, job] of known.entries()) {
       const [claim, [leader]] = [claims.store.get(job.name), leaders[at]!];
       const hasRequest = job.stored.signing !== undefined;
-      const isOwn = job.signed !== undefined || (hasRequest && claim?.promised.party === self);
+      // A signed transaction wins over a peer's request. If the peer has one too, the names decide.
+      const isOutranked = job.hasOusted && leader !== undefined && leader < self;
+      const isOwn =
+        (job.signed !== undefined && !isOutranked) || (hasRequest && claim?.promised.party === self);
       const yields = leader !== undefined && !isOwn && !job.stored.isCancelled;
       const isRecent = clock.millis() < (job.followedAt ?? Number.NEGATIVE_INFINITY) + TAKEOVER_MILLIS;
       const isAbsent =
@@ -245,6 +256,7 @@ export class Queue {
         this.#pause(job, `waits for ${claim.promised.party}, which is not connected`, TICK_MILLIS);
       else {
         [job.followedAt, job.seen] = [undefined, claim?.promised];
+        job.hasOusted ||= leader !== undefined;
         continue;
       }
       skipped.add(job);
@@ -447,7 +459,8 @@ export class Queue {
     if (holder !== undefined) return await this.#dropIfOrphaned(holder);
     const last = waiting.reduce((most, job) => (job.stored.nonce! > most.stored.nonce! ? job : most));
     const above = claims.holderOf(this.#account, last.stored.nonce! + 1);
-    if (!(await line.isFree(node, nonce)) || (above !== undefined && boundOf(above) === undefined)) return;
+    if (above !== undefined && boundOf(above) === undefined) return await this.#dropIfOrphaned(above);
+    if (!(await line.isFree(node, nonce))) return;
     // A signed transaction has counted against the limits, and would count again. Rather wait than fail.
     if (
       last.signed !== undefined &&
@@ -525,8 +538,8 @@ export class Queue {
 
   #disagree(job: Job, order: Order): void {
     job.error = otherOrderError(order);
-    // A caller that was told to wait must hear that this order is not made.
-    if (job.isPlaced) this.#tracker.reportRefused(job).catch(this.#parts.warn);
+    // No failure is reported, because a caller would then pay under a new id what the other order pays.
+    if (job.isPlaced) this.#parts.warn(job.error);
     this.#remove(job);
   }
 

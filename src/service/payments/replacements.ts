@@ -138,9 +138,17 @@ export class Replacements {
     const { service, claims } = parts;
     const request = requestOf(parts, signing);
     if (request !== undefined && (await service.daemon.durable.wait(request))?.end === undefined) return;
+    const latest = claims.store.get(name);
+    // Another party may have cancelled the payment while the speed-up waited for approvers.
+    const isCancelled =
+      kind === 'speed-up' && boundOf(latest) && (await claims.prove(latest!))?.isCancellation;
     const result =
-      request === undefined
-        ? { failure: 'the daemon stopped before it had asked' }
+      request === undefined || isCancelled
+        ? {
+            failure: isCancelled
+              ? 'the payment is being cancelled'
+              : 'the daemon stopped before it had asked',
+          }
         : await resultOf(parts, request, signing);
     const isCurrent = (): boolean => this.#table.get(name)?.signing.ticket === signing.ticket;
     const before = boundOf(claims.store.get(name));

@@ -9,8 +9,8 @@ import { boundOf, type Claim, chosenOf, nameOf } from '../../daemon/claims/claim
 import type { KeyAccount } from '../../daemon/claims/claims.js';
 import { paymentRecord } from '../../storage/audit/payment-record.js';
 import { type TransactionHead, transactionsOf } from '../ethereum/transaction-store.js';
-import { describeOrder, describePayment, peerRequests, trackedOf } from './describe.js';
-import type { Job, Jobs } from './jobs.js';
+import { describePayment, peerRequests, trackedOf } from './describe.js';
+import type { Jobs } from './jobs.js';
 import { readMined } from './mined.js';
 import { nodeOf, type PaymentParts } from './parts.js';
 
@@ -126,16 +126,6 @@ export class Tracker {
     if (hasEnded(payment.state))
       for (const listener of this.listeners) listener(payment, progress.owner || undefined);
     claims.store.setProgress(name, { reported: payment.state });
-  }
-
-  /** Tells the listeners that a waiting payment is not made, because its id belongs to another order. */
-  async reportRefused({ order, stored, error }: Job): Promise<void> {
-    const payment: Payment = {
-      ...(await describeOrder(this.#parts, order)),
-      state: 'failed',
-      reason: error!.message,
-    };
-    for (const listener of this.listeners) listener(payment, stored.owner || undefined);
   }
 
   async #check(name: string, asksFinal: boolean): Promise<string | undefined> {

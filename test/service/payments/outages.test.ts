@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { boundOf, type Claim, nameOf } from '#src/daemon/claims/claim.js';
 import { TAKEOVER_MILLIS } from '#src/service/payments/queue.js';
-import { approveAt } from '../../support/approvals/people.js';
+import { approveAt, decisionAt } from '../../support/approvals/people.js';
 import { DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 import { replaceMachine } from '../../support/daemons/recovering.js';
@@ -92,6 +92,33 @@ test('a follower takes over from a leader that stays away, which then gives its 
   await approveAt(cluster.daemons.at('alice'), cluster.daemons.at('bob'));
   await cluster.reaches('alice', 'large', 'paid');
   assert.equal(cluster.ledger.paid.length, 1);
+});
+
+test('two parties that have both had a payment signed do not take it from each other for ever', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const approveBy = async (one: string, other: string, id: string | undefined): Promise<void> => {
+    await cluster.pass(5_000);
+    for (const [self, person] of [
+      [one, 'ann'],
+      [other, 'bea'],
+    ] as const) {
+      const daemon = cluster.daemons.at(self);
+      daemon.context.statements.decide(id!, decisionAt(daemon, person, id!));
+    }
+  };
+  await cluster.pay('charlie', 'first', '5');
+  const isSigned = (self: string, request: string | undefined) => async () =>
+    (await cluster.run(self, 'request-state', { id: request })).state === 'done';
+  const atAlice = await cluster.pay('alice', 'second', '4');
+  await approveBy('alice', 'bob', atAlice.request);
+  await cluster.passUntil(isSigned('alice', atAlice.request), 'the first signature');
+  await cluster.kill('alice');
+  const atBob = await cluster.pay('bob', 'second', '4');
+  await approveBy('bob', 'charlie', atBob.request);
+  await cluster.passUntil(isSigned('bob', atBob.request), 'the second signature');
+  await cluster.up('alice');
+  await cluster.pass(30_000);
+  assert.ok(claimAt(cluster, 'charlie', 'second')!.promised.number < 10);
 });
 
 test('a signed transaction is not sent without a majority, and never after the payment was cancelled', async () => {

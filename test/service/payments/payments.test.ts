@@ -3,8 +3,10 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { shownRecord } from '#src/endpoints/console/state.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
+import type { AuditRecord } from '#src/storage/audit/record.js';
 import { approveAt, decisionAt } from '../../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey, failure, recordsOf } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
@@ -51,6 +53,16 @@ test('pays in the coin and in a token, and every party shows the same end', asyn
     ['99.749109 ETH', '749.5 USDC'],
   );
   await assertAgreement(daemons);
+});
+
+test("the console's state has no signature, because that of a cancelled payment could still be sent", async () => {
+  const cluster = await start();
+  await cluster.pay('alice', 'coin');
+  await cluster.reaches('alice', 'coin', 'paid');
+  const { audit } = cluster.daemons.at('alice').context;
+  const signaturesOf = (records: readonly AuditRecord[]): unknown[] =>
+    records.flatMap((record) => (record.event === 'done' ? (record.signatures ?? []) : []));
+  assert.deepEqual([signaturesOf(audit.newest).length, signaturesOf(audit.newest.map(shownRecord))], [1, []]);
 });
 
 test('a repeated id pays nothing at any party, and another order under it is refused', async () => {
@@ -123,11 +135,43 @@ test('a client pays only from its own accounts, and sees only their payments', a
   });
   await assert.rejects(cluster.run('alice', 'cancel-payment', { id: 'same' }, shop), { code: 'FORBIDDEN' });
   await cluster.run('alice', 'pay', { payments, path: '7/1' }, shop);
-  const { payment } = await cluster.run('alice', 'payment', { id: 'same', wait: 60_000 }, shop);
+  const { payment } = await cluster.run('alice', 'payment', { id: 'same', path: '7/1', wait: 60_000 }, shop);
   assert.deepEqual([payment.state, payment.path, payment.client, payment.nonce], ['paid', '7/1', 'shop', 0]);
   assert.deepEqual((await cluster.run('alice', 'payments', {}, shop)).payments, [payment]);
   assert.deepEqual((await cluster.run('alice', 'payments', {}, { client: 'login' })).payments, []);
-  await assert.rejects(cluster.get('alice', 'same'), /2 accounts have a payment "same"/);
+  assert.equal((await cluster.get('alice', 'same')).amount, '1');
+});
+
+test("a client cancels another caller's payment only with the permission to reject", async () => {
+  const cluster = await start();
+  const { clients } = cluster.daemons.at('alice');
+  clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  clients.add({ name: 'guard', keys: ['treasury'], may: ['sign', 'reject'] });
+  await cluster.pay('alice', 'of the operator', '5');
+  await cluster.pay('alice', 'of the shop', '5', {}, { client: 'shop' });
+  const cancel = async (id: string, client: string): Promise<string> =>
+    (await cluster.run('alice', 'cancel-payment', { id }, { client })).payment.state;
+  await assert.rejects(cancel('of the operator', 'shop'), { code: 'FORBIDDEN' });
+  assert.deepEqual(
+    [await cancel('of the shop', 'shop'), await cancel('of the operator', 'guard')],
+    ['failed', 'failed'],
+  );
+});
+
+test('a speed-up that is approved late does not undo a cancellation at another party', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  await cluster.pay('alice', 'large', '5');
+  await approve(cluster);
+  await cluster.reaches('alice', 'large', 'sent');
+  await cluster.run('alice', 'speed-up-payment', { id: 'large' });
+  await cluster.run('bob', 'cancel-payment', { id: 'large' });
+  await cluster.passUntil(() => ledger.pool[0]!.value === 0n, 'the cancellation');
+  await approve(cluster);
+  await cluster.pass(10_000);
+  const { replacement, hash } = await cluster.get('alice', 'large');
+  assert.deepEqual([replacement?.state, hash, ledger.pool[0]!.value], ['failed', ledger.pool[0]!.hash, 0n]);
 });
 
 test('a payment waits for its approvers, with room in its fee cap up to the limit of the rule', async () => {
@@ -307,7 +351,8 @@ test('a reorganisation takes a payment back to sent, and a refused one is offere
   ledger.reorganise();
   ledger.pool = [];
   ledger.funds.coin = 0n;
-  for (const self of ['alice', 'bob']) await cluster.reaches(self, 'undone', 'sent');
+  assert.equal((await cluster.run('bob', 'payments', {})).payments[0]!.state, 'sent');
+  await cluster.reaches('alice', 'undone', 'sent');
   await cluster.pass(20_000);
   assert.match(
     (await cluster.get('alice', 'undone')).reason!,
