@@ -250,6 +250,19 @@ function fewerIn(rule: Rule, old: Rule): 'people' | 'consoles' | undefined {
   return consolesOf(rule) < consolesOf(old) ? 'consoles' : undefined;
 }
 
+/**
+ * The total of a rule that is removed or renamed, or loses its limit, counts for all rules with its asset.
+ */
+function* inheritedMonthWarnings(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
+  for (const old of before.rules.filter(({ perMonth }) => perMonth !== undefined)) {
+    const heirs = after.rules.filter(
+      ({ perMonth, asset, chain }) => perMonth !== undefined && asset === old.asset && chain === old.chain,
+    );
+    if (heirs.length > 0 && !heirs.some(({ name }) => name === old.name))
+      yield `what ${titled(old.name)} has used this month counts against ${joinedAbridged(heirs.map(({ name }) => titled(name)))} until the month ends`;
+  }
+}
+
 function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
   if (before.rpId !== after.rpId)
     yield 'the domain of passkeys changes, so no passkey of today works any more';
@@ -269,6 +282,7 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
       yield `${titled(rule.name)} needs fewer ${fewerIn(rule, old)} than ${same ? 'before' : `${titled(old.name)}, which is removed`}`;
     yield* new Set(olds.flatMap((each) => [...lostSeatWarnings(each, before, rule, after)]));
   }
+  yield* inheritedMonthWarnings(before, after);
   const now = new Date();
   yield* shortenedHoldWarnings(before, after, now);
   yield* lateHoldWarnings(before, after, now);

@@ -157,7 +157,11 @@ export function* warningsOfHolds(policy: ApprovalPolicy, now: Date): Generator<s
   const running = runningAt(policy, now);
   if (running.length === 0) return;
   const ruleNaming = new Map(
-    policy.rules.flatMap(({ name, to = [] }) => to.map((text) => [normalizedAddress(text), name] as const)),
+    policy.rules.flatMap((rule) =>
+      listedOf(rule).flatMap(([, texts]) =>
+        texts.map((text) => [normalizedAddress(text), rule.name] as const),
+      ),
+    ),
   );
   const used = new Set(policy.rules.flatMap((rule) => listedOf(rule).flatMap(([, texts]) => texts)));
   for (const [address, entry] of running) {

@@ -22,11 +22,13 @@ const neededOf = memoized((policy: ApprovalPolicy, index: number, ...people: str
 /** Returns those `seats` whose approvers `rule` needs less often than the seats do. */
 function bypassedBy(rule: Rule, policy: ApprovalPolicy, seats: readonly Seat[]): readonly Seat[] {
   const index = policy.rules.indexOf(rule);
-  return seats.filter(
-    ({ entry, people }) =>
-      people.length > 0 &&
-      neededOf(policy, index, ...people) < seats.filter((each) => each.entry === entry).length,
-  );
+  return seats.filter(({ people }) => {
+    const members = new Set(people);
+    const within = seats.filter(
+      (each) => each.people.length > 0 && each.people.every((one) => members.has(one)),
+    );
+    return people.length > 0 && neededOf(policy, index, ...people) < within.length;
+  });
 }
 
 const textOf = (seats: readonly Seat[]): string => entriesText(seats.map(({ entry }) => entry));

@@ -2,7 +2,7 @@
  * The conditions of an approval rule that set limits per request, day or month. They limit amounts, fees and
  * the *attached coin*, which is the native coin (such as ETH) that is sent along with a contract call.
  */
-import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
+import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
 import { amount, timeZone } from './fields.js';
 import type { Period } from './limits.js';
@@ -49,8 +49,9 @@ export const periodSum = (fact: TotalName, period: Period, description: string) 
       if (sum === undefined) yield `the ${fact} is not known`;
       else {
         // This request may replace earlier transactions, which `spent` already includes. Subtract that
-        // overlap (`counted`), so that it does not count twice.
-        const total = sum - counted[fact] + unitsOf(spent(rule.name, fact, period));
+        // overlap (`counted`), so that it does not count twice. The request must also fit by itself, because
+        // another rule may have allowed the transaction whose fees it raises.
+        const total = larger(sum, sum - counted[fact] + unitsOf(spent(rule.name, fact, period)));
         const when = period === 'day' ? 'in 24 hours' : `in this month (${rule.monthZone ?? 'UTC'})`;
         if (total > unitsOf(limit))
           yield `the ${fact} ${decimal(sum, MAX_DECIMALS)} would make ${decimal(total, MAX_DECIMALS)} ${when}, above ${limit}`;

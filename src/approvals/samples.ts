@@ -179,6 +179,8 @@ const DECODED_FIELDS = {
   'ethereum-typed-data': (sample) => [
     ...(['chain', 'type', ...CALL] as const),
     ...(PAYMENT.some((field) => sample[field]) ? PAYMENT : []),
+    // Without a type, the test may be meant for a smart account.
+    ...(sample.type === undefined ? (['account'] as const) : []),
     ...(FOR_SMART_ACCOUNTS.has(sample.type) ? (['account', ...PAYMENT] as const) : []),
     ...(sample.type === 'PackedUserOperation' ? (['fee'] as const) : []),
   ],

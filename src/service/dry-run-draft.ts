@@ -3,6 +3,7 @@
  * it needs only the public part of a key.
  */
 
+import { labelsAt } from '../approvals/holds.js';
 import type { ApprovalPolicy } from '../approvals/policy.js';
 import { type ClusterConfig, partiesOf } from '../config/cluster.js';
 import { catalogOf } from '../content/catalog.js';
@@ -59,7 +60,12 @@ export async function requestUnder(trial: DraftTrial): Promise<ApprovalRequest> 
   const messages = await decodeItems(
     items.map((item) => requestItemOf(item, kindOf(item, key.kinds, key.sharing.curve.name))),
     key.sharing,
-    { ...catalogOf(draft), names: draft.names, payees: draft.payees, hosts: cluster?.hosts ?? new Map() },
+    {
+      ...catalogOf(draft),
+      names: labelsAt(draft, new Date()),
+      payees: draft.payees,
+      hosts: cluster?.hosts ?? new Map(),
+    },
     { isDryRun: true },
   );
   // The request needs no id, because nobody can have approved or rejected it.

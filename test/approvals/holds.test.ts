@@ -70,6 +70,11 @@ test('a hold applies to contracts, accounts and arguments too', () => {
   }
 });
 
+test('warns if a rule names a held address as an argument', () => {
+  const policy = policyWith({ payees: [HELD] }, { allow: ['calls'], arguments: { receiver: PAYEE } });
+  assert.match([...warningsOf(policy)].join(), /"pay" names the address itself/);
+});
+
 test('a hold belongs to one list entry, and a warning names another way to the address', () => {
   const lists = { payees: [HELD], old: [PAYEE], soon: [{ ...ACME, notBefore: '2098-01-01T00:00:00Z' }] };
   for (const [to, decision, way] of [

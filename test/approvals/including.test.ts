@@ -196,6 +196,7 @@ test('warns if the other approvers can remove the rule, or reshare its key', () 
   assert.equal(bypasses(cfo, { including: '@finance' }).length, 1);
   assert.equal(bypasses({ including: '@finance' }, cfo).length, 0);
   assert.equal(bypasses({ including: ['@finance', '@finance'] }, { including: '@finance' }).length, 1);
+  assert.match(bypasses({ including: ['cleo', '@finance'] }, cfo).join(), /needs .*finance/);
   const reshare = { name: 'reshare', operation: 'reshare', approvals: 3, key: 'hot' };
   assert.match(bypasses(cfo, cfo, reshare).join(), /under "reshare" the other approvers can give the key to/);
   assert.deepEqual(bypasses({ ...cfo, key: 'cold' }, cfo, reshare), []);

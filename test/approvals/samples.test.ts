@@ -173,3 +173,9 @@ test('does not warn if the rule has another reason, or if real requests can lack
   ] as const)
     assert.equal(lackOf(rule, request), undefined, JSON.stringify(rule));
 });
+
+test('a test of a Safe payment that has neither its type nor its account is warned of', () => {
+  const payment = { kind: 'ethereum-typed-data', chain: 1, asset: 'USDC', function: 'transfer' };
+  const rule = { ...payment, allow: [], account: PAYEE, amount: '50000' };
+  assert.match(lackOf(rule, { ...payment, to: PAYEE, amount: '9000' })!, /account/);
+});

@@ -23,7 +23,9 @@ function chosenValues(seed: number): Set<string> {
   const messages: (() => void)[] = [];
   const chosen = new Set<string>();
 
-  /** Applies a step at the leader, and sends it to the others. `then` gets the first majority of the votes. */
+  /**
+   * Applies a step at the leader, and sends it to the others. `then` gets the first majority of the votes.
+   */
   const call = (step: typeof promise, asked: Claim, then: (votes: Claim[]) => void): void => {
     const votes = new Map<string, Claim>();
     const vote = (party: string): boolean => {

@@ -208,6 +208,18 @@ test('one passkey cannot suspend everybody, and a suspended approver cannot susp
   await suspend('bea', await signedSuspension('bea', 'bea'));
 });
 
+test('a second suspension must leave the approver whom a policy change needs', async () => {
+  const { signedSuspension, suspend } = await start((file) => {
+    for (const name of ['dan', 'eve', 'fay']) file.people[name] = { passkeys: [new Authenticator().passkey] };
+    for (const rule of file.rules) if (rule.operation === 'approvals') rule.including = 'cleo';
+  });
+  await suspend('dan', await signedSuspension('ann', 'dan'));
+  await assert.rejects(
+    suspend('cleo', await signedSuspension('ann', 'cleo')),
+    forbidden(/too few would be left/),
+  );
+});
+
 test('one passkey cannot suspend half of a larger team', async () => {
   const { signedSuspension, suspend } = await start((file) => {
     for (const name of ['dan', 'eve', 'fay']) file.people[name] = { passkeys: [new Authenticator().passkey] };

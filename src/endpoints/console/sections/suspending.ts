@@ -9,6 +9,7 @@
 import { checkAssertion } from '../../../approvals/assertion.js';
 import { approversOf } from '../../../approvals/checks.js';
 import { approverField } from '../../../approvals/enrolments.js';
+import { countEmpty, seatsAmong, seatsOf } from '../../../approvals/including.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { MpcError } from '../../../core/errors.js';
 import { hash } from '../../../core/transcript.js';
@@ -65,12 +66,15 @@ export async function suspend({
  * Whether enough approvers remain if those in `suspended` are suspended. Both conditions must hold:
  *
  * - More than half of all approvers remain.
- * - Some rule for policy changes keeps as many approvers as it needs, and at least two.
+ * - Some rule for policy changes keeps as many approvers as it needs, at least two, and those in its
+ *   `including`.
  */
 const leavesEnough = (policy: ApprovalPolicy, suspended: ReadonlySet<string>): boolean =>
   2 * suspended.size < policy.people.size &&
   policy.rules.some(
     (rule) =>
       rule.operation === 'approvals' &&
-      approversOf(rule, policy).filter((name) => !suspended.has(name)).length >= Math.max(2, rule.approvals),
+      approversOf(rule, policy).filter((name) => !suspended.has(name)).length >=
+        Math.max(2, rule.approvals) &&
+      countEmpty(seatsAmong(seatsOf(rule, policy), (name) => !suspended.has(name))) === 0,
   );

@@ -1,4 +1,5 @@
-// Tests the checks of payments with ids. Each example has one form that violates its check, and one that does not.
+// Tests the checks of payments with ids. Each example has one form that violates its check, and one that does
+// not.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { INVOICE_CHECKS } from './invoice-guarantees.js';
