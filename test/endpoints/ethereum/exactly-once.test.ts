@@ -180,9 +180,6 @@ test('a stuck payment can be sped up with the code from the manual', async () =>
     stdout,
   );
   await daemons.stopAll();
-  assert.match(
-    (await daemons.run('alice', 'history', '--csv')).stdout,
-    new RegExp(`,${replacedBy},mined\r\n`),
-  );
+  assert.match((await daemons.run('alice', 'history', '--csv')).stdout, new RegExp(`,${replacedBy},mined,`));
   assert.deepEqual((await daemons.verifyLogs()).faults, []);
 });
