@@ -208,6 +208,15 @@ test('one passkey cannot suspend everybody, and a suspended approver cannot susp
   await suspend('bea', await signedSuspension('bea', 'bea'));
 });
 
+test('suspending again reaches a party whose operator has overruled the first suspension', async () => {
+  const { bob, signedSuspension, suspend } = await start();
+  for (const time of ['first', 'second']) {
+    await suspend('cleo', await signedSuspension('ann', 'cleo'));
+    await until(() => bob.context.statements.suspended.has('cleo'), `the ${time} suspension at bob`);
+    bob.context.statements.prohibitions.suspend('cleo', false);
+  }
+});
+
 test('a second suspension must leave the approver whom a policy change needs', async () => {
   const { signedSuspension, suspend } = await start((file) => {
     for (const name of ['dan', 'eve', 'fay']) file.people[name] = { passkeys: [new Authenticator().passkey] };

@@ -56,8 +56,8 @@ export async function suspend({
   // ann's passkey could suspend everybody else. Nobody could then suspend ann, or reject the thief's changes.
   if (suspect !== person && suspended.size > 0 && !leavesEnough(policy, new Set([...suspended, suspect])))
     throw refused('another approver is suspended, and too few would be left', askOperator);
-  if (!statements.prohibitions.describe(suspect).suspendedBy.includes(self))
-    statements.prohibitions.suspend(suspect, true, [], `${person} has asked for it with a passkey`);
+  // An earlier suspension by this party is not enough, because a peer's operator may have overruled it.
+  statements.prohibitions.suspend(suspect, true, [], `${person} has asked for it with a passkey`);
   await context.synced();
   return { person: suspect, suspended: true };
 }
