@@ -106,11 +106,12 @@ export const LIMIT_CHECKS = {
     for (const fact of [...trace.honest('denied'), ...trace.honest('shown')]) {
       const request = trace.honest('requested', { id: fact.id, key: 'treasury', operation: 'sign' })[0];
       if (request === undefined || !fits(trace, request, fact)) continue;
-      // A recovered party takes its limits as used up while a peer withholds its report, and is not ignored.
-      const isWithheld = trace
+      // After a loss, a liar can use a limit up until it is ignored. The lost folder contradicts no figure,
+      // and the recovered party waits for a report that the liar withholds.
+      const hasLiar = trace
         .all('step', { action: 'misreport' }, fact.n)
         .some(({ party }) => !isIgnored(trace, fact.party, party, request.n));
-      if (isWithheld && trace.last('lost', { party: fact.party }, fact.n)) continue;
+      if (hasLiar && trace.last('lost', {}, fact.n)) continue;
       const how = fact.type === 'denied' ? `denies it: ${fact.reason}` : 'asks approvers';
       yield [fact, `a payment fits the limits, and ${fact.party} ${how}`];
     }
