@@ -43,15 +43,17 @@ export const limitedSum = <K extends TotalName>(fact: K, description: string) =>
 export const periodSum = (fact: TotalName, period: Period, description: string) =>
   condition({
     schema: amount.optional().describe(description),
-    *refusals(limit, { rule, totals, spent }) {
+    *refusals(limit, { rule, parts, totals, spent }) {
       if (limit === undefined) return;
       const { [fact]: sum, counted } = totals();
       if (sum === undefined) yield `the ${fact} is not known`;
       else {
         // This request may replace earlier transactions, which `spent` already includes. Subtract that
-        // overlap (`counted`), so that it does not count twice. The request must also fit by itself, because
-        // another rule may have allowed the transaction whose fees it raises.
-        const total = larger(sum, sum - counted[fact] + unitsOf(spent(rule.name, fact, period)));
+        // overlap (`counted`), so that it does not count twice.
+        const added = sum - counted[fact] + unitsOf(spent(rule.name, fact, period));
+        // Another rule may have allowed the replaced transaction, so each payment must also fit by itself.
+        const alone = counted[fact] === 0n ? [] : parts.map(({ facts }) => unitsOf(facts[fact] ?? '0'));
+        const total = alone.filter((each) => each <= sum).reduce(larger, added);
         const when = period === 'day' ? 'in 24 hours' : `in this month (${rule.monthZone ?? 'UTC'})`;
         if (total > unitsOf(limit))
           yield `the ${fact} ${decimal(sum, MAX_DECIMALS)} would make ${decimal(total, MAX_DECIMALS)} ${when}, above ${limit}`;
