@@ -48,6 +48,8 @@ const TEXTS = [
   '\u001b[2J\n',
   '{}',
 ];
+/** Values for the fields of payments, which no run has seen, and which no other sample fits. */
+const PAYMENT_TEXTS = ['1', `0x${'ab'.repeat(20)}`, `0x${HEX[1]}`];
 const BYTES = [0, 16, 32, 33, 65].flatMap((length) =>
   [0, 0xff].map((byte) => new Uint8Array(length).fill(byte)),
 );
@@ -186,9 +188,8 @@ export class Forger {
       const made = this.#make(schema, name);
       if (fits(schema, made)) return made;
     }
-    const found = [...this.#seen.named(name), ...TEXTS, ...BYTES, ...ENTRIES, ...this.#seen.like('')].find(
-      (each) => fits(schema, each),
-    );
+    const samples = [...this.#seen.named(name), ...TEXTS, ...BYTES, ...ENTRIES, ...this.#seen.like('')];
+    const found = [...samples, ...PAYMENT_TEXTS].find((each) => fits(schema, each));
     if (found === undefined) throw new Error(`the forger has no value for the field ${name}`);
     return found;
   }

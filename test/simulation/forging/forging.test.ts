@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { z } from 'zod';
 import { encode, type PlainData } from '#src/core/codec.js';
+import { claimSchema } from '#src/daemon/claims/claim.js';
 import { CONTROL_SCHEMAS, type ControlSubject } from '#src/daemon/control-messages.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { reshare } from '#src/party/operations/reshare.js';
@@ -55,10 +56,18 @@ describe('the forger', () => {
       assert.ok(fits(schema, forger.make(schema, subject)), subject);
   });
 
-  test('invents messages about rejections and freezes without having seen an example', () => {
+  test('invents messages about rejections, freezes and payments without having seen an example', () => {
     const blind = new Forger(new Dice(1), new Seen(), (changed) => changed);
-    for (const subject of ['statements', 'given', 'withdrawn'] as const)
+    for (const subject of [
+      'statements',
+      'given',
+      'withdrawn',
+      'claim-call',
+      'claim-votes',
+      'claims',
+    ] as const)
       assert.ok(fits(CONTROL_SCHEMAS[subject], blind.make(CONTROL_SCHEMAS[subject], subject)), subject);
+    assert.ok(fits(claimSchema, blind.make(claimSchema, 'claim')));
     assert.ok(fits(unfreeze.request, blind.make(unfreeze.request, 'content')));
   });
 
