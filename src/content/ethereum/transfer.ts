@@ -1,5 +1,6 @@
 /** Builds and recognises plain transfers of a chain's coin or of an ERC-20 token. Hex is in lower case. */
-import { loadEthSigner } from '../packages.js';
+import { fromHex } from '../../core/bytes.js';
+import { verifyTransaction } from './signed-transaction.js';
 import type { Fees } from './unsigned.js';
 
 /** What a transaction does, without its nonce, gas and fees. */
@@ -56,26 +57,23 @@ export interface SignedTransfer extends TransactionContent {
 
 /** Parses a signed transaction of type 0 or 2, in hex. Returns undefined if it is anything else. */
 export async function parseTransfer(hex: string): Promise<SignedTransfer | undefined> {
-  const { Transaction } = await loadEthSigner();
-  try {
-    const transaction = Transaction.fromHex(hex);
-    const { type, raw, hash, sender } = transaction;
-    if ((type !== 'legacy' && type !== 'eip1559') || transaction.toHex() !== hex) return undefined;
-    return {
-      hash,
-      from: sender.toLowerCase(),
-      chain: raw.chainId,
-      nonce: raw.nonce,
-      gas: raw.gasLimit,
-      fees:
-        'gasPrice' in raw
-          ? { gasPrice: raw.gasPrice }
-          : { maxFeePerGas: raw.maxFeePerGas, maxPriorityFeePerGas: raw.maxPriorityFeePerGas },
-      to: raw.to.toLowerCase(),
-      value: raw.value,
-      data: `0x${raw.data.replace(/^0x/, '').toLowerCase()}`,
-    };
-  } catch {
-    return undefined;
-  }
+  const bytes = fromHex(hex.slice(2));
+  const verified = bytes && (await verifyTransaction(bytes));
+  if (verified === undefined) return undefined;
+  const { type, raw, hash } = verified.transaction;
+  if (type !== 'legacy' && type !== 'eip1559') return undefined;
+  return {
+    hash,
+    from: verified.sender.toLowerCase(),
+    chain: raw.chainId,
+    nonce: raw.nonce,
+    gas: raw.gasLimit,
+    fees:
+      'gasPrice' in raw
+        ? { gasPrice: raw.gasPrice }
+        : { maxFeePerGas: raw.maxFeePerGas, maxPriorityFeePerGas: raw.maxPriorityFeePerGas },
+    to: raw.to.toLowerCase(),
+    value: raw.value,
+    data: `0x${raw.data.replace(/^0x/, '').toLowerCase()}`,
+  };
 }
