@@ -9,7 +9,7 @@ import { type AuditEvent, type AuditEventOf, recordLine, startOf } from '#src/st
 import type { Machine } from '../machine.js';
 import { standing } from './approvers.js';
 import type { Cluster } from './cluster.js';
-import type { Fact } from './model/trace.js';
+import { type Fact, joined } from './model/trace.js';
 
 /** After these records, keys or the approval policy may have changed. */
 const CHANGES: ReadonlySet<AuditEvent['event']> = new Set([
@@ -199,7 +199,7 @@ export class Observer {
 
   #requested({ id, from, operation, key, lot: batchOperation, items }: AuditEventOf<'requested'>): void {
     const cluster = this.#cluster;
-    const message = cluster.messages.get(items?.[0]?.split(' ')[1] ?? '');
+    const message = joined(items?.flatMap((item) => cluster.messages.get(item.split(' ')[1]!) ?? []) ?? []);
     if (cluster.trace.last('requested', { id }) === undefined)
       cluster.note({
         type: 'requested',

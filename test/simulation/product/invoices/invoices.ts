@@ -117,8 +117,8 @@ export class Invoices {
   }
 
   /**
-   * The final phase. As the manual says, callers repeat each payment that has not ended, at any holder. At
-   * last, every holder is asked about every id.
+   * The final phase. As the manual says, callers repeat each payment that has not ended, at any holder. If
+   * one waits for a free nonce, they make another payment. At last, every holder is asked about every id.
    */
   async settle(finishRequests: () => Promise<void>): Promise<void> {
     const cluster = this.#cluster;
@@ -135,6 +135,7 @@ export class Invoices {
         return [id];
       });
       open = (await Promise.all(answers)).flat();
+      if (round > 0) await this.#fillGaps(holders, open);
       await world.sleep(MINUTE);
       await finishRequests();
       await world.sleep(2 * MINUTE);
@@ -146,13 +147,22 @@ export class Invoices {
       }
   }
 
+  async #fillGaps(holders: readonly Site[], ids: readonly string[]): Promise<void> {
+    const asked = holders.flatMap((site) => ids.map((id) => this.#ask(site, 'payment', id)));
+    const gaps = (await Promise.all(asked)).flatMap((payment) =>
+      payment?.behind !== undefined && payment.behind.payment === undefined
+        ? payment.nonce! - payment.behind.nonce
+        : [],
+    );
+    for (let left = Math.max(0, ...gaps); left > 0; left -= 1)
+      await this.#pay(holders[0]!, [this.#add(`filler-${this.#orders.length}`, 0, 500)]);
+  }
+
   #add(id: string, amount: number, approveAfter: number | undefined): Order {
-    const order = {
-      id,
-      amount,
-      approveAfter,
-      wei: BigInt(amount) * 10n ** 17n - BigInt(this.#orders.length),
-    };
+    // Each amount is a little below its round figure. That leaves room in the limits for tiny payments.
+    const number = BigInt(this.#orders.length + 1);
+    const wei = amount === 0 ? number : BigInt(amount) * 10n ** 17n - 10_000n * number;
+    const order = { id, amount, approveAfter, wei };
     this.#orders.push(order);
     return order;
   }

@@ -32,7 +32,10 @@ export function limitsOf({
 export const etherOf = ({ sum }: Pick<Limit, 'sum'>, size: number): string =>
   `${size / (sum === 'fee' ? 1e9 : 10)} ETH${sum === 'fee' ? ' of fees' : ''}`;
 
-const sizeOf = ({ sum }: Limit, message: Message): number => message[sum] ?? 0;
+const partsOf = (message: Message): readonly Message[] => message.parts ?? [message];
+
+const sizeOf = ({ sum }: Limit, message: Message): number =>
+  partsOf(message).reduce((total, part) => total + (part[sum] ?? 0), 0);
 
 const calendars = new Map<string, Intl.DateTimeFormat>();
 
@@ -74,9 +77,13 @@ export function signedPayments(trace: Trace, party?: string): Payment[] {
   return payments.toSorted((a, b) => a.gates.at(-1)!.n - b.gates.at(-1)!.n);
 }
 
-/** Whether the chain can accept only one of the two messages. */
+/** Whether the chain can accept only one of the two messages, or of two of their parts. */
 const areAlternatives = (one: Message, other: Message): boolean =>
-  one.transaction ? one.transaction.nonce === other.transaction?.nonce : one.number === other.number;
+  partsOf(one).some((a) =>
+    partsOf(other).some((b) =>
+      a.transaction ? a.transaction.nonce === b.transaction?.nonce : a.number === b.number,
+    ),
+  );
 
 /**
  * Returns what the `chosen` payments must add to a limit. A message that is signed again, or a replacement,

@@ -42,7 +42,12 @@ export interface Message {
   readonly payee?: string;
   /** Set if the daemon has created the message for a JSON-RPC call. */
   readonly transaction?: Purpose;
+  /** Set for a request with several messages. Limits count all; the other fields describe the largest. */
+  readonly parts?: readonly Message[];
 }
+
+export const joined = (parts: readonly Message[]): Message | undefined =>
+  parts.length > 1 ? { ...parts.toSorted((a, b) => b.amount - a.amount)[0]!, parts } : parts[0];
 
 export interface Attributes {
   readonly name?: string | undefined;
