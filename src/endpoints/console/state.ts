@@ -204,7 +204,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
  * Removes the long policy text from an audit record, because the policy in force is shown on another page.
  * Also removes signatures. With one of them, a reader could send a payment that has since been cancelled.
  */
-export function shownRecord(record: AuditRecord): AuditRecord {
+function shownRecord(record: AuditRecord): AuditRecord {
   if (record.event === 'done' && record.signatures !== undefined) return { ...record, signatures: [] };
   return record.event === 'approval-policy'
     ? { ...record, text: '', approvals: undefined, gateRecords: undefined }

@@ -337,7 +337,7 @@ export class Transactions {
       (await this.#outboxOf(refused.head).offerAgain(refused, nodeFor('nonce', node)))
     )
       return refused;
-    // The daemon may later move a transaction to another nonce (`movable`, see `#closeGap`). Two sorts of
+    // The daemon may later move a transaction to another nonce (`movable`, see `closeGap`). Two sorts of
     // transactions must keep the nonce that the daemon chose (`filled`):
     //
     // - A type 4 transaction (EIP-7702). If the sender has signed a delegation in it, that delegation is
@@ -418,7 +418,7 @@ export class Transactions {
     this.#watch(tracked);
     while (isOpen(tracked)) await tracked.news.next();
     if (tracked.head.state === 'refused' || tracked.head.state === 'withdrawn')
-      await this.#closeGap(tracked.head);
+      await this.closeGap(tracked.head);
   }
 
   async #sign(tracked: TrackedTransaction): Promise<void> {
@@ -481,7 +481,7 @@ export class Transactions {
     };
     const isByRules = durable?.end?.isByRules === true;
     this.#store.change(tracked, { ended: this.#now }, { request, error, isByRules });
-    await this.#closeGap(tracked.head);
+    await this.closeGap(tracked.head);
   }
 
   /**
@@ -511,11 +511,11 @@ export class Transactions {
   }
 
   /**
-   * Fills the gap that a transaction leaves if it ends without using its nonce. A chain accepts nonces only
+   * Fills the gap that a transaction or a payment leaves if it ends without using its nonce. A chain accepts nonces only
    * in sequence, so the gap would block all later transactions. Of the `movable` transactions that wait for
    * approval, the one with the highest nonce is moved into the gap.
    */
-  async #closeGap(ended: TransactionHead): Promise<void> {
+  async closeGap(ended: KeyAccount): Promise<void> {
     const { daemon } = this.#service;
     const [node, account] = [this.#options.nodeOf(ended.chain), accountOf(ended)];
     using _turn = await this.lockAccount(account);

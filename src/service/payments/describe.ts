@@ -16,7 +16,7 @@ type Progress = Omit<Payment, keyof ReturnType<typeof fieldsOf>>;
 
 export const behindText = ({ nonce, payment }: NonNullable<Payment['behind']>): string =>
   payment === undefined
-    ? `waits until the nonce ${nonce} is used`
+    ? `waits until the nonce ${nonce} is used: if it is free, the next payment takes it`
     : `waits behind the payment ${idText(payment)}, which has the nonce ${nonce}`;
 
 export const atLeaderText = (leader: string): string => `waits until ${leader} has had it signed`;

@@ -7,6 +7,7 @@ import { Condition } from '../../core/condition.js';
 import type { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import { type Ballot, nameOf, type Order, orderSchema } from '../../daemon/claims/claim.js';
+import type { KeyAccount } from '../../daemon/claims/claims.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { signingSchema } from './signing.js';
@@ -70,17 +71,25 @@ export class Job {
   }
 }
 
+const nonceNameOf = ({ key, chain, from }: KeyAccount, nonce: number): string =>
+  `${key} ${chain} ${from} ${nonce}`;
+
 export class Jobs {
   /** Changes whenever a caller may see something new about any payment. */
   readonly news = new Condition();
   readonly #table: JournalTable<StoredJob>;
   readonly #jobs = new Map<string, Job>();
+  /** The jobs that have a nonce, by {@link nonceNameOf}. */
+  readonly #byNonce = new Map<string, Job>();
 
   constructor({ journal }: PublicContext) {
     this.#table = journal.table('payment jobs', jobSchema);
     for (const name of this.#table.keys()) {
       const stored = this.#table.getIfIntact(name);
-      if (stored !== undefined) this.#jobs.set(name, new Job(stored));
+      if (stored === undefined) continue;
+      const job = new Job(stored);
+      this.#jobs.set(name, job);
+      this.#index(job);
     }
   }
 
@@ -92,7 +101,11 @@ export class Jobs {
     return this.#jobs.get(name);
   }
 
-  add(stored: StoredJob): Job {
+  withNonce(account: KeyAccount, nonce: number): Job | undefined {
+    return this.#byNonce.get(nonceNameOf(account, nonce));
+  }
+
+  add(stored: Omit<StoredJob, 'nonce'>): Job {
     const job = new Job(stored);
     this.#table.put(job.name, stored);
     this.#jobs.set(job.name, job);
@@ -103,12 +116,25 @@ export class Jobs {
     if (this.#jobs.get(job.name) !== job) return;
     const stored = Object.assign({}, job.stored, fields);
     this.#table.put(job.name, stored);
+    this.#unindex(job);
     job.stored = stored;
+    this.#index(job);
   }
 
   remove(job: Job): void {
     this.#table.delete(job.name);
     this.#jobs.delete(job.name);
+    this.#unindex(job);
     job.isPlaced = true;
+  }
+
+  #index(job: Job): void {
+    if (job.stored.nonce !== undefined) this.#byNonce.set(nonceNameOf(job.order, job.stored.nonce), job);
+  }
+
+  #unindex(job: Job): void {
+    const { nonce } = job.stored;
+    if (nonce !== undefined && this.withNonce(job.order, nonce) === job)
+      this.#byNonce.delete(nonceNameOf(job.order, nonce));
   }
 }

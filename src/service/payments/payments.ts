@@ -5,7 +5,8 @@
  *
  * - This file has the commands. `payer.ts` checks the caller's permissions, and `describe.ts` builds answers.
  * - `submission.ts` checks new payments, with `orders.ts` and `funds.ts`, and `jobs.ts` stores them.
- * - `queue.ts` takes them to a chosen binding, with `nonce-line.ts`, `drafts.ts` and `signing.ts`.
+ * - `queue.ts` takes them to a chosen binding, with `nonce-line.ts`.
+ * - `job-requests.ts` has them signed, with `drafts.ts` and `signing.ts`.
  * - `tracker.ts` then follows them on the chain, with `mined.ts`. `replacements.ts` speeds them up.
  * - `lookup.ts` brings a payment up to date for a caller.
  */
@@ -111,8 +112,12 @@ export class Payments {
       for (const [name, queue] of facts.isPayment ? this.#queues : [])
         if (name.startsWith(key!)) queue.wake();
     });
-    claims.store.watchers.add((_, { order, promised, isChosen }) => {
+    claims.store.watchers.add((_, claim) => {
+      const { order, promised, isChosen, isAbandoned } = claim;
       if (isChosen || promised.party !== service.context.self) this.#queues.get(queueNameOf(order))?.wake();
+      // The payment has ended without using its nonce, for which a transaction of JSON-RPC may be waiting.
+      if (isAbandoned || (isChosen && boundOf(claim) === undefined))
+        this.transactions.closeGap(order).catch(this.#parts.warn);
     });
   }
 
@@ -279,10 +284,11 @@ export class Payments {
   }
 
   #isReserved(account: KeyAccount, nonce: number): boolean {
-    return (
-      this.#parts.claims.holderOf(account, nonce) !== undefined ||
-      this.#queues.get(queueNameOf(account))?.jobs.some(({ stored }) => stored.nonce === nonce) === true
-    );
+    const { claims } = this.#parts;
+    if (claims.holderOf(account, nonce) !== undefined) return true;
+    // Once a binding is chosen, only that counts, although the job lasts until its queue's next round.
+    const job = this.#jobs.withNonce(account, nonce);
+    return job !== undefined && !claims.store.get(job.name)?.isChosen;
   }
 }
 

@@ -5,10 +5,7 @@
  * A signed transaction is claimed only once every lower nonce is on its way to the chain. Until then it has
  * not left this party. So its payment can still move to another nonce, if it loses its own or a gap opens.
  */
-import { contentOf } from '../../content/ethereum/transfer.js';
 import { bytesToBigint } from '../../core/bytes.js';
-import { boundsOf } from '../../core/clock.js';
-import { asMpcError, type ErrorCode } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import {
   type Binding,
@@ -21,19 +18,17 @@ import {
   type Order,
 } from '../../daemon/claims/claim.js';
 import { bindsOrder } from '../../daemon/claims/votes.js';
-import type { PaymentTag } from '../../party/payment-fields.js';
-import { MAX_ITEMS } from '../../protocol/sign.js';
-import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
 import { transactionCountOf } from '../ethereum/chain-queries.js';
 import { accountOf, transactionsOf } from '../ethereum/transaction-store.js';
 import { atLeaderText, behindText } from './describe.js';
-import { currentFees, type Draft, type Drafted, draft, estimateGas } from './drafts.js';
+import { currentFees } from './drafts.js';
+import { JobRequests } from './job-requests.js';
 import type { Job, Jobs } from './jobs.js';
 import { type ChainAccount, NonceLine } from './nonce-line.js';
 import { otherOrderError } from './orders.js';
 import { idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
-import { requestOf, requestSignatures, resultOf, signingsOf, withdraw } from './signing.js';
+import { requestOf } from './signing.js';
 import type { Tracker } from './tracker.js';
 
 /** The time between two rounds if nothing happens. */
@@ -50,26 +45,12 @@ export const TAKEOVER_MILLIS = 30_000;
 /** How long a payment must have been held up before `status` shows it. */
 const PROBLEM_MILLIS = 60_000;
 
-/** The errors of a signing call that a later try would get, too. */
-const LASTING_ERRORS: readonly ErrorCode[] = ['CONTENT', 'FORBIDDEN'];
-
-/** Splits items into the groups that can share a signing request. */
-export function requestGroupsOf<T>(items: readonly T[], keyOf: (item: T) => string): T[][] {
-  const groups = new Map<string, T[][]>();
-  for (const item of items) {
-    const batches = groups.get(keyOf(item)) ?? [[]];
-    if (batches.at(-1)!.length === MAX_ITEMS) batches.push([]);
-    batches.at(-1)!.push(item);
-    groups.set(keyOf(item), batches);
-  }
-  return [...groups.values()].flat();
-}
-
 export class Queue {
   readonly #parts: PaymentParts;
   readonly #store: Jobs;
   readonly #tracker: Tracker;
   readonly #account: ChainAccount;
+  readonly #requests: JobRequests;
   readonly #emptied: () => void;
   readonly #jobs = new Set<Job>();
   #isRunning = false;
@@ -91,6 +72,7 @@ export class Queue {
     this.#store = store;
     this.#tracker = tracker;
     this.#account = account;
+    this.#requests = new JobRequests(parts, store, account, this);
     this.#emptied = emptied;
   }
 
@@ -139,18 +121,18 @@ export class Queue {
     if (this.#parts.claims.copies.holdersOf(this.#account.key).length === 0) {
       // Only the holders can decide on these payments, so they are not reported as failed here.
       for (const job of this.#jobs) {
-        await this.#leaveRequest(job, 'this party no longer holds the key');
-        this.#remove(job);
+        await this.#requests.leave(job, 'this party no longer holds the key');
+        this.remove(job);
       }
       return;
     }
-    await this.#readRequests();
+    await this.#requests.readResults();
     await this.#finishChosen();
     const ready = await this.#notFollowing();
     await this.#close(ready.filter((job) => job.stored.closing !== undefined));
     const active = ready.filter((job) => this.#jobs.has(job) && job.stored.closing === undefined);
     if (active.some((job) => this.#isPollDue || this.#mayAdvance(job)))
-      await this.#unlessFailing(active, () => this.#advance(active));
+      await this.#requests.unlessFailing(active, () => this.#advance(active));
     this.#isPollDue = false;
     await this.#finishChosen();
   }
@@ -164,33 +146,6 @@ export class Queue {
     return behind === undefined || claims.holderOf(this.#account, behind.nonce)?.accepted !== undefined;
   }
 
-  /** Takes the results of the signing requests that have ended, and notices jobs that are over. */
-  async #readRequests(): Promise<void> {
-    const parts = this.#parts;
-    const { context, daemon, clients } = parts.service;
-    for (const job of this.#jobs) {
-      const { signing, owner, since, closing } = job.stored;
-      const request = signing && requestOf(parts, signing);
-      if (closing !== undefined) continue;
-      if (owner !== '' && clients.withId(owner) === undefined) {
-        // Another party's caller may still want the payment.
-        if (job.followedAt !== undefined) this.#remove(job);
-        else this.#store.change(job, { closing: 'its client was removed' });
-      } else if (request === undefined) {
-        if (signing !== undefined) this.#store.change(job, { signing: undefined });
-        job.signed = undefined;
-        const isOld = boundsOf(context.clock).settled > since + context.settings.requestTimeoutMillis;
-        if (isOld && job.followedAt === undefined && job.reason !== undefined)
-          this.#store.change(job, { closing: `it has expired: it ${job.reason}` });
-      } else if (job.signed === undefined && !daemon.durable.isOpen(request)) {
-        const result = await resultOf(parts, request, signing!);
-        job.behind = undefined;
-        if ('signed' in result) job.signed = result.signed;
-        else this.#store.change(job, { closing: result.failure });
-      }
-    }
-  }
-
   /** Ends the jobs whose binding is chosen, and hands their transactions to the outbox. */
   async #finishChosen(): Promise<void> {
     const { claims } = this.#parts;
@@ -200,7 +155,7 @@ export class Queue {
       const binding = boundOf(claim);
       const isOwn = binding !== undefined && binding.transaction === job.signed;
       if (!isOwn)
-        await this.#leaveRequest(
+        await this.#requests.leave(
           job,
           binding ? 'another party has made the payment' : 'the payment has failed',
         );
@@ -215,7 +170,7 @@ export class Queue {
         owner: claims.store.progressOf(job.name)?.owner ?? job.stored.owner,
       });
       await this.#tracker.report(job.name);
-      this.#remove(job);
+      this.remove(job);
     }
   }
 
@@ -245,10 +200,10 @@ export class Queue {
       if (claim?.isChosen) skipped.add(job);
       else if (missing.length > 0) this.#pause(job, waitsForText(missing), TICK_MILLIS);
       else if (yields && claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order)) {
-        await this.#leaveRequest(job, 'the id belongs to another payment');
+        await this.#requests.leave(job, 'the id belongs to another payment');
         this.#disagree(job, claim.order);
       } else if (yields) {
-        await this.#leaveRequest(job, `${leader} has taken the payment over`);
+        await this.#requests.leave(job, `${leader} has taken the payment over`);
         this.#store.change(job, { nonce: undefined, closing: undefined });
         job.followedAt = clock.millis();
         this.#pause(job, atLeaderText(leader), TICK_MILLIS);
@@ -299,7 +254,7 @@ export class Queue {
     for (const job of led) job.behind = job.stored.nonce! > next ? behind : undefined;
     const signed = led.filter((job) => job.signed !== undefined && job.stored.nonce! < next);
     await this.#decide(new Map(signed.map((job) => [job, this.#bindingOf(job)])));
-    await this.#request(led, node, line);
+    await this.#requests.requestDue(led, node, line);
     await this.#unblock(
       led.filter((job) => job.behind !== undefined),
       next,
@@ -372,80 +327,6 @@ export class Queue {
   }
 
   /**
-   * Creates the signing requests that are due. The jobs of one call share one, as far as it can hold them.
-   *
-   * A transaction counts against the limits once it is signed, and again if its payment must move to another
-   * nonce. So if it needs no approvers, it is signed only once every lower nonce is signed, or is about to
-   * be.
-   */
-  async #request(led: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
-    const noncesOf = (jobs: readonly Job[]): Set<number> => new Set(jobs.map(({ stored }) => stored.nonce!));
-    const firstDoubtful = (): number =>
-      line.firstUnsigned(noncesOf(led.filter((job) => job.signed !== undefined || job.needsNobody)));
-    const isDue = (group: readonly Job[], doubtful: number): boolean =>
-      group.some((job) => !job.needsNobody) || group.some(({ stored }) => stored.nonce! < doubtful);
-    const before = firstDoubtful();
-    const groups = requestGroupsOf(
-      led.filter(({ stored }) => stored.signing === undefined),
-      ({ stored }) => stored.call,
-    ).filter((group) => isDue(group, before));
-    if (groups.length === 0) return;
-    const usual = await currentFees(node);
-    const drafts = new Map<readonly Job[], Drafted>();
-    await Promise.all(
-      groups.map((group) =>
-        this.#unlessFailing(group, async () => {
-          const drafted = await this.#draft(group, node, usual);
-          for (const job of group) [job.needsNobody, job.reason] = [drafted.needsNobody, undefined];
-          drafts.set(group, drafted);
-        }),
-      ),
-    );
-    const doubtful = firstDoubtful();
-    const requests = Array.from(drafts, async ([group, { messages }]) => {
-      if (isDue(group, doubtful)) await this.#unlessFailing(group, () => this.#requestGroup(group, messages));
-      for (const job of group) job.isPlaced = true;
-    });
-    await Promise.all(requests);
-  }
-
-  async #requestGroup(group: readonly Job[], messages: readonly Uint8Array[]): Promise<void> {
-    const [{ stored: first }] = group as [Job];
-    const signings = signingsOf(this.#parts, first.owner, messages);
-    const tags = group.map(
-      ({ order: { id, note }, stored: { by } }): PaymentTag => ({
-        id,
-        ...(by !== undefined && { by }),
-        ...(note !== undefined && group.length > 1 && { note }),
-      }),
-    );
-    const predecessors = [...new Set(group.flatMap(({ stored }) => stored.predecessors ?? []))].slice(
-      -MAX_PREDECESSORS,
-    );
-    for (const [at, job] of group.entries()) this.#store.change(job, { signing: signings[at] });
-    const note = group.length === 1 ? first.order.note : undefined;
-    await requestSignatures(this.#parts, { account: this.#account, signings, tags, note, predecessors });
-  }
-
-  async #draft(
-    jobs: readonly Job[],
-    node: ChainNode,
-    usual: Drafted['fees'],
-    nonce?: number,
-  ): Promise<Drafted> {
-    const drafts: Draft[] = [];
-    for (const job of jobs) {
-      const content = contentOf(job.order);
-      if (job.stored.gas === undefined)
-        this.#store.change(job, { gas: String(await estimateGas(node, job.order.from, content)) });
-      drafts.push({ content, nonce: nonce ?? job.stored.nonce!, gas: BigInt(job.stored.gas!) });
-    }
-    const client = this.#parts.service.clients.withId(jobs[0]!.stored.owner)?.name;
-    const committed = (): bigint => this.jobs.reduce((sum, { order }) => sum + contentOf(order).value, 0n);
-    return await draft(this.#parts, drafts, usual, { account: this.#account, client, committed });
-  }
-
-  /**
    * Acts on `nonce`, for which the `waiting` jobs wait, once it has done so for a while. If nothing has the
    * nonce, the job with the highest one moves there.
    */
@@ -464,7 +345,7 @@ export class Queue {
     // A signed transaction has counted against the limits, and would count again. Rather wait than fail.
     if (
       last.signed !== undefined &&
-      (await this.#draft([last], node, await currentFees(node), nonce)).verdict?.is === 'deny'
+      (await this.#requests.draft([last], node, await currentFees(node), nonce)).verdict?.is === 'deny'
     )
       return;
     const request = last.stored.signing && requestOf(this.#parts, last.stored.signing);
@@ -484,45 +365,8 @@ export class Queue {
   }
 
   async #giveUpNonce(job: Job, reason: string): Promise<void> {
-    await this.#leaveRequest(job, reason);
+    await this.#requests.leave(job, reason);
     this.#store.change(job, { nonce: undefined });
-  }
-
-  /**
-   * Takes a job out of its signing request, and cancels that. Its other jobs then get a new request. If it is
-   * too late to cancel, this job's transaction is signed, but never sent.
-   */
-  async #leaveRequest(job: Job, reason: string): Promise<void> {
-    const parts = this.#parts;
-    const { signing } = job.stored;
-    const request = signing && requestOf(parts, signing);
-    const wasOpen = request !== undefined && parts.service.daemon.durable.isOpen(request);
-    const isCancelled = wasOpen && (await withdraw(parts, request, reason));
-    const leaving = isCancelled
-      ? this.jobs.filter(({ stored }) => stored.signing?.ticket === signing!.ticket)
-      : [job];
-    for (const each of request === undefined ? [] : leaving) {
-      const predecessors = [...(each.stored.predecessors ?? []), request!].slice(-MAX_PREDECESSORS);
-      this.#store.change(each, { signing: undefined, predecessors });
-      [each.signed, each.behind] = [undefined, undefined];
-    }
-    if (isCancelled) this.wake();
-  }
-
-  /** Runs `act`. If it fails for a reason other than a bug, the jobs wait, and show that reason. */
-  async #unlessFailing(jobs: readonly Job[], act: () => Promise<void>): Promise<void> {
-    try {
-      await act();
-    } catch (cause) {
-      const { code, message } = asMpcError(cause);
-      if (code === 'BUG' || code === 'FILE' || this.#parts.service.context.signal.aborted) throw cause;
-      for (const job of jobs) {
-        const request = job.stored.signing && requestOf(this.#parts, job.stored.signing);
-        if (request !== undefined && job.signed === undefined) continue;
-        if (LASTING_ERRORS.includes(code)) this.#store.change(job, { closing: message });
-        [job.reason, job.isPlaced] = [`cannot go on for now: ${message}`, true];
-      }
-    }
   }
 
   #retry(job: Job, missing: readonly string[]): void {
@@ -540,10 +384,10 @@ export class Queue {
     job.error = otherOrderError(order);
     // No failure is reported, because a caller would then pay under a new id what the other order pays.
     if (job.isPlaced) this.#parts.warn(job.error);
-    this.#remove(job);
+    this.remove(job);
   }
 
-  #remove(job: Job): void {
+  remove(job: Job): void {
     this.#store.remove(job);
     this.#jobs.delete(job);
   }

@@ -20,12 +20,12 @@ import type { OrderParams, PaymentResult } from '../payment-schemas.js';
 import { describeOrder } from './describe.js';
 import { capOf, currentFees, type Drafted, draft, estimateGas, signParamsOf } from './drafts.js';
 import { type Balances, balanceOf, type CostedOrder, checkFunds, coinOfChain, needsOf } from './funds.js';
+import { requestGroupsOf } from './job-requests.js';
 import type { Jobs } from './jobs.js';
 import { NonceLine } from './nonce-line.js';
 import { orderOf, otherOrderError, repeats } from './orders.js';
 import { type Account, idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
-import { requestGroupsOf } from './queue.js';
 
 /** How many estimates of one call the node gets at a time. */
 const PARALLEL_ESTIMATES = 4;

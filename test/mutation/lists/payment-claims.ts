@@ -3,6 +3,7 @@ import type { Mutant } from '../mutant.js';
 
 const INTERLEAVED = { file: 'daemon/claims/votes', test: 'daemon/claims/votes', named: 'at most one value' };
 const STANDING = { file: 'daemon/claims/standing', test: 'daemon/claims/standing' };
+const QUEUE = { file: 'service/payments/queue', test: 'service/payments/outages' };
 
 export const mutants: readonly Mutant[] = [
   {
@@ -60,9 +61,35 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a payment is signed ahead of one that waits for approvers',
-    file: 'service/payments/queue',
+    file: 'service/payments/job-requests',
     edits: [['stored.nonce < doubtful', 'true']],
     test: 'service/payments/payments',
     named: 'the one behind it moves',
+  },
+  {
+    name: 'a failed payment leaves a gap before a transaction of JSON-RPC',
+    file: 'service/payments/payments',
+    edits: [['this.transactions.closeGap(order)', 'Promise.resolve()']],
+    test: 'service/payments/payments',
+    named: 'a waiting transaction of JSON-RPC moves',
+  },
+  {
+    name: 'the console shows signatures',
+    file: 'endpoints/console/state',
+    edits: [['newest.map(shownRecord)', 'newest']],
+    test: 'service/payments/payments',
+    named: 'state has no signature',
+  },
+  {
+    name: 'an orphaned reservation above the waiting payments blocks them',
+    ...QUEUE,
+    edits: [['this.#dropIfOrphaned(above)', 'undefined']],
+    named: 'from moving into a gap',
+  },
+  {
+    name: 'a party that has lost the key goes on with its payments',
+    ...QUEUE,
+    edits: [['holdersOf(this.#account.key).length === 0', 'holdersOf === undefined']],
+    named: 'no longer holds the key',
   },
 ];

@@ -174,6 +174,39 @@ test('the reservation of a lost state folder blocks no other payment', async () 
   assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 0);
 });
 
+test('the reservation of a lost state folder does not keep a lower payment from moving into a gap', async () => {
+  const cluster = await PayingDaemons.start(three);
+  await cluster.pay('charlie', 'first', '5');
+  await cluster.pay('bob', 'small');
+  assert.equal((await cluster.pay('alice', 'lost', '5')).nonce, 2);
+  await recover(cluster, 'alice');
+  await cluster.run('charlie', 'cancel-payment', { id: 'first' });
+  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 0);
+});
+
+test('an order that loses its id to another one is not reported as failed', async () => {
+  const cluster = await PayingDaemons.start(three);
+  for (const self of ['bob', 'charlie']) await cluster.kill(self);
+  assert.equal((await cluster.pay('alice', 'invoice', '1')).state, 'waiting');
+  await cluster.kill('alice');
+  for (const self of ['bob', 'charlie']) await cluster.up(self);
+  await cluster.pay('bob', 'invoice', '0.5');
+  await cluster.reaches('bob', 'invoice', 'paid');
+  await cluster.up('alice');
+  await cluster.passUntil(() => cluster.warnings.some(({ code }) => code === 'DISAGREEMENT'), 'the warning');
+  assert.equal((await cluster.reaches('alice', 'invoice', 'paid')).amount, '0.5');
+  assert.ok(!cluster.ends.includes('alice invoice failed'));
+});
+
+test('a party that no longer holds the key withdraws its request, and leaves the payment to the holders', async (t) => {
+  const cluster = await PayingDaemons.start(three);
+  const { request } = await cluster.pay('alice', 'large', '5');
+  t.mock.method(cluster.daemons.at('alice').daemon.claims.copies, 'holdersOf', () => []);
+  await cluster.pass(10_000);
+  assert.equal((await cluster.run('alice', 'request-state', { id: request })).state, 'cancelled');
+  assert.deepEqual([(await cluster.get('bob', 'large')).state, cluster.ends], ['waiting', []]);
+});
+
 test('a forged claim blocks no nonce, and cannot displace a true one', async () => {
   const cluster = await PayingDaemons.start(three);
   const { claims } = cluster.daemons.at('charlie').daemon;

@@ -3,8 +3,11 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { shownRecord } from '#src/endpoints/console/state.js';
+import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
+import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
+import { ClientSession } from '#src/service/clients/session.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import type { TransactionParams } from '#src/service/ethereum/fill.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { approveAt, decisionAt } from '../../support/approvals/people.js';
@@ -55,14 +58,18 @@ test('pays in the coin and in a token, and every party shows the same end', asyn
   await assertAgreement(daemons);
 });
 
-test("the console's state has no signature, because that of a cancelled payment could still be sent", async () => {
+test("the console's state has no signature, because that of a cancelled payment could still be sent", async (t) => {
   const cluster = await start();
   await cluster.pay('alice', 'coin');
   await cluster.reaches('alice', 'coin', 'paid');
-  const { audit } = cluster.daemons.at('alice').context;
+  const { service } = cluster.at('alice').context;
+  t.mock.method(service, 'status', async () => ({ links: [] }));
+  const snapshot = await ConsoleSnapshot.of(service, new AwaitedApprovers(service.context));
+  const state: ConsoleState = JSON.parse((await snapshot.stateFor({ page: 1, find: '' })).json());
   const signaturesOf = (records: readonly AuditRecord[]): unknown[] =>
     records.flatMap((record) => (record.event === 'done' ? (record.signatures ?? []) : []));
-  assert.deepEqual([signaturesOf(audit.newest).length, signaturesOf(audit.newest.map(shownRecord))], [1, []]);
+  assert.ok(state.records.some(({ event }) => event === 'done'));
+  assert.deepEqual([signaturesOf(service.context.audit.newest).length, signaturesOf(state.records)], [1, []]);
 });
 
 test('a repeated id pays nothing at any party, and another order under it is refused', async () => {
@@ -229,6 +236,33 @@ test('a denied or rejected payment has failed for good, and the one behind it mo
     [ledger.offered.length, cluster.ends],
     [1, ['alice denied failed', 'alice rejected failed', 'bob small paid']],
   );
+});
+
+test('a waiting transaction of JSON-RPC moves to the nonce of a payment that fails, at any party', async () => {
+  for (const payer of ['alice', 'bob']) {
+    const cluster = await start();
+    const { from } = await cluster.pay(payer, 'large', '5');
+    const { clients, context } = cluster.daemons.at('alice');
+    const wallet = clients.add({ name: 'wallet', keys: ['treasury'], may: ['sign'] });
+    const alice = cluster.at('alice');
+    const session = new ClientSession(alice.context, wallet);
+    const sent = alice.payments.transactions.submit(
+      { session, signal: context.signal, arrived: 0, whenTold: () => {} },
+      { address: from, key: cluster.key, path: undefined, kinds: ['ethereum'] },
+      { chain: 1, to: ACME, value: 4n * ETHER, data: '0x' } as TransactionParams,
+      true,
+    );
+    const nonces = (): string =>
+      transactionsOf(context)
+        .all.map(({ head }) => head.nonce)
+        .join();
+    await cluster.passUntil(() => nonces() === '1', 'the transaction');
+    await cluster.run(payer, 'cancel-payment', { id: 'large' });
+    await cluster.passUntil(() => nonces() === '0', 'its move');
+    await approve(cluster);
+    await cluster.passUntil(() => cluster.ledger.mined.length > 0, 'its block');
+    assert.equal(await sent, cluster.ledger.mined[0]!.hash);
+  }
 });
 
 test('a waiting payment moves if another transaction uses its nonce, even one with the same content', async () => {

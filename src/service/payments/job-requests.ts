@@ -1,0 +1,187 @@
+/** Creates and withdraws the signing requests of a queue's jobs, and takes their results. */
+import { contentOf } from '../../content/ethereum/transfer.js';
+import { boundsOf } from '../../core/clock.js';
+import { asMpcError, type ErrorCode } from '../../core/errors.js';
+import type { PaymentTag } from '../../party/payment-fields.js';
+import { MAX_ITEMS } from '../../protocol/sign.js';
+import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
+import type { ChainNode } from '../ethereum/chain-node.js';
+import { currentFees, type Draft, type Drafted, draft, estimateGas } from './drafts.js';
+import type { Job, Jobs } from './jobs.js';
+import type { ChainAccount, NonceLine } from './nonce-line.js';
+import type { PaymentParts } from './parts.js';
+import { requestOf, requestSignatures, resultOf, signingsOf, withdraw } from './signing.js';
+
+/** The errors of a signing call that a later try would get, too. */
+const LASTING_ERRORS: readonly ErrorCode[] = ['CONTENT', 'FORBIDDEN'];
+
+/** Splits items into the groups that can share a signing request. */
+export function requestGroupsOf<T>(items: readonly T[], keyOf: (item: T) => string): T[][] {
+  const groups = new Map<string, T[][]>();
+  for (const item of items) {
+    const batches = groups.get(keyOf(item)) ?? [[]];
+    if (batches.at(-1)!.length === MAX_ITEMS) batches.push([]);
+    batches.at(-1)!.push(item);
+    groups.set(keyOf(item), batches);
+  }
+  return [...groups.values()].flat();
+}
+
+interface JobQueue {
+  readonly jobs: readonly Job[];
+  remove(job: Job): void;
+  wake(): void;
+}
+
+export class JobRequests {
+  readonly #parts: PaymentParts;
+  readonly #store: Jobs;
+  readonly #account: ChainAccount;
+  readonly #queue: JobQueue;
+
+  constructor(parts: PaymentParts, store: Jobs, account: ChainAccount, queue: JobQueue) {
+    this.#parts = parts;
+    this.#store = store;
+    this.#account = account;
+    this.#queue = queue;
+  }
+
+  /** Takes the results of the signing requests that have ended, and notices jobs that are over. */
+  async readResults(): Promise<void> {
+    const parts = this.#parts;
+    const { context, daemon, clients } = parts.service;
+    for (const job of this.#queue.jobs) {
+      const { signing, owner, since, closing } = job.stored;
+      const request = signing && requestOf(parts, signing);
+      if (closing !== undefined) continue;
+      if (owner !== '' && clients.withId(owner) === undefined) {
+        // Another party's caller may still want the payment.
+        if (job.followedAt !== undefined) this.#queue.remove(job);
+        else this.#store.change(job, { closing: 'its client was removed' });
+      } else if (request === undefined) {
+        if (signing !== undefined) this.#store.change(job, { signing: undefined });
+        job.signed = undefined;
+        const isOld = boundsOf(context.clock).settled > since + context.settings.requestTimeoutMillis;
+        if (isOld && job.followedAt === undefined && job.reason !== undefined)
+          this.#store.change(job, { closing: `it has expired: it ${job.reason}` });
+      } else if (job.signed === undefined && !daemon.durable.isOpen(request)) {
+        const result = await resultOf(parts, request, signing!);
+        job.behind = undefined;
+        if ('signed' in result) job.signed = result.signed;
+        else this.#store.change(job, { closing: result.failure });
+      }
+    }
+  }
+
+  /**
+   * Creates the signing requests that are due. The jobs of one call share one, as far as it can hold them.
+   *
+   * A transaction counts against the limits once it is signed, and again if its payment must move to another
+   * nonce. So if it needs no approvers, it is signed only once every lower nonce is signed, or is about to
+   * be.
+   */
+  async requestDue(led: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
+    const noncesOf = (jobs: readonly Job[]): Set<number> => new Set(jobs.map(({ stored }) => stored.nonce!));
+    const firstDoubtful = (): number =>
+      line.firstUnsigned(noncesOf(led.filter((job) => job.signed !== undefined || job.needsNobody)));
+    const isDue = (group: readonly Job[], doubtful: number): boolean =>
+      group.some((job) => !job.needsNobody) || group.some(({ stored }) => stored.nonce! < doubtful);
+    const before = firstDoubtful();
+    const groups = requestGroupsOf(
+      led.filter(({ stored }) => stored.signing === undefined),
+      ({ stored }) => stored.call,
+    ).filter((group) => isDue(group, before));
+    if (groups.length === 0) return;
+    const usual = await currentFees(node);
+    const drafts = new Map<readonly Job[], Drafted>();
+    await Promise.all(
+      groups.map((group) =>
+        this.unlessFailing(group, async () => {
+          const drafted = await this.draft(group, node, usual);
+          for (const job of group) [job.needsNobody, job.reason] = [drafted.needsNobody, undefined];
+          drafts.set(group, drafted);
+        }),
+      ),
+    );
+    const doubtful = firstDoubtful();
+    const requests = Array.from(drafts, async ([group, { messages }]) => {
+      if (isDue(group, doubtful)) await this.unlessFailing(group, () => this.#requestGroup(group, messages));
+      for (const job of group) job.isPlaced = true;
+    });
+    await Promise.all(requests);
+  }
+
+  async #requestGroup(group: readonly Job[], messages: readonly Uint8Array[]): Promise<void> {
+    const [{ stored: first }] = group as [Job];
+    const signings = signingsOf(this.#parts, first.owner, messages);
+    const tags = group.map(
+      ({ order: { id, note }, stored: { by } }): PaymentTag => ({
+        id,
+        ...(by !== undefined && { by }),
+        ...(note !== undefined && group.length > 1 && { note }),
+      }),
+    );
+    const predecessors = [...new Set(group.flatMap(({ stored }) => stored.predecessors ?? []))].slice(
+      -MAX_PREDECESSORS,
+    );
+    for (const [at, job] of group.entries()) this.#store.change(job, { signing: signings[at] });
+    const note = group.length === 1 ? first.order.note : undefined;
+    await requestSignatures(this.#parts, { account: this.#account, signings, tags, note, predecessors });
+  }
+
+  async draft(
+    jobs: readonly Job[],
+    node: ChainNode,
+    usual: Drafted['fees'],
+    nonce?: number,
+  ): Promise<Drafted> {
+    const drafts: Draft[] = [];
+    for (const job of jobs) {
+      const content = contentOf(job.order);
+      if (job.stored.gas === undefined)
+        this.#store.change(job, { gas: String(await estimateGas(node, job.order.from, content)) });
+      drafts.push({ content, nonce: nonce ?? job.stored.nonce!, gas: BigInt(job.stored.gas!) });
+    }
+    const client = this.#parts.service.clients.withId(jobs[0]!.stored.owner)?.name;
+    const committed = (): bigint =>
+      this.#queue.jobs.reduce((sum, { order }) => sum + contentOf(order).value, 0n);
+    return await draft(this.#parts, drafts, usual, { account: this.#account, client, committed });
+  }
+
+  /**
+   * Takes a job out of its signing request, and cancels that. Its other jobs then get a new request. If it is
+   * too late to cancel, this job's transaction is signed, but never sent.
+   */
+  async leave(job: Job, reason: string): Promise<void> {
+    const parts = this.#parts;
+    const { signing } = job.stored;
+    const request = signing && requestOf(parts, signing);
+    const wasOpen = request !== undefined && parts.service.daemon.durable.isOpen(request);
+    const isCancelled = wasOpen && (await withdraw(parts, request, reason));
+    const leaving = isCancelled
+      ? this.#queue.jobs.filter(({ stored }) => stored.signing?.ticket === signing!.ticket)
+      : [job];
+    for (const each of request === undefined ? [] : leaving) {
+      const predecessors = [...(each.stored.predecessors ?? []), request!].slice(-MAX_PREDECESSORS);
+      this.#store.change(each, { signing: undefined, predecessors });
+      [each.signed, each.behind] = [undefined, undefined];
+    }
+    if (isCancelled) this.#queue.wake();
+  }
+
+  /** Runs `act`. If it fails for a reason other than a bug, the jobs wait, and show that reason. */
+  async unlessFailing(jobs: readonly Job[], act: () => Promise<void>): Promise<void> {
+    try {
+      await act();
+    } catch (cause) {
+      const { code, message } = asMpcError(cause);
+      if (code === 'BUG' || code === 'FILE' || this.#parts.service.context.signal.aborted) throw cause;
+      for (const job of jobs) {
+        const request = job.stored.signing && requestOf(this.#parts, job.stored.signing);
+        if (request !== undefined && job.signed === undefined) continue;
+        if (LASTING_ERRORS.includes(code)) this.#store.change(job, { closing: message });
+        [job.reason, job.isPlaced] = [`cannot go on for now: ${message}`, true];
+      }
+    }
+  }
+}
