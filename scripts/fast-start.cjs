@@ -6,7 +6,8 @@
 // Delete it when the tests move to a later version, and set NODE_COMPILE_CACHE instead.
 const { hash } = require('node:crypto');
 const { closeSync, fstatSync, openSync, readSync, renameSync, writeSync } = require('node:fs');
-const { join, posix } = require('node:path');
+const { join } = require('node:path');
+const { pathToFileURL } = require('node:url');
 const { cachedDataVersionTag, setFlagsFromString } = require('node:v8');
 const { isMainThread, threadId } = require('node:worker_threads');
 
@@ -29,16 +30,31 @@ const read = (file) =>
     return bytes.subarray(0, readSync(descriptor, bytes));
   });
 
-/** Resolves a module once, instead of once for each file that imports it. */
+const DIST = pathToFileURL(join(__dirname, '..', 'dist/')).href;
+
+/**
+ * Resolves a module once, instead of once for each file that imports it. Of the ES modules in one folder,
+ * only the first is resolved, because the others have the same package and the same links in their path.
+ */
 function rememberResolutions(loader) {
   const { defaultResolve } = loader;
   const known = new Map();
+  const plainFolders = new Set();
+  const folderOf = (url) => url.slice(0, url.lastIndexOf('/'));
+  const byPath = (url, specifier, context) => {
+    const isScript = url.endsWith('.js');
+    if (isScript && plainFolders.has(folderOf(url))) return { url, format: 'module' };
+    const resolved = defaultResolve(specifier, context);
+    if (isScript && resolved.url === url && resolved.format === 'module') plainFolders.add(folderOf(url));
+    return resolved;
+  };
   loader.defaultResolve = (specifier, context) => {
     const { parentURL } = context;
     if (!parentURL?.startsWith('file:')) return defaultResolve(specifier, context);
-    const folder = posix.dirname(parentURL);
-    const key = specifier.startsWith('.') ? posix.join(folder, specifier) : `${folder} ${specifier}`;
-    if (!known.has(key)) known.set(key, defaultResolve(specifier, context));
+    const url = specifier.startsWith('.') ? new URL(specifier, parentURL).href : undefined;
+    const key = url ?? `${parentURL.startsWith(DIST) ? DIST : folderOf(parentURL)} ${specifier}`;
+    if (!known.has(key))
+      known.set(key, url ? byPath(url, specifier, context) : defaultResolve(specifier, context));
     return known.get(key);
   };
 }

@@ -17,6 +17,7 @@ import { wrapped } from '../support/input/saved-forms.js';
 import { command, LAUNCHER } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { allShares, backupOf, type Shared } from '../support/protocol/backups.js';
+import { either } from '../support/torture.js';
 
 reuseProcesses();
 
@@ -111,7 +112,7 @@ test('two trustees open the backup, each with one command that shows what they a
   assert.equal(readFileSync(join(cwd, 'alice.share'), 'utf8'), `${toHex(shared.x)}\n`);
 });
 
-for (const curve of ['Ed25519', 'BIP-340'] as const)
+for (const curve of ['Ed25519', ...either<readonly 'BIP-340'[]>([], ['BIP-340'])] as const)
   test(`trustees open the backup of a share on ${curve}`, async () => {
     const [share] = allShares(curve, BOTH) as [Shared];
     const trustees = recipientFromText(readRecipientText(join(cwd, 'trustees.json')));

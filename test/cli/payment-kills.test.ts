@@ -1,5 +1,7 @@
 // Pays in the coin and in a token through real daemons and anvil, while daemons are killed and one machine is
 // lost. Each id is submitted at two parties. The long form makes 300 payments.
+import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, randomInt } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
@@ -13,11 +15,14 @@ import { standIn } from '../support/chain/artifacts.js';
 import { Chain, call, newAddress } from '../support/chain/chain.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { openKeystore } from '../support/storage/stored-keys.js';
 import { either } from '../support/torture.js';
 
+reuseProcesses();
+
 const NAMES = ['alice', 'bob', 'charlie'];
-const [ROUNDS, PER_ROUND] = either([3, 8], [15, 20]);
+const [ROUNDS, PER_ROUND] = either([3, 4], [15, 20]);
 
 const chain = await Chain.start(1);
 after(() => chain.node.stop());

@@ -64,9 +64,12 @@ const scrape = (token?: string) =>
     }).on('error', reject);
   });
 
+type Signing = Pick<Running, 'ended'>;
+
 /** Starts the command `sign` at the party `self`. */
-const sign = (self: PartyName, message: string, ...args: readonly string[]): Running =>
-  daemons.command(self, 'sign', '--json', `--message=${message}`, ...args);
+const sign = (self: PartyName, message: string, ...args: readonly string[]): Signing => ({
+  ended: daemons.run(self, 'sign', '--json', `--message=${message}`, ...args),
+});
 
 const ends = (self: PartyName) => daemons.records(self).at(-1)!;
 
@@ -202,7 +205,7 @@ describe('requests', () => {
   });
 
   test('are withdrawn everywhere when their caller is interrupted', async () => {
-    const signing = sign('bob', 'never mind');
+    const signing = daemons.command('bob', 'sign', '--json', '--message=never mind');
     const { id } = await daemons.waiting('alice');
     signing.child.kill('SIGINT');
     assert.equal((await signing.ended).status, exitStatus('INTERRUPTED'));
@@ -357,7 +360,7 @@ test('a daemon keeps running when nobody reads its output', async () => {
  * Starts a signing request at alice, and suspends charlie's process after his approval. Resolves when the
  * session is running and is waiting for charlie.
  */
-async function signingUnderWay(message: string): Promise<Running> {
+async function signingUnderWay(message: string): Promise<Signing> {
   const signing = sign('alice', message);
   await daemons.approve(['charlie']);
   await until(

@@ -1,5 +1,7 @@
 // Tests signals that reach a daemon during startup, and what a command reports about the files that a daemon
 // has written.
+import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
@@ -9,6 +11,9 @@ import { pathToFileURL } from 'node:url';
 import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { REPOSITORY } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob'];
 const LAUNCHER = join(REPOSITORY, 'scripts/ecdsa-mpc.js');
@@ -65,7 +70,7 @@ test('refresh and reshare print the path of the backup that was written to the c
   const settings = { presignatures: 0, approval: 'auto', approveAlso: ['reshare'] };
   daemons.configure('alice', { ...settings, backup: { to, folder } });
   daemons.configure('bob', settings);
-  daemons.install('alice', LAUNCHER);
+  daemons.install('alice', undefined);
   await daemons.startAll();
   resultIn(await daemons.run('alice', 'keygen', '--json'));
   for (const command of ['refresh', 'reshare']) {

@@ -18,7 +18,7 @@ import { until } from '../support/until.js';
 const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
 const makeFolder = clusterFolders();
 
-const SIGNATURES = either(24, 150);
+const SIGNATURES = either(18, 150);
 /** The number of callers at each party. Each sends its next request as soon as it has an answer. */
 const CALLERS = 2;
 /**

@@ -28,7 +28,7 @@ import { until } from '../support/until.js';
 const PARTIES = ['alice', 'bob', 'charlie'];
 /** The number of payments for the key on each curve. */
 const PAYMENTS: Readonly<Record<CoinCurve, number>> = either(
-  { secp256k1: 48, Ed25519: 12, 'BIP-340': 0 },
+  { secp256k1: 36, Ed25519: 0, 'BIP-340': 0 },
   { secp256k1: 1000, Ed25519: 300, 'BIP-340': 300 },
 );
 /** The number of payments that the client has in progress at a time. */

@@ -12,6 +12,7 @@ import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { PARTIES } from '../support/released/release.js';
 import { FIXTURES } from '../support/released/released-formats.js';
+import { either } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 reuseProcesses();
@@ -19,7 +20,10 @@ const makeFolder = clusterFolders();
 
 const FIRST = 'backups-0.1.0';
 
-for (const release of [FIRST, ...readdirSync(FIXTURES).filter((name) => name.startsWith('release-'))])
+// The short form takes only the last of these. test/cli/released-files.test.ts opens the backups of each.
+const LATER = readdirSync(FIXTURES).filter((name) => name.startsWith('release-'));
+
+for (const release of [FIRST, ...either(LATER.slice(-1), LATER)])
   test(release, async () => {
     const { cwd } = await makeFolder(release, PARTIES, { multiplication: 'ot' });
     const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({

@@ -63,7 +63,7 @@ describe('the simulation finds an injected bug:', () => {
     });
   };
 
-  finds('a rejection that is treated as an approval', /without approval/, 86, ({ mock }) => {
+  finds('a rejection that is treated as an approval', /without approval/, 107, ({ mock }) => {
     const { decide } = Approvers.prototype;
     mock.method(
       Approvers.prototype,

@@ -2,12 +2,14 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
 import { MAX_DEFERRED_BYTES } from '#src/daemon/statements/statements.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { relay, relayDecisions } from '../../support/approvals/statements.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { STATEMENTS } from '../../support/daemons/control-messages.js';
 import { ask, DaemonsWithKey, settled } from '../../support/daemons/daemons.js';
+import { either } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
@@ -49,8 +51,12 @@ test('an approval that was deferred because of its expiry time counts within a m
 
 test("requests dropped statements again, and treats the peer's list as incomplete until then", async () => {
   const { alice, bob, clock, id, counted } = await waiting(OTHER);
-  const { suspension } = STATEMENTS;
-  for (let n = 0; n * JSON.stringify(suspension).length < 4 * MAX_DEFERRED_BYTES; n += 1)
+  // With a long signature, few statements fill the room. The first ones are stored, and take none of it.
+  const { signed } = STATEMENTS.suspension;
+  const signature = either('A'.repeat(4096), signed.signature);
+  const suspension = { ...STATEMENTS.suspension, signed: { ...signed, signature } };
+  const fitting = (4 * MAX_DEFERRED_BYTES) / JSON.stringify(suspension).length;
+  for (let n = 0; n < MAX_UNKNOWN.suspension + fitting; n += 1)
     relay('alice', bob, { ...suspension, subject: `nobody-${n}` });
   alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
   await settled();

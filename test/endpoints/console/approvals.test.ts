@@ -14,8 +14,11 @@ import { freePort, HOST } from '../../network/node.js';
 import { Approver } from '../../support/approvals/approvers.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { NO_BROWSER } from '../../support/programs/browser.js';
 import { until } from '../../support/until.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();

@@ -12,9 +12,12 @@ import { Authenticator } from '../../support/approvals/approvals.js';
 import { Approver } from '../../support/approvals/approvers.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { seriousViolations } from '../../support/programs/axe.js';
 import { NO_BROWSER } from '../../support/programs/browser.js';
 import { until } from '../../support/until.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const [ACME, BOLT, TOKEN, VAULT] = ['35', '42', '11', '77'].map((byte) => `0x${byte.repeat(20)}`) as [

@@ -6,7 +6,10 @@ import { test } from 'node:test';
 import { Approver } from '../../support/approvals/approvers.js';
 import { Team } from '../../support/approvals/team.js';
 import { PAYEE } from '../../support/corpus/ethereum.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { NO_BROWSER } from '../../support/programs/browser.js';
+
+reuseProcesses();
 
 const [NAME, RULE, NOTE, REASON] = [
   'شركة النور 24',

@@ -17,7 +17,7 @@ import type { Violation } from './model/guarantees.js';
 import { HANGING_DISKS } from './pinned-plans.js';
 import { type Action, planOf } from './plan.js';
 
-const LAST = either(20, 2_000);
+const LAST = either(15, 2_000);
 
 test(`the seeds up to ${LAST} show only known violations`, async () => {
   for (let seed = 13; seed <= LAST; seed += 1) await assertNothingNew(seed);

@@ -2,13 +2,16 @@
 import {
   createHash,
   createPrivateKey,
+  createPublicKey,
   generateKeyPairSync,
   type KeyObject,
   randomBytes,
   sign,
 } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { approvalChallenge, type PasskeyApproval } from '#src/approvals/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';
+import { either } from '../torture.js';
 
 /** The WebAuthn data that the authenticator and the browser add to an approver's decision. */
 export interface Ceremony {
@@ -30,20 +33,26 @@ const PRESENT_AND_VERIFIED = 0x05;
 const encoded = (bytes: Uint8Array | string): string => Buffer.from(bytes).toString('base64url');
 const sha256 = (bytes: Uint8Array | string) => createHash('sha256').update(bytes).digest();
 
+const newKey = (algorithm: Passkey['algorithm']): KeyObject =>
+  algorithm === -7
+    ? generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey
+    : algorithm === -8
+      ? generateKeyPairSync('ed25519').privateKey
+      : generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey;
+
+/** Most test files import this module, and a new RSA key would cost each of them half a second. */
+const STORED_RSA_KEY = createPrivateKey(
+  readFileSync(new URL('../../../../test/fixtures/rsa-passkey.key.pem', import.meta.url)),
+);
+
 /** An authenticator with one passkey. */
 export class Authenticator {
   readonly passkey: Passkey;
   readonly privateKey: KeyObject;
 
-  constructor(algorithm: Passkey['algorithm'] = -7) {
-    const { publicKey, privateKey } =
-      algorithm === -7
-        ? generateKeyPairSync('ec', { namedCurve: 'P-256' })
-        : algorithm === -8
-          ? generateKeyPairSync('ed25519')
-          : generateKeyPairSync('rsa', { modulusLength: 2048 });
+  constructor(algorithm: Passkey['algorithm'] = -7, privateKey: KeyObject = newKey(algorithm)) {
     this.privateKey = privateKey;
-    const key = encoded(publicKey.export({ type: 'spki', format: 'der' }));
+    const key = encoded(createPublicKey(privateKey).export({ type: 'spki', format: 'der' }));
     this.passkey = { id: encoded(randomBytes(32)), algorithm, key };
   }
 
@@ -103,7 +112,7 @@ export const CONSOLES = {
 /** One authenticator for each approver. */
 export const PEOPLE = {
   ann: new Authenticator(-7),
-  bea: new Authenticator(-257),
+  bea: new Authenticator(-257, either(STORED_RSA_KEY, undefined)),
   cleo: new Authenticator(-8),
 };
 export const PAYEE = '0xA0b86991c6218b36c1d19D4a2e9Eb0cE3606eB48';

@@ -47,7 +47,7 @@ export class DaemonProcesses {
   readonly cwd: string;
   readonly parties: readonly PartyName[];
   readonly #daemons = new Map<PartyName, Running>();
-  readonly #launchers = new Map<PartyName, string>();
+  readonly #launchers = new Map<PartyName, string | undefined>();
 
   private constructor(cwd: string, parties: readonly PartyName[]) {
     this.cwd = cwd;
@@ -85,8 +85,8 @@ export class DaemonProcesses {
     writeFileSync(join(this.stateOf(self), SETTINGS_FILE), JSON.stringify(settings), { mode: 0o600 });
   }
 
-  /** Makes all later processes of `self` use another build, which `launcher` starts. */
-  install(self: PartyName, launcher: string): void {
+  /** Makes all later processes of `self` use another build, which `launcher` starts, or this one again. */
+  install(self: PartyName, launcher: string | undefined): void {
     this.#launchers.set(self, launcher);
   }
 

@@ -1,9 +1,8 @@
 /**
- * For `node --import`. Makes a party that the real launcher or a demo starts use cheap stand-ins for the base
- * transfers, as ../shortcuts.ts does.
+ * For `node --import`. Makes a party that the real launcher or a demo starts take the shortcuts of
+ * ../shortcuts.ts, such as the cheap stand-ins for the base transfers.
  */
 import { isMainThread } from 'node:worker_threads';
 
 // Worker threads and the process that creates a recovery key also load this module, but they are not parties.
-if (isMainThread && process.argv.some((word) => word.startsWith('--self')))
-  (await import('../protocol/open-transfers.js')).useOpenTransfers();
+if (isMainThread && process.argv.some((word) => word.startsWith('--self'))) await import('../shortcuts.js');

@@ -14,6 +14,16 @@ export const NO_BROWSER = CHROMIUM === undefined && 'chromium is not installed';
 /** How long the page may take to show what a test waits for. The machine may be busy. */
 const WAIT_MILLIS = 60_000;
 
+const UNUSED_FEATURES = [
+  // Each window would load two hidden pages for its address bar, which take two CPU seconds.
+  ...['WebUIOmniboxPopup', 'WebUIOmniboxAimPopup', 'WebUIOmniboxFullPopup', 'SpareRendererForSitePerProcess'],
+  // Chromium reads only the last list, so this one repeats that of Playwright.
+  ...['AimEnabled', 'AvoidCorsURLLoaderRestartOnRedirect', 'AvoidUnnecessaryBeforeUnloadCheckSync'],
+  ...['DestroyProfileOnBrowserClose', 'HttpsFirstBalancedModeAutoEnable', 'HttpsUpgrades', 'LensOverlay'],
+  ...['MediaRouter', 'NetworkTimeServiceQuerying', 'OptimizationHints', 'PaintHolding', 'PreconnectToSearch'],
+  ...['SuppressFullscreenFromUnfocusedView', 'ThirdPartyStoragePartitioning'],
+];
+
 let browser: Promise<Browser> | undefined;
 after(async () => (await browser)?.close());
 
@@ -28,6 +38,7 @@ export async function newBrowser(width = 1280): Promise<BrowserContext> {
       // Without these flags, Chromium emulates a graphics card on the CPU.
       '--disable-gpu',
       '--disable-software-rasterizer',
+      `--disable-features=${UNUSED_FEATURES.join()}`,
     ],
     // Chromium refuses to run as root with its sandbox.
     chromiumSandbox: process.getuid?.() !== 0,
