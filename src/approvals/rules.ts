@@ -204,7 +204,7 @@ const refusing = ({ failures, distance }: RuleExplanation): RuleEvaluation => ({
 function countsOf(
   rule: Rule,
   parts: readonly RequestPart[],
-  { request, policy }: EvaluationCase,
+  { request, policy }: Pick<EvaluationCase, 'request' | 'policy'>,
 ): SpendCount[] {
   const sums = [...new Set(limitsOf(rule).map(({ sum }) => sum))];
   if (sums.length === 0) return [];
@@ -222,6 +222,23 @@ function countsOf(
         : Object.assign(own, { message, consumes: request.messages[message]!.consumes });
     }),
   );
+}
+
+/**
+ * Returns what a request is expected to add to the spend totals. One that waits is assigned to the rule that
+ * lacks the fewest approvals.
+ */
+export function expectedCounts(
+  policy: ApprovalPolicy,
+  request: RuleRequest,
+  { decision, counts, verdicts }: PolicyEvaluation,
+): readonly SpendCount[] {
+  if (decision !== 'waiting') return counts;
+  const [nearest] = verdicts
+    .filter(({ state }) => state === 'waits')
+    .toSorted((a, b) => (a.missing?.approvals ?? 0) - (b.missing?.approvals ?? 0));
+  const rule = policy.rules.find(({ name }) => name === nearest?.rule);
+  return rule === undefined ? [] : countsOf(rule, partsOf(request.messages, rule), { request, policy });
 }
 
 function approvedBy(

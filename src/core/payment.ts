@@ -55,6 +55,8 @@ export interface Payment {
   readonly final?: true | undefined;
   /** Set if a lower nonce must be used first. `payment` is the id of the payment that has it, if any. */
   readonly behind?: { readonly nonce: number; readonly payment?: string | undefined } | undefined;
+  /** Set if this party cannot reach its node. Another party may know more, or be able to continue. */
+  readonly nodeIsDown?: true | undefined;
   /** The latest speed-up or cancellation of a sent payment. It fails if it is denied or rejected. */
   readonly replacement?:
     | {

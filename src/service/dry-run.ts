@@ -4,6 +4,7 @@
  */
 
 import { readApprovalPolicy } from '../approvals/flaws.js';
+import type { SpendCount } from '../approvals/rules.js';
 import { MpcError } from '../core/errors.js';
 import { approvalOf } from '../daemon/approvals/approval.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
@@ -25,12 +26,13 @@ type DryRunParams = CommandParams<'dry-run'>;
 
 /**
  * Throws the errors that the real call would get before any rule is applied, for example for a frozen key or
- * a message that cannot be decoded.
+ * a message that cannot be decoded. `ahead` is what earlier requests of the same plan add to the totals.
  */
 export async function dryRunCommand(
   parts: ServiceParts,
   { draft, ...params }: DryRunParams,
   { signal, client }: User,
+  ahead: readonly SpendCount[] = [],
 ): Promise<DryRunAnswer> {
   if (draft !== undefined) return await tryDraft(parts, params, draft);
   const { context, daemon } = parts;
@@ -54,7 +56,7 @@ export async function dryRunCommand(
   }
   const others = daemon.exchange.peersWithOtherPolicy();
   return answer(
-    outcomeOf(currentVerdict(context, request), policy, request),
+    outcomeOf(currentVerdict(context, request, ahead), policy, request),
     others.length === 0
       ? []
       : [`the other signers agree, although another approval policy, or none, is at ${others.join(', ')}`],
@@ -65,8 +67,12 @@ export async function dryRunCommand(
  * Returns the verdict of the active policy on a request that has not been made. Throws `UNREACHABLE` if this
  * party cannot tell, because its policy may be outdated.
  */
-export function currentVerdict({ self, policyApprovals }: PublicContext, request: ApprovalRequest): Verdict {
-  const verdict = policyApprovals.verdictOn(request);
+export function currentVerdict(
+  { self, policyApprovals }: PublicContext,
+  request: ApprovalRequest,
+  ahead?: readonly SpendCount[],
+): Verdict {
+  const verdict = policyApprovals.verdictOn(request, undefined, undefined, ahead);
   if (verdict.is !== 'wait' || verdict.until !== 'caught up') return verdict;
   throw new MpcError(
     'UNREACHABLE',

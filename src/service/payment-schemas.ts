@@ -62,6 +62,7 @@ export const paymentSchema = z.strictObject({
   feeAsset: text,
   final: z.literal(true).optional(),
   behind: z.strictObject({ nonce: z.int(), payment: text }).optional(),
+  nodeIsDown: z.literal(true).optional(),
   replacement: z
     .strictObject({
       kind: z.enum(['speed-up', 'cancel']),

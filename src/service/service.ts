@@ -11,6 +11,7 @@
  * - `payments/` makes each payment exactly once, with requests and the outbox of `ethereum/`.
  */
 
+import type { SpendCount } from '../approvals/rules.js';
 import { isBatchOperation } from '../config/operations.js';
 import { asMpcError } from '../core/errors.js';
 import type { SentTransaction } from '../core/sent-transaction.js';
@@ -24,6 +25,8 @@ import type { Sharing } from '../protocol/key-share.js';
 import { askDurable, wantsDurableRequest } from './ask-durable.js';
 import { SSH_AGENT } from './clients/clients.js';
 import { runCommand } from './commands.js';
+import { dryRunCommand } from './dry-run.js';
+import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
 import { noDurableRequestError, rethrowAsUndecided } from './durable.js';
 import type { DetachedResponse } from './durable-schemas.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
@@ -137,6 +140,13 @@ export class Service implements PublicParts {
     return this.daemon.initiator.validate(
       sign.requestOf(parse(sign.params, params), requesterContextOf(this.#parts, client)),
     );
+  }
+
+  /**
+   * Like the command `dry-run`, for a request that is planned after others, which add `ahead` to the totals.
+   */
+  dryRunAfter(ahead: readonly SpendCount[], params: object, user: User): Promise<CommandResult<'dry-run'>> {
+    return dryRunCommand(this.#parts, parse(DRY_RUN_COMMANDS['dry-run'].params, params), user, ahead);
   }
 
   /** Writes a backup of a share, encrypted to the configured recovery key. */

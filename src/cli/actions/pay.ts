@@ -175,10 +175,9 @@ type PlannedRequest = DryRun['requests'][number];
 
 const isDenied = ({ verdict }: PlannedRequest): boolean => verdict.decision === 'rejected';
 
-function denialOf({ payments: [first, ...others], verdict }: PlannedRequest): string {
-  const more = others.length === 0 ? '' : ` together with ${others.length} more`;
+function denialOf({ payments: [first], verdict }: PlannedRequest): string {
   const reasons = verdict.rules.flatMap(({ rule, reasons }) => reasons.map((why) => `"${rule}": ${why}`));
-  return `payment ${quotedId(first!.id)} would be denied${more}: ${reasons.join('; ') || verdict.summary}`;
+  return `payment ${quotedId(first!.id)} would be denied: ${reasons.join('; ') || verdict.summary}`;
 }
 
 function checkVerdicts({ requests }: DryRun): void {

@@ -13,10 +13,10 @@ import { labelsAt } from '../../approvals/holds.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import type { Period } from '../../approvals/limits.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import type { PolicyEvaluation } from '../../approvals/rules.js';
+import type { PolicyEvaluation, SpendCount } from '../../approvals/rules.js';
 import type { TotalKey } from '../../approvals/spend-entries.js';
 import { isForApproversOnly } from '../../config/operations.js';
-import { decimal, MAX_DECIMALS } from '../../content/amount.js';
+import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
@@ -238,16 +238,28 @@ export class PolicyApprovals {
    * policy is installed.
    *
    * With `seen`, each spend total is looked up only once, with all reservations, and then kept in that map.
+   * `ahead` is added to the totals, for a request that is planned after others.
    */
-  verdictOn(request: ApprovalRequest, policy = this.#policy(), seen?: Map<string, string>): Verdict {
+  verdictOn(
+    request: ApprovalRequest,
+    policy = this.#policy(),
+    seen?: Map<string, string>,
+    ahead: readonly SpendCount[] = [],
+  ): Verdict {
     const { totals, spending, reserved } = this.#context.limits;
     const now = this.#context.clock.now();
     const { agreed } = boundsOf(this.#context.clock);
     const atHand = { digest: () => digestOf(request), signers: request.quorum };
     const spentBy =
       (total: (key: TotalKey) => bigint): VerdictInputs['spent'] =>
-      (rule, sum, period) =>
-        decimal(total({ rule, sum, period }), MAX_DECIMALS);
+      (rule, sum, period) => {
+        const planned = ahead.filter((each) => each.rule === rule && (each.sum ?? 'amount') === sum);
+        const units = planned.reduce(
+          (all, { amount }) => all + unitsOf(amount),
+          total({ rule, sum, period }),
+        );
+        return decimal(units, MAX_DECIMALS);
+      };
     const spentOrReserved = spentBy((key) => totals.used(policy, key, agreed, { atHand, reserved }));
     const asSeen: VerdictInputs['spent'] = (...key) => {
       const name = JSON.stringify(key);

@@ -511,9 +511,9 @@ export class Transactions {
   }
 
   /**
-   * Fills the gap that a transaction or a payment leaves if it ends without using its nonce. A chain accepts nonces only
-   * in sequence, so the gap would block all later transactions. Of the `movable` transactions that wait for
-   * approval, the one with the highest nonce is moved into the gap.
+   * Fills the gap that a transaction or a payment leaves if it ends without using its nonce. A chain accepts
+   * nonces only in sequence, so the gap would block all later transactions. Of the `movable` transactions
+   * that wait for approval, the one with the highest nonce is moved into the gap.
    */
   async closeGap(ended: KeyAccount): Promise<void> {
     const { daemon } = this.#service;

@@ -3,7 +3,7 @@ import { decimal } from '../../content/amount.js';
 import { COIN_DECIMALS, tokenAt } from '../../content/ethereum/assets.js';
 import { transactionHash } from '../../content/ethereum/unsigned.js';
 import { loadEthSigner } from '../../content/packages.js';
-import type { Payment } from '../../core/payment.js';
+import { hasEnded, type Payment } from '../../core/payment.js';
 import { type Claim, chosenOf, type NonceBinding, nameOf, type Order } from '../../daemon/claims/claim.js';
 import { storedName } from '../../party/choose-key.js';
 import { accountOf, type TrackedTransaction, transactionsOf } from '../ethereum/transaction-store.js';
@@ -13,6 +13,9 @@ import { idText, type PaymentParts } from './parts.js';
 import { requestOf } from './signing.js';
 
 type Progress = Omit<Payment, keyof ReturnType<typeof fieldsOf>>;
+
+/** Bounds the cost of a list of many waiting payments. A payment further back names a nearer one. */
+const MAX_LOOKED_BACK = 8;
 
 export const behindText = ({ nonce, payment }: NonNullable<Payment['behind']>): string =>
   payment === undefined
@@ -84,7 +87,13 @@ export async function describePayment(parts: PaymentParts, known: Known): Promis
       : 'closed' in binding
         ? { state: 'failed', reason: binding.closed, request: binding.request }
         : await sent(parts, order, binding, known.remark);
-  return Object.assign({ id: order.id, state: progress.state }, await describeOrder(parts, order), progress);
+  const isDown = !hasEnded(progress.state) && parts.answers.get(accountOf(order)) === 'down';
+  return Object.assign(
+    { id: order.id, state: progress.state },
+    await describeOrder(parts, order),
+    progress,
+    isDown ? ({ nodeIsDown: true } as const) : {},
+  );
 }
 
 function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRequestOf }: Known): Progress {
@@ -92,19 +101,36 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
   const signing = job?.stored.signing;
   const request = signing === undefined ? peerRequestOf(order) : requestOf(parts, signing);
   const leader = claim?.promised.party ?? self;
-  const atLeader =
-    leader === self || isUp(leader)
-      ? atLeaderText(leader)
-      : `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`;
-  const ofJob = job?.reason ?? (job?.heldBehind ? behindText(job.heldBehind) : 'waits for approval');
-  const reason = job !== undefined ? ofJob : (remark ?? atLeader);
+  const isOwn = job !== undefined && job.followedAt === undefined;
+  const nonce = job?.stored.nonce ?? claim?.reserved;
+  const behind = isOwn ? job.behind : unsignedBelow(parts, order, nonce);
+  const atLeader = (): string => {
+    if (leader !== self && !isUp(leader))
+      return `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`;
+    if (request !== undefined) return 'waits for approval';
+    return behind === undefined ? atLeaderText(leader) : behindText(behind);
+  };
+  const here = ({ reason, heldBehind, needsNobody }: Job): string =>
+    reason ?? (heldBehind ? behindText(heldBehind) : needsNobody ? 'is being signed' : 'waits for approval');
+  const isAtLeader = job === undefined || job.reason === atLeaderText(leader);
   return {
     state: 'waiting',
-    reason,
+    reason: isAtLeader ? (remark ?? atLeader()) : here(job),
     request,
-    nonce: job?.stored.nonce ?? claim?.reserved,
-    behind: job?.behind,
+    nonce,
+    behind,
   };
+}
+
+/** Returns the first of the waiting payments that have the nonces right below `nonce`. */
+function unsignedBelow({ claims }: PaymentParts, order: Order, nonce = 0): Payment['behind'] {
+  let behind: Payment['behind'];
+  for (let lower = nonce - 1; lower >= Math.max(0, nonce - MAX_LOOKED_BACK); lower -= 1) {
+    const claim = claims.holderOf(order, lower);
+    if (claim === undefined || claim.accepted !== undefined) break;
+    behind = { nonce: lower, payment: claim.order.id };
+  }
+  return behind;
 }
 
 async function sent(
@@ -125,10 +151,11 @@ async function sent(
     return { state, reason, request, nonce, hash, block, ...paidFee, final, replacement };
   }
   const tracked = trackedOf(parts, order, nonce);
-  const lower = tracked?.behind?.nonce;
+  const next = parts.answers.get(accountOf(order));
+  const lower = tracked ? tracked.behind?.nonce : typeof next === 'number' && next < nonce ? next : undefined;
   const behind =
     lower === undefined ? undefined : { nonce: lower, payment: claims.holderOf(order, lower)?.order.id };
-  const reason = (tracked && troubleOf(tracked, behind)) ?? remark;
+  const reason = (tracked ? troubleOf(tracked, behind) : behind && behindText(behind)) ?? remark;
   return {
     state: 'sent',
     reason,

@@ -1,4 +1,6 @@
 /** Builds the unsigned transactions of one signing request, and chooses their fees. */
+import { expectedCounts, type SpendCount } from '../../approvals/rules.js';
+import { larger } from '../../content/amount.js';
 import type { TransactionContent } from '../../content/ethereum/transfer.js';
 import { type Fees, unsignedTransaction } from '../../content/ethereum/unsigned.js';
 import { MpcError } from '../../core/errors.js';
@@ -18,6 +20,12 @@ import { type Account, nodeOf, type PaymentParts } from './parts.js';
  */
 const [SLOW_CAPS, USUAL_CAP, LOW_CAP] = [[600n, 400n, 300n], 200n, 125n] as const;
 
+/**
+ * A token transfer costs 17,100 more gas if the recipient's balance is zero. That can become so after the
+ * estimate, as when an exchange empties a deposit address. Unused gas costs nothing.
+ */
+const TOKEN_MARGIN = 20_000n;
+
 export interface Draft {
   readonly content: TransactionContent;
   readonly nonce: number;
@@ -34,6 +42,8 @@ export interface Drafted {
   readonly verdict: Verdict | undefined;
   /** Whether this party would approve the request at once. */
   readonly needsNobody: boolean;
+  /** Returns what the request is expected to add to the spend totals. */
+  readonly counts: () => readonly SpendCount[];
 }
 
 export interface DraftOptions {
@@ -43,10 +53,11 @@ export interface DraftOptions {
   readonly floor?: Fees | undefined;
   /** How much of the account's coin the payments at hand, and all open ones, need without these fees. */
   readonly committed: () => bigint;
+  /** What the requests that are planned before this one add to the spend totals. */
+  readonly ahead?: readonly SpendCount[];
 }
 
 export const capOf = (fees: Fees): bigint => ('gasPrice' in fees ? fees.gasPrice : fees.maxFeePerGas);
-const larger = (a: bigint, b: bigint): bigint => (a > b ? a : b);
 
 const paramsOf = (chain: number, { to, value, data }: TransactionContent): TransactionParams => ({
   ...{ chain, to, value, data },
@@ -66,7 +77,8 @@ export async function estimateGas(
   content: TransactionContent,
 ): Promise<bigint> {
   try {
-    return await gasOf(paramsOf(node.chain, content), from, node);
+    const gas = await gasOf(paramsOf(node.chain, content), from, node);
+    return content.data === '0x' ? gas : gas + TOKEN_MARGIN;
   } catch (error) {
     if (!(error instanceof NodeRefusal)) throw error;
     throw new MpcError(
@@ -104,35 +116,49 @@ const baseFeeIn = (usual: Fees): bigint =>
   'gasPrice' in usual ? 0n : (usual.maxFeePerGas - usual.maxPriorityFeePerGas) / 2n;
 
 /** The rules that allow a request, or that wait for its approvers. */
-const rulesOf = (verdict: Verdict | undefined): string | undefined =>
+export const rulesOf = (verdict: Verdict | undefined): string | undefined =>
   verdict?.judgement.verdicts
     .flatMap(({ rule, state }) => (state === 'refuses' ? [] : `${state} ${rule}`))
     .join();
 
-/** Throws the errors that a signing call would get before any rule is applied, and those of the node. */
+/** Throws the errors that a signing call would get before any rule is applied. */
+export async function draftWithCap(
+  { service }: PaymentParts,
+  drafts: readonly Draft[],
+  usual: Fees,
+  { account, client, floor, ahead }: DraftOptions,
+  cap: bigint = USUAL_CAP,
+): Promise<Drafted> {
+  const { policyApprovals, settings } = service.context;
+  const fees = feesWith(usual, cap, floor);
+  const rest = { chain: account.chain, fees, accessList: undefined, authorizationList: undefined };
+  const messages = await Promise.all(
+    drafts.map(({ content, nonce, gas }) =>
+      unsignedTransaction({ nonce: BigInt(nonce), gas, ...content, ...rest }),
+    ),
+  );
+  const price = 'gasPrice' in fees ? fees.gasPrice : baseFeeIn(usual) + fees.maxPriorityFeePerGas;
+  const { policy } = policyApprovals.file;
+  if (!policyApprovals.isInForce || policy === undefined) {
+    const needsNobody = settings.approval?.by === 'auto';
+    return { messages, fees, price, verdict: undefined, needsNobody, counts: () => [] };
+  }
+  const request = approvalRequest(await service.decode(signParamsOf(account, messages), client));
+  const verdict = currentVerdict(service.context, request, ahead);
+  const counts = (): readonly SpendCount[] => expectedCounts(policy, request, verdict.judgement);
+  return { messages, fees, price, verdict, needsNobody: verdict.is === 'allow', counts };
+}
+
+/** Chooses the fee cap, too. Throws the errors of {@link draftWithCap}, and those of the node. */
 export async function draft(
   parts: PaymentParts,
   drafts: readonly Draft[],
   usual: Fees,
-  { account, client, floor, committed }: DraftOptions,
+  options: DraftOptions,
 ): Promise<Drafted> {
-  const { service } = parts;
-  const { policyApprovals, settings } = service.context;
-  const withCap = async (cap: bigint): Promise<Drafted> => {
-    const fees = feesWith(usual, cap, floor);
-    const rest = { chain: account.chain, fees, accessList: undefined, authorizationList: undefined };
-    const messages = await Promise.all(
-      drafts.map(({ content, nonce, gas }) =>
-        unsignedTransaction({ nonce: BigInt(nonce), gas, ...content, ...rest }),
-      ),
-    );
-    const price = 'gasPrice' in fees ? fees.gasPrice : baseFeeIn(usual) + fees.maxPriorityFeePerGas;
-    if (!policyApprovals.isInForce || policyApprovals.file.policy === undefined)
-      return { messages, fees, price, verdict: undefined, needsNobody: settings.approval?.by === 'auto' };
-    const request = await service.decode(signParamsOf(account, messages), client);
-    const verdict = currentVerdict(service.context, approvalRequest(request));
-    return { messages, fees, price, verdict, needsNobody: verdict.is === 'allow' };
-  };
+  const { settings } = parts.service.context;
+  const { account, floor, committed } = options;
+  const withCap = (cap: bigint): Promise<Drafted> => draftWithCap(parts, drafts, usual, options, cap);
   const plain = await withCap(USUAL_CAP);
   if ('gasPrice' in usual) return plain;
   if (plain.verdict?.is === 'deny') {

@@ -3,29 +3,19 @@ import { contentOf } from '../../content/ethereum/transfer.js';
 import { boundsOf } from '../../core/clock.js';
 import { asMpcError, type ErrorCode } from '../../core/errors.js';
 import type { PaymentTag } from '../../party/payment-fields.js';
-import { MAX_ITEMS } from '../../protocol/sign.js';
 import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
-import { currentFees, type Draft, type Drafted, draft, estimateGas } from './drafts.js';
+import { currentFees, type Draft, type Drafted, estimateGas } from './drafts.js';
 import type { Job, Jobs } from './jobs.js';
 import type { ChainAccount, NonceLine } from './nonce-line.js';
 import type { PaymentParts } from './parts.js';
+import { type PlannedRequest, planRequests } from './plan.js';
 import { requestOf, requestSignatures, resultOf, signingsOf, withdraw } from './signing.js';
 
 /** The errors of a signing call that a later try would get, too. */
 const LASTING_ERRORS: readonly ErrorCode[] = ['CONTENT', 'FORBIDDEN'];
 
-/** Splits items into the groups that can share a signing request. */
-export function requestGroupsOf<T>(items: readonly T[], keyOf: (item: T) => string): T[][] {
-  const groups = new Map<string, T[][]>();
-  for (const item of items) {
-    const batches = groups.get(keyOf(item)) ?? [[]];
-    if (batches.at(-1)!.length === MAX_ITEMS) batches.push([]);
-    batches.at(-1)!.push(item);
-    groups.set(keyOf(item), batches);
-  }
-  return [...groups.values()].flat();
-}
+type JobDraft = Draft & { readonly job: Job };
 
 interface JobQueue {
   readonly jobs: readonly Job[];
@@ -74,7 +64,7 @@ export class JobRequests {
   }
 
   /**
-   * Creates the signing requests that are due. The jobs of one call share one, as far as it can hold them.
+   * Creates the signing requests that are due. The jobs of one call share one, as far as the rules allow.
    *
    * A transaction counts against the limits once it is signed, and again if its payment must move to another
    * nonce. So if it needs no approvers, it is signed only once every lower nonce is signed, or is about to
@@ -87,24 +77,28 @@ export class JobRequests {
     const isDue = (group: readonly Job[], doubtful: number): boolean =>
       group.some((job) => !job.needsNobody) || group.some(({ stored }) => stored.nonce! < doubtful);
     const before = firstDoubtful();
-    const groups = requestGroupsOf(
-      led.filter(({ stored }) => stored.signing === undefined),
-      ({ stored }) => stored.call,
-    ).filter((group) => isDue(group, before));
-    if (groups.length === 0) return;
+    const calls = new Map<string, Job[]>();
+    for (const job of led.filter(({ stored }) => stored.signing === undefined)) {
+      if (!calls.has(job.stored.call)) calls.set(job.stored.call, []);
+      calls.get(job.stored.call)!.push(job);
+    }
+    const due = [...calls.values()].filter((jobs) => isDue(jobs, before));
+    if (due.length === 0) return;
     const usual = await currentFees(node);
-    const drafts = new Map<readonly Job[], Drafted>();
+    const groups = new Map<readonly Job[], Drafted>();
     await Promise.all(
-      groups.map((group) =>
-        this.unlessFailing(group, async () => {
-          const drafted = await this.draft(group, node, usual);
-          for (const job of group) [job.needsNobody, job.reason] = [drafted.needsNobody, undefined];
-          drafts.set(group, drafted);
+      due.map((jobs) =>
+        this.unlessFailing(jobs, async () => {
+          for (const { drafts, drafted } of await this.plan(jobs, node, usual)) {
+            const group = drafts.map(({ job }) => job);
+            for (const job of group) [job.needsNobody, job.reason] = [drafted.needsNobody, undefined];
+            groups.set(group, drafted);
+          }
         }),
       ),
     );
     const doubtful = firstDoubtful();
-    const requests = Array.from(drafts, async ([group, { messages }]) => {
+    const requests = Array.from(groups, async ([group, { messages }]) => {
       if (isDue(group, doubtful)) await this.unlessFailing(group, () => this.#requestGroup(group, messages));
       for (const job of group) job.isPlaced = true;
     });
@@ -129,23 +123,24 @@ export class JobRequests {
     await requestSignatures(this.#parts, { account: this.#account, signings, tags, note, predecessors });
   }
 
-  async draft(
+  /** Plans the requests for jobs of one call. `nonce` replaces the nonce of a single job. */
+  async plan(
     jobs: readonly Job[],
     node: ChainNode,
     usual: Drafted['fees'],
     nonce?: number,
-  ): Promise<Drafted> {
-    const drafts: Draft[] = [];
+  ): Promise<PlannedRequest<JobDraft>[]> {
+    const drafts: JobDraft[] = [];
     for (const job of jobs) {
       const content = contentOf(job.order);
       if (job.stored.gas === undefined)
         this.#store.change(job, { gas: String(await estimateGas(node, job.order.from, content)) });
-      drafts.push({ content, nonce: nonce ?? job.stored.nonce!, gas: BigInt(job.stored.gas!) });
+      drafts.push({ job, content, nonce: nonce ?? job.stored.nonce!, gas: BigInt(job.stored.gas!) });
     }
     const client = this.#parts.service.clients.withId(jobs[0]!.stored.owner)?.name;
     const committed = (): bigint =>
       this.#queue.jobs.reduce((sum, { order }) => sum + contentOf(order).value, 0n);
-    return await draft(this.#parts, drafts, usual, { account: this.#account, client, committed });
+    return await planRequests(this.#parts, drafts, usual, { account: this.#account, client, committed });
   }
 
   /**

@@ -42,13 +42,16 @@ export interface ReadOptions {
   readonly asksFinal: boolean;
 }
 
-/** Returns `unused` if no transaction has used the nonce, and `unknown` if the node cannot say which has. */
+/**
+ * Returns the account's next nonce if no transaction has used the payment's, and `unknown` if the node cannot
+ * say which has.
+ */
 export async function readMined(
   node: ChainNode,
   order: Order,
   { nonce, transaction, earlier }: NonceBinding,
   { original, asksFinal }: ReadOptions,
-): Promise<Mined | 'unused' | 'unknown'> {
+): Promise<Mined | number | 'unknown'> {
   const withContent = async (receipt: Receipt | undefined): Promise<Found | undefined> => {
     if (receipt === undefined) return undefined;
     if (receipt.hash === original) return { receipt, content: contentOf(order) };
@@ -65,7 +68,8 @@ export async function readMined(
     await receiptOf(node, [await transactionHash(transaction), ...earlier.toReversed()]),
   );
   if (found === undefined) {
-    if ((await transactionCountOf(node, order.from, 'latest')) <= nonce) return 'unused';
+    const next = Number(await transactionCountOf(node, order.from, 'latest'));
+    if (next <= nonce) return next;
     found = await withContent(
       await receiptOf(node, [await findTransactionWithNonce(node, order.from, BigInt(nonce))]),
     );

@@ -18,6 +18,11 @@ export interface PaymentParts {
   readonly claims: Claims;
   readonly transactions: Transactions;
   readonly nodes: ChainNodes;
+  /**
+   * By account: `down` if the latest call to its node has failed, or the account's next nonce if the latest
+   * check of a payment has found that payment unmined. It only explains states, and decides nothing.
+   */
+  readonly answers: Map<string, 'down' | number>;
   /** Logs an error of work that no caller waits for. */
   readonly warn: (cause: unknown) => void;
 }

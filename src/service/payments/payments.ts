@@ -6,7 +6,7 @@
  * - This file has the commands. `payer.ts` checks the caller's permissions, and `describe.ts` builds answers.
  * - `submission.ts` checks new payments, with `orders.ts` and `funds.ts`, and `jobs.ts` stores them.
  * - `queue.ts` takes them to a chosen binding, with `nonce-line.ts`.
- * - `job-requests.ts` has them signed, with `drafts.ts` and `signing.ts`.
+ * - `job-requests.ts` has them signed, with `plan.ts`, `drafts.ts` and `signing.ts`.
  * - `tracker.ts` then follows them on the chain, with `mined.ts`. `replacements.ts` speeds them up.
  * - `lookup.ts` brings a payment up to date for a caller.
  */
@@ -79,7 +79,7 @@ export class Payments {
       isReserved: (account, nonce) => this.#isReserved(account, nonce),
       blocked: (account, nonce) => void this.#tracker.continueAt(account, nonce).catch(warn),
     });
-    this.#parts = { service, claims, nodes, warn, transactions: this.transactions };
+    this.#parts = { service, claims, nodes, warn, transactions: this.transactions, answers: new Map() };
     this.#jobs = new Jobs(service.context);
     this.#tracker = new Tracker(this.#parts, this.#jobs);
     this.#replacements = new Replacements(this.#parts, this.#tracker, this.#jobs.news);

@@ -58,6 +58,10 @@ export class Queue {
   /** Whether the next round asks the node even if no job needs a nonce or is signed. */
   #isPollDue = false;
   #timer: Disposable | undefined;
+  /**
+   * The account's transaction count in the node's latest answer, with the transactions that are not mined.
+   */
+  #pending: number | undefined;
   /** The lowest nonce that holds up a job, and the monotonic time since which it has. */
   #blocked: { readonly nonce: number; readonly since: number } | undefined;
 
@@ -231,10 +235,18 @@ export class Queue {
 
   /** Does all that needs the node: it claims signed transactions, chooses nonces, and asks for signatures. */
   async #advance(jobs: readonly Job[]): Promise<void> {
-    const { claims } = this.#parts;
-    const node = nodeOf(this.#parts, this.#account.chain);
-    const pending = Number(await transactionCountOf(node, this.#account.from, 'pending'));
-    const line = new NonceLine(this.#parts, this.#account, pending);
+    const { claims, answers } = this.#parts;
+    let node: ChainNode;
+    try {
+      node = nodeOf(this.#parts, this.#account.chain);
+      this.#pending = Number(await transactionCountOf(node, this.#account.from, 'pending'));
+    } catch (error) {
+      answers.set(accountOf(this.#account), 'down');
+      await this.#advanceWithoutNode(jobs);
+      throw error;
+    }
+    answers.delete(accountOf(this.#account));
+    const line = new NonceLine(this.#parts, this.#account, this.#pending);
     await line.dropForged();
     for (const job of jobs)
       if (job.stored.nonce !== undefined && line.isLost(job.stored.nonce, job.name))
@@ -244,6 +256,35 @@ export class Queue {
       node,
       line,
     );
+    const { led, next } = await this.#claimSigned(jobs, line);
+    await this.#requests.requestDue(led, node, line);
+    await this.#unblock(
+      led.filter((job) => job.behind !== undefined),
+      next,
+      line,
+      node,
+    );
+  }
+
+  /**
+   * The outage of this party's node must not hold up the other parties. So signed transactions are claimed,
+   * for any party to send, and jobs without a request give up their nonces, for any party to take over.
+   */
+  async #advanceWithoutNode(jobs: readonly Job[]): Promise<void> {
+    for (const job of jobs)
+      if (job.stored.signing === undefined && job.stored.nonce !== undefined)
+        this.#store.change(job, { nonce: undefined });
+    if (this.#pending === undefined) return;
+    const line = new NonceLine(this.#parts, this.#account, this.#pending);
+    await this.#claimSigned(
+      jobs.filter(({ name, stored: { nonce } }) => nonce !== undefined && !line.isLost(nonce, name)),
+      line,
+    );
+  }
+
+  /** Returns the jobs that this party leads, and the lowest nonce without a signed transaction. */
+  async #claimSigned(jobs: readonly Job[], line: NonceLine): Promise<{ led: Job[]; next: number }> {
+    const { claims } = this.#parts;
     const led = jobs.filter(
       (job) => this.#jobs.has(job) && claims.hasBallot(job.name) && job.stored.nonce !== undefined,
     );
@@ -254,13 +295,7 @@ export class Queue {
     for (const job of led) job.behind = job.stored.nonce! > next ? behind : undefined;
     const signed = led.filter((job) => job.signed !== undefined && job.stored.nonce! < next);
     await this.#decide(new Map(signed.map((job) => [job, this.#bindingOf(job)])));
-    await this.#requests.requestDue(led, node, line);
-    await this.#unblock(
-      led.filter((job) => job.behind !== undefined),
-      next,
-      line,
-      node,
-    );
+    return { led, next };
   }
 
   #bindingOf({ stored: { nonce, signing }, signed }: Job): Binding {
@@ -343,11 +378,10 @@ export class Queue {
     if (above !== undefined && boundOf(above) === undefined) return await this.#dropIfOrphaned(above);
     if (!(await line.isFree(node, nonce))) return;
     // A signed transaction has counted against the limits, and would count again. Rather wait than fail.
-    if (
-      last.signed !== undefined &&
-      (await this.#requests.draft([last], node, await currentFees(node), nonce)).verdict?.is === 'deny'
-    )
-      return;
+    if (last.signed !== undefined) {
+      const [moved] = await this.#requests.plan([last], node, await currentFees(node), nonce);
+      if (moved!.drafted.verdict?.is === 'deny') return;
+    }
     const request = last.stored.signing && requestOf(this.#parts, last.stored.signing);
     const entry = request === undefined ? undefined : service.daemon.durable.entry(request);
     if (entry !== undefined && service.daemon.durable.stateOf(entry) === 'running') return;

@@ -18,14 +18,14 @@ import { transactionCountOf } from '../ethereum/chain-queries.js';
 import type { User } from '../parts.js';
 import type { OrderParams, PaymentResult } from '../payment-schemas.js';
 import { describeOrder } from './describe.js';
-import { capOf, currentFees, type Drafted, draft, estimateGas, signParamsOf } from './drafts.js';
+import { capOf, currentFees, type Draft, type Drafted, estimateGas, signParamsOf } from './drafts.js';
 import { type Balances, balanceOf, type CostedOrder, checkFunds, coinOfChain, needsOf } from './funds.js';
-import { requestGroupsOf } from './job-requests.js';
 import type { Jobs } from './jobs.js';
 import { NonceLine } from './nonce-line.js';
 import { orderOf, otherOrderError, repeats } from './orders.js';
-import { type Account, idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
+import { type Account, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
+import { type PlannedRequest, planRequests, sortedByRules } from './plan.js';
 
 /** How many estimates of one call the node gets at a time. */
 const PARALLEL_ESTIMATES = 4;
@@ -35,6 +35,8 @@ export interface NewOrder {
   readonly gas: bigint;
 }
 
+type DraftedOrder = NewOrder & Draft;
+
 /** The new orders for one chain, with what the node has said about their account. */
 interface OnChain {
   readonly orders: readonly NewOrder[];
@@ -42,6 +44,8 @@ interface OnChain {
   readonly balances: Balances;
   /** The account's next nonce. The balances do not reflect the transactions from that nonce on. */
   readonly latest: number;
+  /** Set for a dry run, and for a call with several payments. */
+  readonly requests?: readonly PlannedRequest<DraftedOrder>[];
 }
 
 export class Submission {
@@ -112,16 +116,16 @@ export class Submission {
   async describeRequests(user: User): Promise<PaymentResult<'pay-dry-run'>['requests']> {
     const parts = this.#parts;
     const requests: PaymentResult<'pay-dry-run'>['requests'] = [];
-    for await (const { orders, nonces, drafted } of this.#drafts()) {
+    for (const { drafts, drafted, ahead } of this.#requests) {
       const { messages, fees, price } = drafted;
-      const payments = orders.map(async ({ order, gas }, at) => {
+      const payments = drafts.map(async ({ order, gas, nonce }, at) => {
         const { id, from, chain, asset, amount, to, payee } = await describeOrder(parts, order);
         const [fee, maxFee] = [price, capOf(fees)].map((each) => decimal(gas * each, COIN_DECIMALS)) as [
           string,
           string,
         ];
         const transaction = {
-          nonce: nonces[at]!,
+          nonce,
           gas: Number(gas),
           transaction: `0x${toHex(messages[at]!)}`,
         };
@@ -139,7 +143,7 @@ export class Submission {
           ...transaction,
         };
       });
-      const verdict = await parts.service.run('dry-run', signParamsOf(this.#account, messages), user);
+      const verdict = await parts.service.dryRunAfter(ahead, signParamsOf(this.#account, messages), user);
       // A client must not learn the rules, nor who approves.
       const rules = verdict.rules
         .filter(({ state }) => state !== 'refuses')
@@ -200,8 +204,10 @@ export class Submission {
     this.#chains = await Promise.all(
       chains.map((chain) => this.#readChain(fresh.filter((order) => order.chain === chain))),
     );
+    if (this.#params.length > 1 || isDryRun)
+      this.#chains = await Promise.all(this.#chains.map((onChain) => this.#plan(onChain)));
     // A single payment that the rules deny becomes a request all the same, so that the denial is on record.
-    if (this.#params.length > 1 && !isDryRun) await this.#checkRules();
+    if (!isDryRun) await this.#checkRules();
   }
 
   async #readChain(orders: readonly Order[]): Promise<OnChain> {
@@ -267,59 +273,43 @@ export class Submission {
     return Array.from(open.values(), (order) => ({ order, maxFee: gas * capOf(fees) }));
   }
 
-  async #checkRules(): Promise<void> {
-    for await (const { orders, drafted, redraft } of this.#drafts()) {
-      if (drafted.verdict?.is !== 'deny') continue;
-      for (const [at, { order }] of orders.entries()) {
-        const { verdict } = await redraft(at);
-        if (verdict?.is === 'deny')
-          await this.#about(order, () => Promise.reject(deniedError(verdict, 'it')));
-      }
-      throw deniedError(
-        drafted.verdict,
-        `the ${orders.length} payments from ${idText(orders[0]!.order.id)} on, as one request`,
-      );
-    }
+  /**
+   * Plans the requests, with the nonces that are free at the moment. The new orders get the order of the
+   * plan, so that the queue divides them in the same way.
+   */
+  async #plan(onChain: OnChain): Promise<OnChain> {
+    const parts = this.#parts;
+    const { orders, fees } = onChain;
+    const account = orders[0]!.order;
+    const node = nodeOf(parts, account.chain);
+    const line = new NonceLine(
+      parts,
+      account,
+      Number(await transactionCountOf(node, account.from, 'pending')),
+    );
+    const all = [...orders.map(({ order }) => ({ order, maxFee: 0n })), ...this.#openOrders(onChain)];
+    const needs = needsOf(all).get('')!;
+    const options = { account, client: this.#payer.client?.name, committed: () => needs };
+    const drafts: DraftedOrder[] = [];
+    for (const { order, gas } of orders)
+      drafts.push({ order, gas, content: contentOf(order), nonce: await line.takeFree(node) });
+    const sorted = (await sortedByRules(parts, drafts, fees, options)).map((each, at) => ({
+      ...each,
+      nonce: drafts[at]!.nonce,
+    }));
+    return { ...onChain, orders: sorted, requests: await planRequests(parts, sorted, fees, options) };
   }
 
-  /** Drafts each signing request, with the nonces that are free at the moment. */
-  async *#drafts(): AsyncGenerator<{
-    readonly orders: readonly NewOrder[];
-    readonly nonces: readonly number[];
-    readonly drafted: Drafted;
-    /** Drafts a request with only the order number `at`. */
-    readonly redraft: (at: number) => Promise<Drafted>;
-  }> {
-    for (const onChain of this.#chains) {
-      const account = onChain.orders[0]!.order;
-      const node = nodeOf(this.#parts, account.chain);
-      const line = new NonceLine(
-        this.#parts,
-        account,
-        Number(await transactionCountOf(node, account.from, 'pending')),
-      );
-      const all = [
-        ...onChain.orders.map(({ order }) => ({ order, maxFee: 0n })),
-        ...this.#openOrders(onChain),
-      ];
-      const options = { account, client: this.#payer.client?.name, committed: () => needsOf(all).get('')! };
-      for (const orders of requestGroupsOf(onChain.orders, () => '')) {
-        const nonces: number[] = [];
-        for (const _ of orders) nonces.push(await line.takeFree(node));
-        const drafts = orders.map(({ order, gas }, at) => ({
-          content: contentOf(order),
-          gas,
-          nonce: nonces[at]!,
-        }));
-        const drafted = await draft(this.#parts, drafts, onChain.fees, options);
-        yield {
-          orders,
-          nonces,
-          drafted,
-          redraft: (at) => draft(this.#parts, [drafts[at]!], onChain.fees, options),
-        };
+  async #checkRules(): Promise<void> {
+    for (const { drafts, drafted, ahead } of this.#requests)
+      if (drafted.verdict?.is === 'deny') {
+        const error = deniedError(drafted.verdict, ahead.length > 0);
+        await this.#about(drafts[0]!.order, () => Promise.reject(error));
       }
-    }
+  }
+
+  get #requests(): PlannedRequest<DraftedOrder>[] {
+    return this.#chains.flatMap(({ requests = [] }) => requests);
   }
 
   /** Runs `act`. If the call has several payments, its error names the payment. */
@@ -334,7 +324,11 @@ export class Submission {
   }
 }
 
-const deniedError = ({ judgement }: NonNullable<Drafted['verdict']>, what: string): MpcError =>
-  new MpcError('REJECTED', `the rules deny ${what}: ${whyNot(judgement)}`, {
-    hint: 'nothing was submitted; correct the payment, or leave it out',
-  });
+const deniedError = ({ judgement }: NonNullable<Drafted['verdict']>, isLater: boolean): MpcError =>
+  new MpcError(
+    'REJECTED',
+    `the rules deny it${isLater ? ', after the other payments' : ''}: ${whyNot(judgement)}`,
+    {
+      hint: 'nothing was submitted; correct the payment, or leave it out',
+    },
+  );

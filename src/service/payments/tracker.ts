@@ -8,7 +8,7 @@ import { hasEnded, type Payment } from '../../core/payment.js';
 import { boundOf, type Claim, chosenOf, nameOf } from '../../daemon/claims/claim.js';
 import type { KeyAccount } from '../../daemon/claims/claims.js';
 import { paymentRecord } from '../../storage/audit/payment-record.js';
-import { type TransactionHead, transactionsOf } from '../ethereum/transaction-store.js';
+import { accountOf, type TransactionHead, transactionsOf } from '../ethereum/transaction-store.js';
 import { describePayment, peerRequests, trackedOf } from './describe.js';
 import type { Jobs } from './jobs.js';
 import { readMined } from './mined.js';
@@ -129,7 +129,7 @@ export class Tracker {
   }
 
   async #check(name: string, asksFinal: boolean): Promise<string | undefined> {
-    const { claims } = this.#parts;
+    const { claims, answers } = this.#parts;
     const claim = claims.store.get(name);
     const binding = claim?.isChosen && boundOf(claim);
     if (claim === undefined || !binding) return undefined;
@@ -146,10 +146,13 @@ export class Tracker {
       } catch (cause) {
         const { code, message } = asMpcError(cause);
         if (code === 'BUG') throw cause;
+        answers.set(accountOf(claim.order), 'down');
         return `it may be mined already, but ${message}`;
       }
+      if (typeof read === 'number') answers.set(accountOf(claim.order), read);
+      else answers.delete(accountOf(claim.order));
       if (read === 'unknown') return 'its nonce is used, and the node does not say by which transaction';
-      const mined = read === 'unused' ? undefined : read;
+      const mined = typeof read === 'number' ? undefined : read;
       if (JSON.stringify(mined) !== JSON.stringify(before)) claims.store.setProgress(name, { mined });
       if (mined !== undefined) this.nonceUsed(name);
     }

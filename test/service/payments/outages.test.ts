@@ -94,6 +94,39 @@ test('a follower takes over from a leader that stays away, which then gives its 
   assert.equal(cluster.ledger.paid.length, 1);
 });
 
+test('a party that comes back withdraws its request for a payment that another has made', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const { request } = await cluster.pay('charlie', 'large', '5');
+  await cluster.kill('charlie');
+  const id = (await cluster.pay('alice', 'large', '5')).request!;
+  for (const [self, person] of [
+    ['alice', 'ann'],
+    ['bob', 'bea'],
+  ] as const) {
+    const daemon = cluster.daemons.at(self);
+    daemon.context.statements.decide(id, decisionAt(daemon, person, id));
+  }
+  await cluster.reaches('alice', 'large', 'paid');
+  await cluster.up('charlie');
+  await cluster.pass(10_000);
+  assert.equal((await cluster.run('charlie', 'request-state', { id: request })).state, 'cancelled');
+});
+
+test("the outage of one party's node holds up neither its approved payment nor those of others", async () => {
+  const cluster = await PayingDaemons.start(three);
+  await cluster.pay('bob', 'large', '5');
+  await cluster.pay('bob', 'held');
+  cluster.withoutNode.add('bob');
+  await approveAt(cluster.daemons.at('alice'), cluster.daemons.at('bob'));
+  assert.equal((await cluster.reaches('bob', 'large', 'sent')).nodeIsDown, true);
+  assert.equal((await cluster.get('bob', 'held')).nodeIsDown, true);
+  await cluster.pay('alice', 'next', '0.5');
+  await cluster.pay('charlie', 'held');
+  for (const id of ['next', 'large', 'held'])
+    assert.equal((await cluster.reaches('alice', id, 'paid')).nodeIsDown, undefined);
+  assert.equal(cluster.ledger.paid.length, 3);
+});
+
 test('two parties that have both had a payment signed do not take it from each other for ever', async () => {
   const cluster = await PayingDaemons.start(three);
   const approveBy = async (one: string, other: string, id: string | undefined): Promise<void> => {

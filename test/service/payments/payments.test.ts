@@ -39,7 +39,7 @@ test('pays in the coin and in a token, and every party shows the same end', asyn
   const { asset, amount, payee, note, party, nonce, hash, fee, feeAsset } = paid;
   assert.deepEqual(
     [asset, amount, payee, note, party, nonce, hash, fee, feeAsset],
-    ['USDC', '250.5', 'Acme Ltd', 'Büro', 'bob', 1, ledger.mined[1]!.hash, '0.00066', 'ETH'],
+    ['USDC', '250.5', 'Acme Ltd', 'Büro', 'bob', 1, ledger.mined[1]!.hash, '0.00088', 'ETH'],
   );
   for (const self of PARTIES) {
     assert.deepEqual(await cluster.get(self, 'token'), paid);
@@ -53,7 +53,7 @@ test('pays in the coin and in a token, and every party shows the same end', asyn
   const { balances } = await cluster.run('charlie', 'balances', {});
   assert.deepEqual(
     balances.map((each) => `${each.amount} ${each.asset}`),
-    ['99.749109 ETH', '749.5 USDC'],
+    ['99.748889 ETH', '749.5 USDC'],
   );
   await assertAgreement(daemons);
 });
@@ -248,7 +248,7 @@ test('a waiting transaction of JSON-RPC moves to the nonce of a payment that fai
     const session = new ClientSession(alice.context, wallet);
     const sent = alice.payments.transactions.submit(
       { session, signal: context.signal, arrived: 0, whenTold: () => {} },
-      { address: from, key: cluster.key, path: undefined, kinds: ['ethereum'] },
+      { address: from, key: cluster.key, path: undefined, kinds: ['ethereum'], isEnabled: true },
       { chain: 1, to: ACME, value: 4n * ETHER, data: '0x' } as TransactionParams,
       true,
     );
@@ -302,6 +302,63 @@ test('several payments share requests, none is made if one is wrong, and a secon
     cluster.ledger.paid.map(([, units]) => units),
     [1_000_000n, 2_000_000n, 3_000_000n],
   );
+});
+
+test('a call is divided where the rules would deny one request, and its parts count together against a limit', async () => {
+  const cluster = await start([
+    { ...RULES[0], perDay: '2' },
+    { ...RULES[1], amount: '100', perDay: '250', approvals: 2 },
+  ]);
+  const coin = (id: string) => ({ id, amount: '0.4', asset: 'ETH', to: ACME });
+  const payments = rows('40', '50', '60').flatMap((row) => [row, coin(`${row.id} in ETH`)]);
+  const plan = async (more: object[]): Promise<string[]> =>
+    (await cluster.run('alice', 'pay-dry-run', { payments: [...payments, ...more] })).requests.map(
+      (request) => `${request.payments.map(({ amount }) => amount).join('+')} ${request.verdict.decision}`,
+    );
+  assert.deepEqual(await plan([]), ['40+50 waiting', '60 waiting', '0.4+0.4 approved', '0.4 approved']);
+  const tooMuch = rows('0', '0', '0', '90', '20').slice(3);
+  assert.deepEqual((await plan(tooMuch)).slice(1, 4), ['60 waiting', '90 waiting', '20 rejected']);
+  for (const [more, message] of [
+    [tooMuch, /^payment "row-4": the rules deny it, after the other payments: .*260 in 24 hours/],
+    [['a', 'b', 'c'].map(coin), /^payment "c": the rules deny it, after the other payments/],
+  ] as const)
+    await assert.rejects(cluster.run('alice', 'pay', { payments: [...payments, ...more] }), { message });
+
+  const submitted = (await cluster.run('alice', 'pay', { payments })).payments;
+  const alice = cluster.daemons.at('alice');
+  const requests = new Set(submitted.flatMap(({ request }) => request ?? []));
+  assert.equal(requests.size, 2);
+  for (const id of requests)
+    for (const [self, person] of [
+      [alice, 'ann'],
+      [cluster.daemons.at('bob'), 'bea'],
+    ] as const)
+      self.context.statements.decide(id, decisionAt(self, person, id));
+  for (const { id } of payments) await cluster.reaches('alice', id, 'paid');
+});
+
+test('a token payment has enough gas for a recipient who empties the address while approvers decide', async () => {
+  const cluster = await start();
+  const [request] = (await cluster.run('alice', 'pay-dry-run', { payments: rows('1') })).requests;
+  const estimate = Number(cluster.ledger.answer('eth_estimateGas', [{ to: TOKEN, data: '0xa9059cbb' }]));
+  assert.ok(request!.payments[0]!.gas >= estimate + 17_100);
+});
+
+test('every party says what a payment waits for', async () => {
+  const cluster = await start();
+  const reasonsOf = async (id: string): Promise<unknown[]> => [
+    ...new Set(await Promise.all(PARTIES.map(async (self) => (await cluster.get(self, id)).reason))),
+  ];
+  await cluster.pay('alice', 'large', '5');
+  await cluster.pay('bob', 'small');
+  assert.deepEqual(await reasonsOf('large'), ['waits for approval']);
+  const behind = ['waits behind the payment "large", which has the nonce 0'];
+  assert.deepEqual(await reasonsOf('small'), behind);
+  cluster.ledger.isAutomatic = false;
+  await approve(cluster);
+  await cluster.reaches('bob', 'small', 'sent');
+  await cluster.pass(5_000);
+  assert.deepEqual(await reasonsOf('small'), behind);
 });
 
 test('a waiting payment is cancelled at any party, and the others of its request are asked for again', async () => {
