@@ -8,8 +8,8 @@ import { MpcError } from '../../core/errors.js';
 export interface ChainNode {
   readonly chain: number;
   /**
-   * Calls a method and returns its result. Throws {@link NodeRefusal} if the node returns an error,
-   * `UNREACHABLE` if it does not respond, and `CONFIG` if it serves a different chain.
+   * Calls a method and returns its result. Throws {@link NodeRefusal} if the node refuses this call,
+   * `UNREACHABLE` if the node does not work, and `CONFIG` if it serves a different chain.
    */
   call(method: string, ...params: readonly unknown[]): Promise<unknown>;
 }

@@ -54,7 +54,8 @@ test('a node that is down, rate-limited, broken or on another chain is passed ov
     [first, limited, 'limits its calls'],
     [first, refusal(-32005, 'too many'), 'limits its calls'],
     [first, (response) => response.writeHead(502).end(), 'answers with status 502'],
-    [first, refusal(-32603, 'no upstream'), 'answers with the error -32603'],
+    [first, refusal(-32603, 'no upstream'), 'answers with an error: no upstream'],
+    [first, refusal(-32000, 'Unauthorized'), 'answers with an error: Unauthorized'],
   ];
   for (const [bad, answer, what] of cases) {
     set(first, answer);
@@ -120,6 +121,53 @@ test("an error of the call itself is passed on, and a client's rate-limited call
   assert.equal(await group.callRaw('eth_gasPrice', '[]', client), '"0x6b"');
   set(first, refusal(-32603, 'reverted'));
   await assert.rejects(nodesOf(down, first).of(1)!.call('eth_call'), { number: -32603 });
+});
+
+const usedUp = refusal(-32000, 'Monthly capacity limit exceeded');
+
+test("a provider's error for the daemon's own read is a failure of the node, whatever its code", async () => {
+  set(first, usedUp);
+  const reads: [string, ...unknown[]][] = [
+    ['eth_blockNumber'],
+    ['eth_getBalance', '0x01', 'latest'],
+    ['eth_getTransactionCount', '0x01', 'pending'],
+    ['eth_getBlockByNumber', 'latest', false],
+    ['eth_estimateGas', {}],
+    ['eth_call', {}, 'latest'],
+  ];
+  for (const read of reads) {
+    await assert.rejects(
+      nodesOf(first)
+        .of(1)!
+        .call(...read),
+      {
+        code: 'UNREACHABLE',
+        message: 'the node of chain 1 answers with an error: Monthly capacity limit exceeded',
+      },
+    );
+    await nodesOf(first, second)
+      .of(1)!
+      .call(...read);
+  }
+  assert.equal(await nodesOf(first, second).of(1)!.call('eth_getTransactionReceipt', '0x01'), null);
+  assert.deepEqual(callsOf(second), [...reads.map(([method]) => method), 'eth_getTransactionReceipt']);
+});
+
+test("a refusal stays one if a working node may give it, or if the call is a client's", async () => {
+  const group = nodesOf(first, second).of(1)!;
+  first.instead = (method, response) => !/chainId|blockNumber/.test(method) && void noFunds(response);
+  const reads: [string, ...unknown[]][] = [
+    ['eth_estimateGas', {}],
+    ['eth_maxPriorityFeePerGas'],
+    ['eth_getBlockByNumber', 'finalized', false],
+    ['eth_getTransactionCount', '0x01', '0x7'],
+  ];
+  for (const read of reads) await assert.rejects(group.call(...read), NodeRefusal);
+  const client = { signal, place: new Quota({ count: 9, bytes: 1e6 }).take('client', 0) };
+  await assert.rejects(group.callRaw('eth_gasPrice', '[]', client), NodeRefusal);
+  assert.deepEqual(second.calls, []);
+  set(second, usedUp);
+  await assert.rejects(group.call('eth_getTransactionReceipt', '0x01'), NodeRefusal);
 });
 
 test('a refusal of a transaction is not definite if another node may have taken it', async () => {

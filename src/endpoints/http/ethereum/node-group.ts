@@ -102,7 +102,8 @@ export class NodeGroup implements SharedNode {
     const onSend = (): void => {
       sends += 1;
     };
-    const answer = await this.#firstAnswer(members, failures, (node, signal) =>
+    const isLookup = client === undefined && LOOKUPS.includes(method);
+    const answer = await this.#firstAnswer(members, failures, isLookup, (node, signal) =>
       node.callRaw(method, params, client, { signal, onSend }),
     );
     if (answer === undefined) throw this.#errorOf(failures);
@@ -125,6 +126,7 @@ export class NodeGroup implements SharedNode {
   async #firstAnswer(
     members: readonly Member[],
     failures: Failures,
+    isLookup: boolean,
     ask: (node: HttpNode, signal: AbortSignal) => Promise<string>,
   ): Promise<Answer | undefined> {
     const over = new AbortController();
@@ -144,7 +146,7 @@ export class NodeGroup implements SharedNode {
           ask(from.node, over.signal).then(
             (result) => resolve({ from, result }),
             (error: unknown) => {
-              if (isPassedOver(error)) {
+              if (isPassedOver(error, isLookup)) {
                 failures.set(from, error);
                 askNext();
               } else if (error instanceof NodeRefusal) resolve({ from, result: error });
@@ -184,9 +186,15 @@ export class NodeGroup implements SharedNode {
 
 const ANSWERED = new MpcError('INTERRUPTED', 'another node has answered');
 
-const isPassedOver = (error: unknown): error is NodeFailure | NodeRefusal =>
+/**
+ * Another node may find a transaction for which one node returns an error. That error is no `NodeFailure`,
+ * because a node that is building its index returns one in place of "not found".
+ */
+const LOOKUPS = ['eth_getTransactionReceipt', 'eth_getTransactionByHash'];
+
+const isPassedOver = (error: unknown, isLookup: boolean): error is NodeFailure | NodeRefusal =>
   error instanceof NodeFailure ||
-  (error instanceof NodeRefusal && mayBeNodesFault(error) && !isDefinite(error));
+  (error instanceof NodeRefusal && (isLookup || (mayBeNodesFault(error) && !isDefinite(error))));
 
 const whatOf = (error: NodeFailure | NodeRefusal): string =>
   error instanceof NodeFailure ? error.what : `answers with the error ${error.number}`;

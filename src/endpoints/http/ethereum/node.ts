@@ -82,6 +82,17 @@ export class NodeFailure extends MpcError {
 export const mayBeNodesFault = ({ number }: NodeRefusal): boolean =>
   [...TOO_MANY_CALLS, LIMIT_EXCEEDED, INTERNAL_ERROR].includes(number);
 
+/**
+ * Whether every working node serves this read, so that any error is the node's own, such as a used-up quota.
+ * In contrast, a node may lack old blocks, the tag `finalized`, an index of transactions, or a newer method.
+ */
+const isAlwaysServed = (method: string, params: string): boolean =>
+  /^eth_(blockNumber|gasPrice)$/.test(method) ||
+  (/^eth_get(Balance|TransactionCount|BlockByNumber)$/.test(method) && /"(latest|pending)"/.test(params));
+
+/** The reads that run a contract. Nodes have many different errors for a run that fails. */
+const RUNS_CONTRACT = ['eth_call', 'eth_estimateGas'];
+
 export class HttpNode implements ChainNode {
   readonly chain: number;
   readonly #url: URL;
@@ -216,6 +227,11 @@ export class HttpNode implements ChainNode {
         this.#limit.exceeded(retryAfter);
         if (isOwnQuery) throw this.#nodeError(`limits its calls: ${words}`);
       }
+      if (isOwnQuery && isAlwaysServed(method, params))
+        throw this.#nodeError(`answers with an error: ${words}`);
+      // The error is the contract's only if the node still serves other reads. Otherwise this call throws.
+      if (isOwnQuery && RUNS_CONTRACT.includes(method) && !/revert/i.test(words))
+        await this.#exchange('eth_blockNumber', '[]', undefined, attempt);
       throw new NodeRefusal(number, words, isClean ? data : undefined);
     }
     if (status !== 200) throw this.#nodeError(`answers with status ${status}`);

@@ -1,7 +1,6 @@
 /** The Ethereum nodes of the settings, by chain, and the checks that `ecdsa-mpc nodes` makes of them. */
 import { isNodeUrl, type NodeAddress } from '../../../config/node-list.js';
 import { MpcError } from '../../../core/errors.js';
-import { NodeRefusal } from '../../../service/ethereum/chain-node.js';
 import type { ChainNodes } from '../../../service/payments/payments.js';
 import type { NodeHealth } from '../../../service/setup-schemas.js';
 import { type Attempt, HttpNode, NodeFailure, shownUrl } from './node.js';
@@ -81,7 +80,6 @@ async function check(
     return await ask(late);
   } catch (error) {
     if (error instanceof NodeFailure) return error.what;
-    if (error instanceof NodeRefusal) return `answers with an error: ${error.message}`;
     throw error;
   }
 }
