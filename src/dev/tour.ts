@@ -30,7 +30,8 @@ function paymentRules(chain: number): object[] {
     chain,
     asset,
     function: 'transfer',
-    to: '@suppliers',
+    // A cancellation is a payment of 0 to the account itself.
+    to: ['@suppliers', '@own'],
   };
   return [
     {
@@ -45,7 +46,7 @@ function paymentRules(chain: number): object[] {
   ];
 }
 
-const policyFor = (links: SignInLinks, { nodes = [], chains }: PlanWithChains): object => ({
+export const policyFor = (links: SignInLinks, { nodes = [], chains }: PlanWithChains): object => ({
   version: 1,
   previous: null,
   rpId: 'localhost',

@@ -1,0 +1,33 @@
+// Tests the approval policy of `dev --people`.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
+import type { PlanWithChains } from '#src/dev/chains.js';
+import { policyFor } from '#src/dev/tour.js';
+import { CONSOLES } from '../support/approvals/approvals.js';
+
+test("the tour's rules allow a cancellation on each chain, and no unlisted recipient", () => {
+  const plan = { nodes: [{ chain: 10, url: 'http://127.0.0.1:1' }] } as Partial<PlanWithChains>;
+  const policy = parseApprovalPolicy(JSON.stringify(policyFor(CONSOLES, plan as PlanWithChains)), 'it');
+  const signer = `0x${'11'.repeat(20)}`;
+  const decisionOn = (chain: number, to: string): string => {
+    const facts = {
+      chain,
+      asset: 'ETH',
+      function: 'transfer',
+      to: [to],
+      amount: '0',
+      value: '0',
+      fee: '0.001',
+    };
+    const messages = [{ kind: 'ethereum', signer, facts }];
+    const request = { from: 'alice', operation: 'sign', keyName: 'treasury', messages };
+    return evaluatePolicy(policy, request, [], { now: new Date(), spent: () => '0' }).decision;
+  };
+  for (const chain of [1, 10])
+    assert.deepEqual(
+      [decisionOn(chain, signer), decisionOn(chain, `0x${'66'.repeat(20)}`)],
+      ['approved', 'rejected'],
+    );
+});
