@@ -175,8 +175,8 @@ dialog h2 { margin: 0 0 1rem; font-size: 1.25rem; }
   .side nav a { position: relative; flex-direction: column; gap: 0.125rem; margin: 0; padding: 0.375rem 0.125rem; font-size: 0.6875rem; text-align: center; }
   .count { position: absolute; top: 0; left: 55%; }
   main { padding: 1.25rem 0.75rem 6rem; }
-  /* Show the status message on top of the header, so that it hides none of the page's content. */
-  .news:not(:empty) { inset: 0 0 auto; max-width: none; height: var(--bar-height); padding: 0 0.75rem; overflow: hidden; border-radius: 0; font-size: 0.8125rem; line-height: 1.25rem; align-content: safe center; }
+  /* Show the status message on top of the header, so that only a long one hides some of the page. */
+  .news:not(:empty) { inset: 0 0 auto; max-width: none; min-height: var(--bar-height); max-height: 50vh; padding: 0.25rem 0.75rem; overflow: hidden; border-radius: 0; font-size: 0.8125rem; line-height: 1.25rem; align-content: safe center; }
 }
 @media (max-width: 24rem) { .side nav a { font-size: 0.625rem; line-height: 1.1; } }
 @media (max-width: 40rem) {

@@ -179,7 +179,8 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
   facts({ key: keyId, quorum, receivers, receiver, items, predecessors }) {
     const key = printId(keyId);
     const kinds = [...new Set(items.map(({ kind }) => kind))].join(', ');
-    const summary = `sign ${items.length === 1 ? 'a message' : `${items.length} messages`} (${kinds}) with the key ${key}`;
+    const plural = items[0]?.payment === undefined ? 'messages' : 'payments';
+    const summary = `sign ${items.length === 1 ? 'a message' : `${items.length} ${plural}`} (${kinds}) with the key ${key}`;
     return { summary, key, quorum, receivers, receiver, items: items.map(describeItem), predecessors };
   },
 

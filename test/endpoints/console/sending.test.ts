@@ -250,3 +250,23 @@ test('the list has no payments of derived accounts, and labels a listed address 
     ['in the list payees', undefined],
   );
 });
+
+test('a payment offers Speed up and Cancel only while they can change it', async () => {
+  const { chain, call } = await start();
+  const cases: [object, string][] = [
+    [{ state: 'waiting' }, 'cancel'],
+    [{ state: 'sent' }, 'speed-up,cancel'],
+    [{ state: 'sent', replacement: { kind: 'speed-up', state: 'sent' } }, 'speed-up,cancel'],
+    [{ state: 'sent', replacement: { kind: 'cancel', state: 'failed' } }, 'speed-up,cancel'],
+    [{ state: 'sent', replacement: { kind: 'cancel', state: 'waiting' } }, 'cancel'],
+    [{ state: 'sent', replacement: { kind: 'cancel', state: 'sent' } }, 'cancel'],
+    [{ state: 'sent', block: 7 }, ''],
+    [{ state: 'failed' }, ''],
+  ];
+  chain.payments.push(...cases.map(([fields]) => ({ chain: 1, to: PAYEE, ...fields })));
+  const { payments } = (await call<PaymentsView>('GET /payments')).account!;
+  assert.deepEqual(
+    payments.map(({ actions }) => actions.join()),
+    cases.map(([, actions]) => actions),
+  );
+});

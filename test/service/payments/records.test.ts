@@ -5,6 +5,7 @@ import { after, test } from 'node:test';
 import { parse } from 'csv-parse/sync';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { approvalRequest } from '#src/daemon/validate-request.js';
+import { rowOf } from '#src/endpoints/console/sections/history-story.js';
 import { type NotificationSource, waitingEvent } from '#src/endpoints/notifications/events.js';
 import { chatText } from '#src/endpoints/notifications/message.js';
 import { startWebhooks } from '#src/endpoints/webhooks/start-webhooks.js';
@@ -55,6 +56,7 @@ test("a peer's approvers see the total, and each payment's id, note and requeste
   const id = await waitingAt(bob);
   const { request, messages } = await cluster.run('bob', 'request', { id, limits: true });
   assert.equal(request.total, '8.75 ETH');
+  assert.match(request.summary, /^sign 7 payments /);
   assert.deepEqual(
     messages[6]!.fields.slice(-3).map(({ value }) => value),
     ['"row-6"', '"für 6" (unverified)', '"cleo" (unverified)'],
@@ -125,6 +127,12 @@ test('a payment that is mined after its speed-up and its cancellation were signe
   await cluster.reaches('alice', 'stuck', 'paid');
   const [own, merged] = await csvsOf(cluster);
   assert.equal(merged!.length, 3);
+  const { requests } = await cluster.run('bob', 'history', {});
+  const titles = requests.map((entry) => rowOf(cluster.daemons.at('bob').context, entry).title);
+  assert.deepEqual(
+    titles.filter((title) => /cancel| 0 ETH/.test(title)),
+    ['a transaction that cancels the payment "stuck"'],
+  );
   for (const csv of [own!, merged!])
     assert.deepEqual(
       csv

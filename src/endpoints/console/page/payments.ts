@@ -254,9 +254,9 @@ function item(payment: ShownPayment, mayAct: boolean): HTMLElement {
       block === undefined ? undefined : fact('block', `${block}${payment.final ? '' : ', not final yet'}`),
       request && fact('request', requestLink(request, 'Open the request')),
     ),
-    mayAct && isOpen(payment)
+    mayAct && payment.actions.length > 0
       ? buttons(
-          state === 'sent' ? action('Speed up', 'speed-up') : undefined,
+          payment.actions.includes('speed-up') ? action('Speed up', 'speed-up') : undefined,
           action('Cancel', 'cancel', 'danger'),
         )
       : undefined,

@@ -12,7 +12,7 @@ import { riskFlagWords } from '../../../content/risk-flag-words.js';
 import { fromHex } from '../../../core/bytes.js';
 import { asMpcError } from '../../../core/errors.js';
 import { transactionLines } from '../../../core/sent-transaction.js';
-import { legible, legibleLines, printable, visible } from '../../../core/untrusted.js';
+import { legible, legibleLines, printable, quoted, visible } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import type { KeptRequest } from '../../../daemon/history/kept-requests.js';
 import { operationOf } from '../../../party/operations/table.js';
@@ -117,6 +117,8 @@ export function storedCopyOf(
 const withName = (context: PublicContext, address: string): string =>
   labelled(printable(address), shownName(nameOf(context, address)));
 
+const nounOf = ({ messages }: StoredHistoryEntry): string => (messages?.[0]?.payment ? 'payment' : 'message');
+
 const amountText = (amount: string): string => marked('amount', escapeUntruncated(amount));
 
 /**
@@ -130,9 +132,13 @@ function titleOf(context: PublicContext, entry: StoredHistoryEntry, payee: strin
   const first = pays ?? parts[0];
   if (operation !== 'sign' || first === undefined)
     return operation === undefined ? entry.operation : operationOf(operation).words;
+  const { payment, grave: riskFlags = [] } = entry.messages![0]!;
+  const paysNothing = first.facts?.function === 'transfer' && first.facts.amount === '0';
+  if (payment?.replaces && parts.length === 1 && paysNothing && riskFlags.length === 0)
+    return `a transaction that cancels the payment ${quoted(payment.id, Number.POSITIVE_INFINITY)}`;
   const action = actionText(first.facts ?? {}, payee, (address) => withName(context, address), amountText);
   if (action === undefined)
-    return `sign ${parts.length === 1 ? 'a message' : `${parts.length} messages`} (${first.kind})`;
+    return `sign ${parts.length === 1 ? 'a message' : countOf(parts.length, nounOf(entry))} (${first.kind})`;
   return parts.length === 1 ? action : `${action}, and ${parts.length - 1} more`;
 }
 
@@ -144,7 +150,7 @@ export function rowOf(
 ): HistoryRow {
   const { id, time, from, client, operation, state, key, note = kept?.note, people = [] } = entry;
   const [first, ...others] = kept?.messages ?? [];
-  const more = others.length === 0 ? '' : `, and ${countOf(others.length, 'more message')}`;
+  const more = others.length === 0 ? '' : `, and ${countOf(others.length, `more ${nounOf(entry)}`)}`;
   const { summary, marks } = first
     ? { ...first, summary: withBatchTitle(operation, first.summary, first.title) + more }
     : withMarks({ summary: kept?.summary ?? titleOf(context, entry, payee?.toLowerCase()), fields: [] });

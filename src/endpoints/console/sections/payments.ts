@@ -5,7 +5,7 @@ import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { chainName } from '../../../content/ethereum/assets.js';
 import { asMpcError, MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
-import type { Payment } from '../../../core/payment.js';
+import { hasEnded, type Payment } from '../../../core/payment.js';
 import { chooseKey } from '../../../party/choose-key.js';
 import { inForce, isPending } from '../../../party/sharings.js';
 import { printId } from '../../../protocol/key-share.js';
@@ -36,6 +36,8 @@ export interface Payee {
   readonly address: string;
 }
 
+type Change = 'speed-up' | 'cancel';
+
 export interface AccountView {
   /** The full id of the key. */
   readonly key: string;
@@ -45,7 +47,10 @@ export interface AccountView {
   readonly noSend: Problem | undefined;
   readonly payees: readonly Payee[];
   /** One page of payments, the latest first. `next` leads to the older ones. */
-  readonly payments: readonly (Payment & { readonly chainName: string })[];
+  readonly payments: readonly (Payment & {
+    readonly chainName: string;
+    readonly actions: readonly Change[];
+  })[];
   readonly next: string | undefined;
   /** Why the payments cannot be listed. */
   readonly problem: Problem | undefined;
@@ -76,6 +81,13 @@ function whyNoSend(call: ConsoleCall, key: string): Problem | undefined {
   } catch (error) {
     return problemOf(error);
   }
+}
+
+/** Returns what can still change a payment. One that has a block stays `sent` only until that is final. */
+function actionsFor({ state, block, replacement }: Payment): Change[] {
+  if (hasEnded(state) || block !== undefined) return [];
+  const isCancelling = replacement?.kind === 'cancel' && replacement.state !== 'failed';
+  return state === 'sent' && !isCancelling ? ['speed-up', 'cancel'] : ['cancel'];
 }
 
 const BY_NAME = new Intl.Collator('en', { numeric: true });
@@ -126,6 +138,7 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, after?: str
     payments: payments.map((payment) => ({
       ...withLabel(payment, policy),
       chainName: chainName(payment.chain, policy),
+      actions: actionsFor(payment),
     })),
     next,
     problem,
@@ -184,7 +197,8 @@ export const PAYMENTS: ConsoleSection = {
 .account h2 { margin: 0 0 0.75rem; }
 .account .rows > li { padding-block: 0.5rem; }
 .account .rows > li:first-child { padding-top: 0; }
-.balance { font-size: 1.25rem; font-weight: 600; }
+/* The chain's name moves to the next line before a balance breaks. */
+.account .line > .balance { flex: 1 1 auto; font-size: 1.25rem; font-weight: 600; }
 .balance .small { font-size: 0.6875rem; font-weight: 400; }
 .receive { display: flex; flex-wrap: wrap; align-items: center; gap: 0.5rem 1rem; }
 .receive > div { flex: 1 1 9rem; }
