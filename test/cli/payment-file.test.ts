@@ -131,9 +131,32 @@ test('a file that cannot be used as a whole is refused with the cause', () => {
     ['id,to,amount,asset,Key\na,x,1,ETH,cold', /"Key", but one account pays/],
     ['id,to,amount,asset,chian\na,x,1,ETH,10', /the column "chian"/],
     ['id,to,amount,asset,note\na,x,1,ETH,\nb,x,1,ETH,"rent\nc,x,1,ETH,', /unclosed quote in row 3/],
+    [
+      'id,to,amount,asset,note\na,x,1,ETH,5" nail\nb,x,1,ETH,"rent\nc,x,1,ETH,2"x4',
+      /unclosed quote in row 3/,
+    ],
+    ['id,to,amount,asset,Network name\na,x,1,ETH,Base', /the column "Network name"/],
     ['PK\x03\x04', /is a workbook/],
   ] as const)
     assert.throws(() => read(text), { code: 'USAGE', message });
+});
+
+test('a column for the chain is read under its usual names', () => {
+  for (const header of ['Blockchain', 'Network', 'Chain ID']) {
+    const text = `id,to,amount,asset,${header}\na,x,1,ETH,10\nb,x,1,ETH,Base`;
+    assert.equal(read(text).rows[0]!.order.chain, 10, header);
+    assert.match(problemsOf(text).join(), /^3: the chain "Base" is not a chain id/);
+  }
+});
+
+test('a quote inside a cell without quotes is text', () => {
+  const { rows } = read(
+    'The 27" order\nid,to,amount,asset,note\na,x,1,ETH,27" monitor\nb,x,1,ETH,"5"", or 6"',
+  );
+  assert.deepEqual(
+    rows.map(({ order }) => order.note),
+    ['27" monitor', '5", or 6'],
+  );
 });
 
 test('totals are exact', () => {

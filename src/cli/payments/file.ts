@@ -26,7 +26,7 @@ const HEADERS = {
   to: ['recipient', 'payee', 'address', 'recipientaddress', 'toaddress'],
   amount: [],
   asset: ['token', 'currency', 'symbol'],
-  chain: ['chainid', 'network'],
+  chain: ['chainid', 'network', 'networkid', 'blockchain'],
   note: ['notes', 'memo', 'description', 'comment'],
 } as const;
 type Column = keyof typeof HEADERS;
@@ -162,6 +162,7 @@ function findHeader(
       parseCsv(text.slice(0, 64 * 1024), {
         ...CSV_OPTIONS,
         delimiter,
+        relax_quotes: true,
         to_line: HEADER_ROWS,
         on_record: keep,
       });
@@ -178,17 +179,25 @@ function findHeader(
 
 type Refuse = (message: string, hint: string) => never;
 
-function tableOf(text: string, delimiter: string, refuse: Refuse): Cells[] {
-  let table: string[][];
-  try {
-    table = parseCsv(text, { ...CSV_OPTIONS, delimiter, to: MAX_ROWS + 1 });
-  } catch (error) {
-    if (!(error instanceof CsvError)) throw error;
-    return refuse(
-      `has a misplaced or unclosed quote in row ${Number(error.records) + 1}`,
+/** A quote inside a cell without quotes around it, as in `27" monitor`, is ordinary text. */
+function tableOf(text: string, delimiter: string, refuse: Refuse, isRelaxed = false): Cells[] {
+  const refuseQuote = (index: number): never =>
+    refuse(
+      `has a misplaced or unclosed quote in row ${index + 1}`,
       'put the whole cell in double quotes, and write each quote inside it twice',
     );
+  let table: string[][];
+  try {
+    table = parseCsv(text, { ...CSV_OPTIONS, delimiter, relax_quotes: isRelaxed, to: MAX_ROWS + 1 });
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error;
+    if (error.code === 'INVALID_OPENING_QUOTE' && !isRelaxed) return tableOf(text, delimiter, refuse, true);
+    return refuseQuote(Number(error.records));
   }
+  // The relaxed parser also lets any later quote end an unclosed cell, which would swallow the rows between
+  // them. Such a cell keeps its opening quote.
+  const unclosed = isRelaxed ? table.findIndex((cells) => cells.some((each) => each.startsWith('"'))) : -1;
+  if (unclosed >= 0) refuseQuote(unclosed);
   if (table.length > MAX_ROWS || table.some((cells) => cells.length > MAX_COLUMNS))
     refuse(
       `has more than ${MAX_ROWS} rows or ${MAX_COLUMNS} columns, and the limit is ${MAX_PAYMENTS} payments`,
@@ -196,6 +205,10 @@ function tableOf(text: string, delimiter: string, refuse: Refuse): Cells[] {
     );
   return table.map((cells) => cells.map((each) => each.trim()));
 }
+
+/** Ignoring a column with such a header could pay its rows on another chain. */
+const mayNameChain = (title: string): boolean =>
+  /chain|network/.test(title) || similarNames(title, ['chain']).length > 0;
 
 /** Returns the position of each column, or -1 if the file lacks it. */
 function positionsOf(header: Cells, refuse: Refuse): Readonly<Record<Column, number>> {
@@ -213,7 +226,7 @@ function positionsOf(header: Cells, refuse: Refuse): Readonly<Record<Column, num
     const column = `has the column ${quotedText(title, 40)}`;
     if (ACCOUNT_HEADERS.includes(plain(title)))
       refuse(`${column}, but one account pays all its rows`, 'remove the column, and use --key and --path');
-    if (at.chain < 0 && similarNames(plain(title), ['chain']).length > 0)
+    if (at.chain < 0 && mayNameChain(plain(title)))
       refuse(column, 'name it chain if it has the chain id, and otherwise something less similar');
   }
   return at;

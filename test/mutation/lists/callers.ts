@@ -49,4 +49,10 @@ export const mutants: readonly Mutant[] = [
     edits: [['&& isSplit(cells)', '&& false']],
     named: 'an amount that an unquoted comma has split',
   },
+  {
+    name: 'an unclosed quote swallows rows',
+    ...FILE,
+    edits: [['unclosed >= 0', 'false']],
+    named: 'a file that cannot be used as a whole',
+  },
 ];
