@@ -6,10 +6,14 @@
 import { connect, MpcError } from 'ecdsa-mpc';
 
 const [name, to, amount, asset, id] = process.argv.slice(2);
-// To fail over, pass a list with the address and the secret of each party.
-const service = await connect({ url: process.env.ECDSA_MPC_URL, secret: process.env.ECDSA_MPC_SECRET });
-const key = await service.key(name);
+if (id === undefined) {
+  console.error('Usage: node pay.mjs KEY RECIPIENT AMOUNT ASSET ID');
+  process.exit(2);
+}
 try {
+  // To fail over, pass a list with the address and the secret of each party.
+  const service = await connect({ url: process.env.ECDSA_MPC_URL, secret: process.env.ECDSA_MPC_SECRET });
+  const key = await service.key(name);
   const onChange = ({ state, reason }) => console.error(reason ? `${state}: ${reason}` : state);
   const { hash } = await key.pay({ id, to, amount, asset }, { onChange });
   console.log(hash);

@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { anyOf } from '../core/abort-signal.js';
 import { MpcError } from '../core/errors.js';
+import type { Payment } from '../core/payment.js';
 import { isUnknownPayment } from '../core/payment-error.js';
 import { isAway, isTemporary, isUnanswered, unanswered } from '../endpoints/poll.js';
 import type {
@@ -47,6 +48,22 @@ type Call<T> = (endpoint: Endpoint, signal: AbortSignal) => Promise<T>;
  */
 const isSignerUnreachable = (error: MpcError): boolean => error.code === 'UNREACHABLE' || isAway(error);
 
+const hasNodeDown = ({ nodeIsDown }: Payment): boolean => nodeIsDown === true;
+
+/**
+ * Whether an answer is incomplete, because the party has no working node. A speed-up or a cancellation has
+ * been accepted all the same, and repeating it would create a second replacement.
+ */
+const LACKS_NODE: { readonly [N in keyof PaymentAnswers]: (answer: PaymentAnswers[N]) => boolean } = {
+  pay: ({ payments }) => payments.some(hasNodeDown),
+  'pay-dry-run': ({ known }) => known.some(hasNodeDown),
+  payment: ({ payment }) => hasNodeDown(payment),
+  payments: ({ payments }) => payments.some(hasNodeDown),
+  'speed-up-payment': () => false,
+  'cancel-payment': () => false,
+  balances: ({ balances }) => balances.length === 0 || balances.some(({ problem }) => problem !== undefined),
+};
+
 export class FailoverEndpoint implements Endpoint {
   readonly #parties: readonly Party[];
   readonly #times: ProbeTimes;
@@ -68,15 +85,30 @@ export class FailoverEndpoint implements Endpoint {
     return this.#atAny((endpoint, signal) => endpoint.keys(after, signal), isTemporary);
   }
 
-  payments<N extends keyof PaymentAnswers>(
+  /** Returns the first complete answer, or else the first answer of a party whose node is down. */
+  async payments<N extends keyof PaymentAnswers>(
     command: N,
     params: object,
     signal?: AbortSignal,
   ): Promise<PaymentAnswers[N]> {
+    let fallback: PaymentAnswers[N] | undefined;
+    const call: Call<PaymentAnswers[N]> = async (endpoint, own) => {
+      const answer = await endpoint.payments(command, params, own);
+      if (!LACKS_NODE[command](answer)) return answer;
+      fallback ??= answer;
+      throw new MpcError('UNREACHABLE', "the party's node is down");
+    };
     // A party that has given no answer may make the payment. So the next party's refusal is not the outcome.
     const movesOn = (error: MpcError, earlier: readonly MpcError[]): boolean =>
-      isTemporary(error) || (command === 'pay' && earlier.some(isAway) && error.code !== 'DISAGREEMENT');
-    return this.#atAny((endpoint, own) => endpoint.payments(command, params, own), movesOn, signal);
+      fallback !== undefined ||
+      isTemporary(error) ||
+      (command === 'pay' && earlier.some(isAway) && error.code !== 'DISAGREEMENT');
+    try {
+      return await this.#atAny(call, movesOn, signal);
+    } catch (error) {
+      if (fallback === undefined || signal?.aborted || !(error instanceof MpcError)) throw error;
+      return fallback;
+    }
   }
 
   sign(params: SignParams, signal: AbortSignal | undefined): Promise<SdkSignResult> {

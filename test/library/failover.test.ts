@@ -1,11 +1,14 @@
 // Tests which calls of the SDK move to another party, and what `pay` makes of each answer. Mock servers play
 // the parties.
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json as bodyOf } from 'node:stream/consumers';
 import { after, beforeEach, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { connect, Key, type Payment } from '#src/library/connect.js';
 import { FailoverEndpoint } from '#src/library/failover.js';
 import { HttpsEndpoint } from '#src/library/https.js';
@@ -162,6 +165,49 @@ test('a payment that the next party knows is submitted there too, so that this p
   assert.deepEqual(bob.calls, ['payment', 'pay', 'payment', 'payment']);
 });
 
+const stuck = { ...payment('waiting'), nodeIsDown: true };
+const [foundStuck, submittedStuck] = [fromParty({ payment: stuck }), fromParty({ payments: [stuck] })];
+const balances = (balance: object): Reply =>
+  json(200, { balances: [{ chain: 1, chainName: 'Ethereum', asset: 'ETH', ...balance }] });
+
+test('payments and balances move on from a party whose node is down', async () => {
+  [alice.replies, bob.replies] = [[submittedStuck], [submitted('paid')]];
+  await keyAt().pay(order);
+  [alice.replies, bob.replies] = [[foundStuck], [found('paid')]];
+  await keyAt().waitForPayment('a');
+  [alice.replies, bob.replies] = [[balances({ problem: 'down' })], [balances({ amount: '5' })]];
+  assert.equal((await keyAt().balances())[0]!.amount, '5');
+  assert.deepEqual(bob.calls, ['pay', 'payment', 'balances']);
+});
+
+test('a payment whose node goes down is submitted at the next party', async () => {
+  for (const looks of [[found('waiting')], [unknown, unknown]]) {
+    alice.replies = [submitted('waiting'), foundStuck];
+    [bob.replies, bob.calls] = [[...looks, submitted('sent'), found('paid')], []];
+    await keyAt().pay(order);
+    assert.deepEqual(bob.calls, [...looks.map(() => 'payment'), 'pay', 'payment']);
+  }
+});
+
+test('the first answer counts if no party has a node, and a replacement is not repeated', async () => {
+  const frozen = json(403, { code: 'REJECTED', message: 'the key is frozen' });
+  for (const reply of [submittedStuck, frozen, stopping]) {
+    [alice.replies, bob.replies] = [
+      [submittedStuck, foundStuck, found('paid')],
+      [reply, foundStuck],
+    ];
+    bob.calls = [];
+    await keyAt().pay(order);
+    assert.deepEqual(bob.calls, ['pay', 'payment']);
+  }
+  [alice.replies, bob.replies] = [[balances({ problem: 'down' })], [json(200, { balances: [] })]];
+  assert.equal((await keyAt().balances())[0]!.problem, 'down');
+  [alice.replies, bob.calls] = [[foundStuck, foundStuck], []];
+  await keyAt().speedUpPayment('a');
+  await keyAt().cancelPayment('a');
+  assert.deepEqual(bob.calls, []);
+});
+
 test('a refusal is not the outcome of a payment that an earlier party may have taken', async () => {
   const frozen = json(403, { code: 'REJECTED', message: 'the key is frozen' });
   [alice.replies, bob.replies] = [[stopping, frozen], [frozen]];
@@ -189,6 +235,15 @@ test('`pay` resolves only for a paid payment, and an open one never looks failed
   await assert.rejects(keyAt().payAll([order, order]), { code: 'REJECTED', payments });
   alice.replies = [submitted('waiting')];
   assert.equal((await keyAt().pay(order, { detach: true })).state, 'waiting');
+});
+
+test('the example reports missing arguments and an unknown key in one line', async () => {
+  const env = { ...process.env, ECDSA_MPC_URL: alice.address.url, ECDSA_MPC_SECRET: alice.address.secret };
+  const example = fileURLToPath(new URL('../../../examples/pay.mjs', import.meta.url));
+  const run = (...args: string[]) => promisify(execFile)(process.execPath, [example, ...args], { env });
+  await assert.rejects(run(), { code: 2, stderr: /^Usage: .*\n$/ });
+  alice.replies = [json(404, { code: 'USAGE', message: 'there is no key "x"' })];
+  await assert.rejects(run('x', 'Acme', '1', 'ETH', 'a'), { code: 2, stderr: 'there is no key "x"\n' });
 });
 
 test('aborting `pay` throws the reason, and tries no other party', async () => {
