@@ -9,6 +9,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { NodeAddress } from '#src/config/node-list.js';
 import { randomBytes } from '#src/core/bytes.js';
 import type { CurveName } from '#src/crypto/curve/curve.js';
 import { connect as connectSdk, type Key } from '#src/library/connect.js';
@@ -16,7 +17,7 @@ import { freePorts } from '#src/network/free-ports.js';
 import { type Running, start } from '#test/support/processes/command.js';
 import type { MultiplicationName } from '#test/support/protocol/protocols.js';
 import { clusterFileOf, delayLinks, launcherOf, makeCluster } from './cluster.js';
-import { cpuOfMainThread, cpuOfProcess, middle, QUICK, ROOT } from './measure.js';
+import { cpuOfMainThread, cpuOfProcess, memoryOfProcess, middle, QUICK, ROOT } from './measure.js';
 
 /** The longest wait for a full pool of presignatures. */
 const REFILL_MILLIS = 20_000;
@@ -35,6 +36,8 @@ const REFUSED_MILLIS = 50;
  */
 const MESSAGE_BYTES = 48;
 
+export const PASSPHRASE = 'a passphrase for a bench';
+
 export interface Setting {
   readonly signers: number;
   readonly parties: number;
@@ -48,6 +51,8 @@ export interface Setting {
   readonly policy?: string;
   /** Whether the first daemon serves HTTPS. */
   readonly https?: boolean;
+  /** The Ethereum nodes of all daemons. */
+  readonly nodes?: readonly NodeAddress[];
 }
 
 /** The measurements for a series of signatures. */
@@ -68,6 +73,13 @@ export interface SteadyLoad extends Load {
 export interface Effort {
   readonly time: number;
   readonly cpu: number;
+}
+
+export interface HttpsClient {
+  readonly url: string;
+  readonly secretAccessKey: string;
+  readonly ca: string;
+  readonly key: Key;
 }
 
 /** The times at which a request was sent and answered. */
@@ -105,8 +117,12 @@ function ask(path: string, params: object): Promise<Answer> {
   });
 }
 
+/** Runs a command of `party`, with these options of Node.js. */
+type Run = (party: string, args: readonly string[], nodeOptions?: readonly string[]) => Running;
+
 export class Daemons implements AsyncDisposable {
   readonly #cwd: string;
+  readonly run: Run;
   readonly #daemons: readonly Running[];
   readonly #links: AsyncDisposable;
   /** The id of the key that signs. */
@@ -124,7 +140,8 @@ export class Daemons implements AsyncDisposable {
   /** How long a client pauses after each signature, in milliseconds. */
   gap = 0;
 
-  private constructor(cwd: string, daemons: readonly Running[], links: AsyncDisposable) {
+  private constructor(cwd: string, daemons: readonly Running[], links: AsyncDisposable, run: Run) {
+    this.run = run;
     this.#links = links;
     this.#cwd = cwd;
     this.#daemons = daemons;
@@ -132,20 +149,20 @@ export class Daemons implements AsyncDisposable {
 
   /** Starts the daemons of the version in the folder `root`. They have no key yet. */
   static async start(setting: Setting, root = ROOT): Promise<Daemons> {
-    const { signers, parties, multiplication, presignatures, policy, delay = 0 } = setting;
+    const { signers, parties, multiplication, presignatures, policy, nodes, delay = 0 } = setting;
     const of = ['alice', 'bob', 'charlie', 'dave'].slice(0, parties);
     const cwd = await makeCluster({ multiplication, policy: { threshold: signers, of } }, parties);
     const write = (name: string, text: string) => writeFileSync(join(cwd, name), text, { mode: 0o600 });
-    write('passphrase', 'a passphrase for a bench');
+    write('passphrase', PASSPHRASE);
     const links = await delayLinks(cwd, delay);
     const env = { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(cwd, 'passphrase') };
-    const run = (party: string, ...args: string[]): Running =>
+    const run: Run = (party, args, nodeOptions = []) =>
       start(
         process.execPath,
-        [launcherOf(root), '--config', clusterFileOf(party), '--self', party, ...args],
+        [...nodeOptions, launcherOf(root), '--config', clusterFileOf(party), '--self', party, ...args],
         { cwd, env },
       );
-    await Promise.all(of.map((party) => run(party, 'init').ended));
+    await Promise.all(of.map((party) => run(party, ['init']).ended));
     const ports = await freePorts('127.0.0.1', parties + 1);
     for (const [i, party] of of.entries()) {
       const name = join('state', party, 'settings.json');
@@ -154,11 +171,16 @@ export class Daemons implements AsyncDisposable {
       if (setting.https && i === 0) settings.api = { address: `127.0.0.1:${ports[parties]}` };
       write(
         name,
-        JSON.stringify({ ...settings, approval: policy === undefined ? 'auto' : 'policy', presignatures }),
+        JSON.stringify({
+          ...settings,
+          approval: policy === undefined ? 'auto' : 'policy',
+          presignatures,
+          nodes,
+        }),
       );
     }
-    const running = of.map((party) => run(party, '--json', 'serve'));
-    const daemons = new Daemons(cwd, running, links);
+    const running = of.map((party) => run(party, ['--json', 'serve']));
+    const daemons = new Daemons(cwd, running, links, run);
     try {
       await Promise.all(running.map(({ prints }) => prints(/"event":"serving"/)));
       for (const party of policy === undefined ? [] : of)
@@ -172,16 +194,25 @@ export class Daemons implements AsyncDisposable {
     return daemons;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** Stops the daemons, and keeps their state folders. */
+  async stop(): Promise<void> {
     for (const { child } of this.#daemons) child.kill();
     await Promise.all(this.#daemons.map(({ ended }) => ended));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
     await this.#links[Symbol.asyncDispose]();
     rmSync(this.#cwd, { recursive: true });
   }
 
+  stateFolderOf(party: string): string {
+    return join(this.#cwd, 'state', party);
+  }
+
   /** Makes a call on the control socket of `party`, and returns the result event. */
   ask(params: object, party = 'alice'): Promise<Answer> {
-    return ask(join(this.#cwd, 'state', party, 'control.sock'), params);
+    return ask(join(this.stateFolderOf(party), 'control.sock'), params);
   }
 
   /** Creates a key, including its pairwise setup. Later signatures use this key. */
@@ -191,17 +222,17 @@ export class Daemons implements AsyncDisposable {
     return { time: performance.now() - began, cpu: this.cpu - cpu };
   }
 
-  /** Adds a client, and returns that client's SDK handle for the newest key, over HTTPS. */
-  async keyOverHttps(): Promise<Key> {
+  /** Adds a client of the newest key. Returns what it needs to connect, and its SDK handle for that key. */
+  async clientOverHttps(): Promise<HttpsClient> {
     const read = (name: string): string => readFileSync(join(this.#cwd, name), 'utf8');
     const client = await this.ask({ do: 'add-client', name: 'bench', keys: [this.#key], may: ['sign'] });
-    const service = await connectSdk({
+    const access = {
       url: `https://${JSON.parse(read('state/alice/settings.json')).api.address}`,
       accessKeyId: String(client.accessKeyId),
       secretAccessKey: String(client.secretAccessKey),
       ca: read('certs/rootCA.pem'),
-    });
-    return await service.key(String(this.#key));
+    };
+    return { ...access, key: await (await connectSdk(access)).key(String(this.#key)) };
   }
 
   /** Waits until the pool of presignatures is full, but no longer than {@link REFILL_MILLIS}. */
@@ -233,13 +264,11 @@ export class Daemons implements AsyncDisposable {
 
   /** Each daemon's resident memory in MB, and its number of open files. */
   get sizes(): { readonly memory: readonly number[]; readonly files: readonly number[] } {
-    const kilobytes = this.#facts('status').map((text) => Number(/VmRSS:\s*(\d+)/.exec(text)?.[1]));
-    const files = this.#daemons.map(({ child }) => readdirSync(`/proc/${child.pid}/fd`).length);
-    return { memory: kilobytes.map((each) => Math.round(each / 1000)), files };
-  }
-
-  #facts(name: string): string[] {
-    return this.#daemons.map(({ child }) => readFileSync(`/proc/${child.pid}/${name}`, 'utf8'));
+    const pids = this.#daemons.map(({ child }) => child.pid!);
+    return {
+      memory: pids.map(memoryOfProcess),
+      files: pids.map((pid) => readdirSync(`/proc/${pid}/fd`).length),
+    };
   }
 
   /** Requests `count` signatures, with `atATime` concurrent requests. */

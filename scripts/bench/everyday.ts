@@ -7,10 +7,10 @@ import { Daemons, type Setting, type SteadyLoad } from './daemons.js';
 import { duration, printTable, type Row } from './measure.js';
 import { loadAt, STEADY_MILLIS, WALLET } from './service.js';
 
-const PAYEE = '35'.repeat(20);
+export const PAYEE = '35'.repeat(20);
 
 /** An unsigned payment of 1 ETH. Each has its own nonce, so that each counts toward the limit. */
-const payment = (index: number): Uint8Array =>
+export const unsignedPayment = (index: number): Uint8Array =>
   Buffer.from(
     `02f30183${(0x100000 + index).toString(16)}843b9aca008506fc23ac0082520894${PAYEE}880de0b6b3a764000080c0`,
     'hex',
@@ -42,9 +42,9 @@ export const LIMITED: Setting = {
 /** Creates the key, lets `daemons` send durable payments over HTTPS, and warms them up. */
 export async function prepareLimited(daemons: Daemons): Promise<void> {
   await daemons.keygen(WALLET.curve, ['ethereum']);
-  const key = await daemons.keyOverHttps();
+  const { key } = await daemons.clientOverHttps();
   let count = 0;
-  daemons.send = () => key.sign({ message: payment(count++) }, { idempotencyKey: randomUUID() });
+  daemons.send = () => key.sign({ message: unsignedPayment(count++) }, { idempotencyKey: randomUUID() });
   await daemons.signFor(2 * STEADY_MILLIS, loadAt());
 }
 

@@ -8,6 +8,7 @@ import { benchEveryday } from './everyday.js';
 import { benchGrowth } from './growth.js';
 import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
+import { benchPayments } from './payments.js';
 import { benchScaling } from './scaling.js';
 import { benchSchemes } from './schemes.js';
 import { benchDefaults, benchLeaks, benchService } from './service.js';
@@ -19,6 +20,7 @@ const TABLES: Benches = {
   defaults: benchDefaults,
   service: benchService,
   everyday: benchEveryday,
+  payments: benchPayments,
   scaling: benchScaling,
   schemes: benchSchemes,
   waiting: benchWaiting,

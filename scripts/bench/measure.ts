@@ -40,6 +40,10 @@ function cpuIn(path: string): number {
   return 10 * (Number(fields[11]) + Number(fields[12]));
 }
 
+/** Returns the resident memory of a process, in MB. Linux only. */
+export const memoryOfProcess = (pid: number): number =>
+  Math.round(Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1000);
+
 /** Formats `value` with two significant digits. A third digit would be noise. */
 export const rounded = (value: number): string => Number(value.toPrecision(2)).toLocaleString('en-US');
 
