@@ -1,25 +1,23 @@
 /**
- * Compares the CPU time of a payment with an id to that of a durable signature, and to that of
- * `eth_sendTransaction`. All three use one cluster, one client and one rule, and take turns.
+ * Compares the CPU time of a payment with an id to that of a durable signature of a transaction. Both use one
+ * cluster, one client and one rule, and take turns.
  */
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
-import type { IncomingMessage } from 'node:http';
-import { request } from 'node:https';
 import { MAX_POOL_SIZE } from '#src/daemon/presignatures/demand.js';
-import { hexOf } from '#src/service/ethereum/chain-node.js';
-import { ETHER } from '#test/support/network/ledger.js';
 import { Daemons, type HttpsClient } from './daemons.js';
 import { LIMITED, PAYEE, unsignedPayment } from './everyday.js';
 import { measureKeptIds } from './kept-ids.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
 import { StandInNode } from './node.js';
-import { loadAt, TURNS, WALLET } from './service.js';
+import { loadAt, WALLET } from './service.js';
 
 /** The size of a sample. It is a count, so that a busy machine does not change what a sample contains. */
-const countAt = (atATime: number): number => (atATime === 1 ? 32 : 128) / (QUICK ? 8 : 1);
+const countAt = (atATime: number): number => (atATime === 1 ? 32 : 256) / (QUICK ? 8 : 1);
 
-const WARM_UP_TURNS = QUICK ? 1 : 2;
+const WARM_UP_TURNS = QUICK ? 1 : 3;
+
+/** Single ratios differ by a tenth, so this benchmark takes more samples than the others. */
+const TURNS = QUICK ? 1 : 7;
 
 interface Way {
   readonly name: string;
@@ -29,38 +27,16 @@ interface Way {
 /** The CPU time of all daemons in milliseconds, and their calls to the node, for one transaction. */
 type Cost = Readonly<Record<'cpu' | 'calls', number>>;
 
-async function callJsonRpc(client: HttpsClient, method: string, ...params: unknown[]): Promise<unknown> {
-  const { url, ca, secretAccessKey } = client;
-  const headers = { authorization: `Bearer ${secretAccessKey}`, 'content-type': 'application/json' };
-  const call = request(`${url}/v1/ethereum/1`, { method: 'POST', headers, ca });
-  call.end(JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }));
-  const [response] = (await once(call, 'response')) as [IncomingMessage];
-  const { result, error } = JSON.parse((await response.toArray()).join(''));
-  if (error !== undefined) throw new Error(`${method} has failed: ${error.message}`);
-  return result;
-}
-
 const pay = ({ key }: HttpsClient): Promise<unknown> =>
   key.pay({ id: randomUUID(), amount: '1', asset: 'ETH', to: `0x${PAYEE}` });
 
 /** The durable signature comes first, because the ratios refer to it. */
-async function waysOf(client: HttpsClient): Promise<Way[]> {
-  const [from] = (await callJsonRpc(client, 'eth_accounts')) as [string];
+function waysOf(client: HttpsClient): Way[] {
   let count = 0;
   return [
     {
       name: 'a durable signature',
       send: () => client.key.sign({ message: unsignedPayment(count++) }, { idempotencyKey: randomUUID() }),
-    },
-    {
-      name: '`eth_sendTransaction`',
-      // The amounts differ, because the daemon takes an equal call for a retry.
-      send: () =>
-        callJsonRpc(client, 'eth_sendTransaction', {
-          from,
-          to: `0x${PAYEE}`,
-          value: hexOf(ETHER + BigInt(count++)),
-        }),
     },
     { name: 'a payment, until it is paid', send: () => pay(client) },
   ];
@@ -81,7 +57,7 @@ async function measureCpu(): Promise<void> {
   const presignatures = MAX_POOL_SIZE.ot;
   await using daemons = await Daemons.start({ ...LIMITED, presignatures, nodes: [node.address] });
   await daemons.keygen(WALLET.curve, ['ethereum']);
-  const ways = await waysOf(await daemons.clientOverHttps());
+  const ways = waysOf(await daemons.clientOverHttps());
   for (let turn = 0; turn < WARM_UP_TURNS; turn += 1)
     for (const way of ways) await costOf(daemons, node, way, loadAt());
   const rows: Row[] = [];

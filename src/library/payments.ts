@@ -106,7 +106,8 @@ export class Account {
         return latest.payments;
       });
     const ask = async (id: string, state: string): Promise<Payment | undefined> => {
-      const params = { ...this.#account, id, wait: WAIT_MILLIS, while: state };
+      // Without a listener, only the end is of interest, which saves a call.
+      const params = { ...this.#account, id, wait: WAIT_MILLIS, while: changed && state };
       const { party, payment } = await this.#endpoint.payments('payment', params, signal);
       // A party continues the payment of a lost party only if it gets that payment itself.
       return party === latest.party || repeat === undefined || hasEnded(payment.state) ? payment : undefined;

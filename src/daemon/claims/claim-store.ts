@@ -1,6 +1,6 @@
 /**
  * Keeps this party's claims in the journal, in the order of their last change, and finds them by nonce.
- * Memory holds only the names of all claims, and the values of recently used ones.
+ * Memory holds only the names of all claims, and the values of recent ones.
  */
 import { z } from 'zod';
 import { boundsOf, type Clock } from '../../core/clock.js';
@@ -48,7 +48,9 @@ class CachedTable<T> {
 
   get(key: string): T | undefined {
     if (!this.table.has(key)) return undefined;
-    const value = this.#values.get(key) ?? this.table.get(key);
+    const cached = this.#values.get(key);
+    if (cached !== undefined) return cached;
+    const value = this.table.get(key);
     if (value !== undefined) this.#cache(key, value);
     return value;
   }

@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { MAX_DECIMALS } from '../../content/amount.js';
+import { memoized } from '../../core/memoized.js';
 import { timeField } from '../../core/time-fields.js';
 import { paymentIdField } from '../../party/payment-fields.js';
 import { clientNameField, noteField, partyField } from '../../party/request-fields.js';
@@ -93,8 +94,9 @@ const hashOf = (text: string, length: number): string =>
  * A payment's *name* is its key in the journal. Names are short, because memory holds one for each kept id.
  * A name begins with the start of the key id, and ends with a hash of the id, so both can be searched for.
  */
-export const nameOf = ({ key, path, id }: PaymentRef): string =>
-  [keyPrefixOf(key), hashOf(`${key} ${path} ${id}`, 18), idSuffixOf(id)].join('');
+export const nameOf: (payment: PaymentRef) => string = memoized(({ key, path, id }: PaymentRef) =>
+  [keyPrefixOf(key), hashOf(`${key} ${path} ${id}`, 18), idSuffixOf(id)].join(''),
+);
 export const KEY_PREFIX_LENGTH = 8;
 export const keyPrefixOf = (key: string): string => key.slice(0, KEY_PREFIX_LENGTH);
 export const idSuffixOf = (id: string): string => hashOf(id, 6);

@@ -308,9 +308,11 @@ export class TransactionOutbox {
       const spedUp = winner !== undefined && isSamePayment(each, winner, rivals);
       const lost = { ...blockFields, replacedBy: hash, spedUp };
       if (isUnsigned(each)) await this.#options.overtaken(each, { nonce, hash, isSame: spedUp });
-      else if (each === winner && each.head.state !== undefined)
+      else if (each === winner && each.head.state !== undefined) {
+        each.receipt = receipt;
         this.#store.advance(each, outcome!, { ...blockFields, replacedBy: undefined, spedUp: undefined });
-      else if (!isWatched(each)) continue;
+        each.receipt = undefined;
+      } else if (!isWatched(each)) continue;
       else if (each.head.state === 'refused') this.#store.advance(each, 'refused', lost);
       else this.#store.advance(each, 'replaced', { ...lost, stopped: true });
     }

@@ -21,6 +21,7 @@ import {
 import type { PublicContext } from '../../daemon/context.js';
 import { transactionField } from '../../storage/audit/fields.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
+import type { Receipt } from './chain-queries.js';
 
 const headSchema = z.strictObject({
   /** The access key id of the client that submitted the transaction. It is '' for the operator's payments. */
@@ -141,6 +142,8 @@ export class TrackedTransaction {
   /** Why the node does not have the signed transaction yet, without the hint of `trouble`. */
   delay: string | undefined;
   expiry: Disposable | undefined;
+  /** Set only while `paymentChanged` is told of the block in this receipt, so that it need not ask again. */
+  receipt: Receipt | undefined;
   /**
    * When the first call for this transaction arrived, according to `Clock.millis`. Negative infinity after a
    * restart.

@@ -3,6 +3,7 @@ import { decimal } from '../../content/amount.js';
 import { COIN_DECIMALS, tokenAt } from '../../content/ethereum/assets.js';
 import { transactionHash } from '../../content/ethereum/unsigned.js';
 import { loadEthSigner } from '../../content/packages.js';
+import { memoized } from '../../core/memoized.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
 import { type Claim, chosenOf, type NonceBinding, nameOf, type Order } from '../../daemon/claims/claim.js';
 import { storedName } from '../../party/choose-key.js';
@@ -35,7 +36,7 @@ export const trackedOf = (
     .findLast(({ head }) => head.paymentId === order.id);
 
 /** The asset and the payee are looked up here, because the names in a peer's order are only its word. */
-function fieldsOf({ service }: PaymentParts, order: Order, checksummed: (address: string) => string) {
+function fieldsOf({ service }: PaymentParts, order: Order, from: string, to: string) {
   const { store, cluster, policyApprovals } = service.context;
   const { id, key, chain, note, party, client, by } = order;
   const token = order.token === undefined ? undefined : tokenAt(cluster.tokens, chain, order.token);
@@ -46,11 +47,11 @@ function fieldsOf({ service }: PaymentParts, order: Order, checksummed: (address
     key,
     keyName: storedName(store, key),
     path: order.path || undefined,
-    from: checksummed(order.from),
+    from,
     chain,
     asset: token?.symbol ?? order.asset,
     amount: decimal(BigInt(order.units), decimals),
-    to: checksummed(order.to),
+    to,
     payee: listed?.startsWith('in the list ') === false ? listed : order.payee,
     note,
     party,
@@ -63,9 +64,11 @@ function fieldsOf({ service }: PaymentParts, order: Order, checksummed: (address
 export const checksummed = async (address: string): Promise<string> =>
   (await loadEthSigner()).addr.addChecksum(address);
 
+/** A payment is described several times on its way, and each checksum costs a hash. */
+const checksumIn = memoized((_: Order, address: string) => checksummed(address));
+
 export async function describeOrder(parts: PaymentParts, order: Order): Promise<ReturnType<typeof fieldsOf>> {
-  const { addr } = await loadEthSigner();
-  return fieldsOf(parts, order, (address) => addr.addChecksum(address));
+  return fieldsOf(parts, order, await checksumIn(order, order.from), await checksumIn(order, order.to));
 }
 
 export interface Known {
@@ -133,6 +136,8 @@ function unsignedBelow({ claims }: PaymentParts, order: Order, nonce = 0): Payme
   return behind;
 }
 
+const hashOf = memoized(({ transaction }: NonceBinding) => transactionHash(transaction));
+
 async function sent(
   parts: PaymentParts,
   order: Order,
@@ -161,7 +166,7 @@ async function sent(
     reason,
     request,
     nonce,
-    hash: await transactionHash(binding.transaction),
+    hash: await hashOf(binding),
     behind,
     replacement,
   };

@@ -2,10 +2,14 @@
 import { decimal } from '../../content/amount.js';
 import { COIN_DECIMALS, chainName, coinName, payableCoinOf } from '../../content/ethereum/assets.js';
 import { balanceCallOf } from '../../content/ethereum/transfer.js';
+import type { Fees } from '../../content/ethereum/unsigned.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
 import type { Order } from '../../daemon/claims/claim.js';
 import { askNumber, type ChainNode, NodeRefusal } from '../ethereum/chain-node.js';
+import { transactionCountOf } from '../ethereum/chain-queries.js';
 import type { PaymentResult } from '../payment-schemas.js';
+import { currentFees } from './drafts.js';
 import { type Asset, assetsOf } from './orders.js';
 import { type Account, nodeOf, type PaymentParts } from './parts.js';
 
@@ -67,6 +71,40 @@ export interface CostedOrder {
 
 /** The balances of one account on one chain, by the address of the token. The coin has the address ''. */
 export type Balances = ReadonlyMap<string, bigint>;
+
+/** What the node says about an account. */
+export interface Funds {
+  readonly fees: Fees;
+  readonly balances: Balances;
+  /** The account's next nonce. The balances do not reflect the transactions from that nonce on. */
+  readonly latest: number;
+}
+
+const openReadsOf = memoized((_parts: PaymentParts) => new Map<string, Promise<Funds>>());
+
+/**
+ * Reads the funds for orders of one account and chain. Concurrent calls for the same assets share one read,
+ * so that a burst of payments does not ask the node the same questions for each of them.
+ */
+export function fundsFor(parts: PaymentParts, orders: readonly Order[]): Promise<Funds> {
+  const [{ chain, from }] = orders as [Order];
+  const node = nodeOf(parts, chain);
+  const assets = new Map([coinOfChain(parts, chain), ...orders].map((asset) => [asset.token ?? '', asset]));
+  const [reads, name] = [openReadsOf(parts), [chain, from, ...assets.keys()].join()];
+  const read = reads.get(name) ?? readFunds(node, from, assets).finally(() => reads.delete(name));
+  reads.set(name, read);
+  return read;
+}
+
+async function readFunds(node: ChainNode, from: string, assets: ReadonlyMap<string, Asset>): Promise<Funds> {
+  const balances = Array.from(
+    assets,
+    async ([token, asset]) => [token, await balanceOf(node, from, asset)] as const,
+  );
+  const [fees, ...entries] = await Promise.all([currentFees(node), ...balances]);
+  // The count is read after the balances. A transaction that is mined in between then is not counted twice.
+  return { fees, balances: new Map(entries), latest: Number(await transactionCountOf(node, from, 'latest')) };
+}
 
 /** Returns what the orders need of each asset. */
 export function needsOf(orders: readonly CostedOrder[]): Balances {

@@ -1,11 +1,20 @@
 /** Creates and withdraws the signing requests of a queue's jobs, and takes their results. */
 import { contentOf } from '../../content/ethereum/transfer.js';
+import type { Fees } from '../../content/ethereum/unsigned.js';
 import { boundsOf } from '../../core/clock.js';
 import { asMpcError, type ErrorCode } from '../../core/errors.js';
 import type { PaymentTag } from '../../party/payment-fields.js';
+import { MAX_ITEMS } from '../../protocol/sign.js';
 import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
-import { currentFees, type Draft, type Drafted, estimateGas } from './drafts.js';
+import {
+  currentFees,
+  type Draft,
+  type Drafted,
+  type DraftOptions,
+  draftWithCap,
+  estimateGas,
+} from './drafts.js';
 import type { Job, Jobs } from './jobs.js';
 import type { ChainAccount, NonceLine } from './nonce-line.js';
 import type { PaymentParts } from './parts.js';
@@ -14,6 +23,19 @@ import { requestOf, requestSignatures, resultOf, signingsOf, withdraw } from './
 
 /** The errors of a signing call that a later try would get, too. */
 const LASTING_ERRORS: readonly ErrorCode[] = ['CONTENT', 'FORBIDDEN'];
+
+function groupsOf(jobs: readonly Job[], keyOf: (job: Job) => string): Job[][] {
+  const groups = new Map<string, Job[]>();
+  for (const job of jobs) {
+    if (!groups.has(keyOf(job))) groups.set(keyOf(job), []);
+    groups.get(keyOf(job))!.push(job);
+  }
+  return [...groups.values()];
+}
+
+const callOf = ({ stored }: Job): string => stored.call;
+
+const isOfSeveralCalls = (jobs: readonly Job[]): boolean => new Set(jobs.map(callOf)).size > 1;
 
 type JobDraft = Draft & { readonly job: Job };
 
@@ -58,13 +80,18 @@ export class JobRequests {
         const result = await resultOf(parts, request, signing!);
         job.behind = undefined;
         if ('signed' in result) job.signed = result.signed;
-        else this.#store.change(job, { closing: result.failure });
+        // Other payments have used up a limit meanwhile. This one may still fit by itself.
+        else if (job.stored.isShared && daemon.durable.find(request)?.end?.isByRules) {
+          await this.leave(job, result.failure);
+          this.#store.change(job, { isShared: false });
+        } else this.#store.change(job, { closing: result.failure });
       }
     }
   }
 
   /**
    * Creates the signing requests that are due. The jobs of one call share one, as far as the rules allow.
+   * So do those of one caller that need no approvers.
    *
    * A transaction counts against the limits once it is signed, and again if its payment must move to another
    * nonce. So if it needs no approvers, it is signed only once every lower nonce is signed, or is about to
@@ -72,22 +99,36 @@ export class JobRequests {
    */
   async requestDue(led: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
     const noncesOf = (jobs: readonly Job[]): Set<number> => new Set(jobs.map(({ stored }) => stored.nonce!));
-    const firstDoubtful = (): number =>
-      line.firstUnsigned(noncesOf(led.filter((job) => job.signed !== undefined || job.needsNobody)));
+    const firstDoubtful = (also: readonly Job[] = []): number =>
+      line.firstUnsigned(
+        noncesOf([...led.filter((job) => job.signed !== undefined || job.needsNobody), ...also]),
+      );
     const isDue = (group: readonly Job[], doubtful: number): boolean =>
       group.some((job) => !job.needsNobody) || group.some(({ stored }) => stored.nonce! < doubtful);
     const before = firstDoubtful();
-    const calls = new Map<string, Job[]>();
-    for (const job of led.filter(({ stored }) => stored.signing === undefined)) {
-      if (!calls.has(job.stored.call)) calls.set(job.stored.call, []);
-      calls.get(job.stored.call)!.push(job);
-    }
-    const due = [...calls.values()].filter((jobs) => isDue(jobs, before));
+    const unasked = led.filter(({ stored }) => stored.signing === undefined);
+    const due = groupsOf(unasked, callOf)
+      .filter((jobs) => isDue(jobs, before))
+      .flat();
     if (due.length === 0) return;
     const usual = await currentFees(node);
     const groups = new Map<readonly Job[], Drafted>();
+    for (const alike of groupsOf(due, ({ stored, order }) => `${stored.owner} ${order.token}`)) {
+      const doubtful = firstDoubtful(alike);
+      const jobs = alike
+        .filter(({ stored }) => stored.nonce! < doubtful && stored.isShared !== false)
+        .slice(0, MAX_ITEMS);
+      const drafted = await this.#draftShared(jobs, node, usual);
+      if (drafted === undefined) continue;
+      for (const job of jobs) [job.needsNobody, job.reason] = [true, undefined];
+      groups.set(jobs, drafted);
+    }
+    const shared = new Set([...groups.keys()].flat());
     await Promise.all(
-      due.map((jobs) =>
+      groupsOf(
+        due.filter((job) => !shared.has(job)),
+        callOf,
+      ).map((jobs) =>
         this.unlessFailing(jobs, async () => {
           for (const { drafts, drafted } of await this.plan(jobs, node, usual)) {
             const group = drafts.map(({ job }) => job);
@@ -98,11 +139,36 @@ export class JobRequests {
       ),
     );
     const doubtful = firstDoubtful();
-    const requests = Array.from(groups, async ([group, { messages }]) => {
+    // If a limit has room for only some, the lowest nonces should get it. Otherwise they would leave a gap.
+    const inOrder = [...groups].sort(([[a]], [[b]]) => a!.stored.nonce! - b!.stored.nonce!);
+    const requests = inOrder.map(async ([group, { messages }]) => {
       if (isDue(group, doubtful)) await this.unlessFailing(group, () => this.#requestGroup(group, messages));
       for (const job of group) job.isPlaced = true;
     });
     await Promise.all(requests);
+  }
+
+  /**
+   * Drafts one request for the jobs of several calls, which costs far less than one for each. Returns
+   * undefined unless the rules of all parties allow it without approvers, because nobody should have to
+   * decide on unrelated payments together.
+   */
+  async #draftShared(jobs: readonly Job[], node: ChainNode, usual: Fees): Promise<Drafted | undefined> {
+    if (!isOfSeveralCalls(jobs) || this.#parts.service.daemon.exchange.peersWithOtherPolicy().length > 0)
+      return undefined;
+    try {
+      const drafted = await draftWithCap(
+        this.#parts,
+        await this.#draftsOf(jobs, node),
+        usual,
+        this.#optionsFor(jobs),
+      );
+      return drafted.verdict?.is === 'allow' ? drafted : undefined;
+    } catch (cause) {
+      // The error comes again when the calls are drafted apart, and then concerns only its own call.
+      if (asMpcError(cause).code === 'BUG') throw cause;
+      return undefined;
+    }
   }
 
   async #requestGroup(group: readonly Job[], messages: readonly Uint8Array[]): Promise<void> {
@@ -118,7 +184,12 @@ export class JobRequests {
     const predecessors = [...new Set(group.flatMap(({ stored }) => stored.predecessors ?? []))].slice(
       -MAX_PREDECESSORS,
     );
-    for (const [at, job] of group.entries()) this.#store.change(job, { signing: signings[at] });
+    const isShared = isOfSeveralCalls(group);
+    for (const [at, job] of group.entries())
+      this.#store.change(job, {
+        signing: signings[at],
+        isShared: job.stored.isShared === false ? false : isShared || undefined,
+      });
     const note = group.length === 1 ? first.order.note : undefined;
     await requestSignatures(this.#parts, { account: this.#account, signings, tags, note, predecessors });
   }
@@ -127,9 +198,18 @@ export class JobRequests {
   async plan(
     jobs: readonly Job[],
     node: ChainNode,
-    usual: Drafted['fees'],
+    usual: Fees,
     nonce?: number,
   ): Promise<PlannedRequest<JobDraft>[]> {
+    return await planRequests(
+      this.#parts,
+      await this.#draftsOf(jobs, node, nonce),
+      usual,
+      this.#optionsFor(jobs),
+    );
+  }
+
+  async #draftsOf(jobs: readonly Job[], node: ChainNode, nonce?: number): Promise<JobDraft[]> {
     const drafts: JobDraft[] = [];
     for (const job of jobs) {
       const content = contentOf(job.order);
@@ -137,10 +217,15 @@ export class JobRequests {
         this.#store.change(job, { gas: String(await estimateGas(node, job.order.from, content)) });
       drafts.push({ job, content, nonce: nonce ?? job.stored.nonce!, gas: BigInt(job.stored.gas!) });
     }
-    const client = this.#parts.service.clients.withId(jobs[0]!.stored.owner)?.name;
-    const committed = (): bigint =>
-      this.#queue.jobs.reduce((sum, { order }) => sum + contentOf(order).value, 0n);
-    return await planRequests(this.#parts, drafts, usual, { account: this.#account, client, committed });
+    return drafts;
+  }
+
+  #optionsFor([first]: readonly Job[]): DraftOptions {
+    return {
+      account: this.#account,
+      client: this.#parts.service.clients.withId(first!.stored.owner)?.name,
+      committed: () => this.#queue.jobs.reduce((sum, { order }) => sum + contentOf(order).value, 0n),
+    };
   }
 
   /**

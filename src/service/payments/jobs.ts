@@ -24,6 +24,10 @@ export const jobSchema = z.strictObject({
   /** Set while this party leads the payment, or tries to. */
   nonce: z.int().optional(),
   signing: signingSchema.optional(),
+  /**
+   * True while its request has the jobs of several calls. False once the rules have denied such a request.
+   */
+  isShared: z.boolean().optional(),
   /** The ids of earlier requests, with other nonces. */
   predecessors: z.array(z.string()).optional(),
   /** Set once the payment is to fail, to the reason. */

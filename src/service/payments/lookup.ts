@@ -90,17 +90,23 @@ export class Lookup {
     const { clock, signal: stopping } = this.#parts.service.context;
     const end = clock.millis() + millis;
     const isOver = (): boolean => clock.millis() >= end || signal.aborted || stopping.aborted;
+    const { store } = this.#parts.claims;
+    const stateOf = (): unknown[] => {
+      const { mined, replacement } = store.progressOf(name) ?? {};
+      return [
+        store.get(name)?.isChosen ? store.get(name) : undefined,
+        mined,
+        replacement,
+        this.#jobs.get(name),
+      ];
+    };
     for (;;) {
+      const before = stateOf();
       // A job or the outbox says when something changes. So an early answer needs no question to the node.
       const isFollowed = millis > 0 && this.#isFollowed(name) && !isOver();
       const payment = isFollowed ? await this.#describe(name) : await this.current(name);
       if (isAwaited(payment) || (isOver() && !isFollowed)) return payment;
-      const { store } = this.#parts.claims;
-      const stateOf = (): unknown[] => [store.get(name), store.progressOf(name), this.#jobs.get(name)];
-      const before = stateOf();
       const left = Math.min(POLL_MILLIS, end - clock.millis());
-      const known = await this.#describe(name);
-      if (isAwaited(known)) return known;
       const hasChanged = await this.news(
         () => stateOf().some((each, at) => each !== before[at]),
         left,

@@ -40,6 +40,8 @@ export interface ReadOptions {
   readonly original: string | undefined;
   /** Whether to find out if the block of a paid payment is final. */
   readonly asksFinal: boolean;
+  /** A receipt that the node has just given. It is not used to judge finality. */
+  readonly fresh?: Receipt | undefined;
 }
 
 /**
@@ -50,7 +52,7 @@ export async function readMined(
   node: ChainNode,
   order: Order,
   { nonce, transaction, earlier }: NonceBinding,
-  { original, asksFinal }: ReadOptions,
+  { original, asksFinal, fresh }: ReadOptions,
 ): Promise<Mined | number | 'unknown'> {
   const withContent = async (receipt: Receipt | undefined): Promise<Found | undefined> => {
     if (receipt === undefined) return undefined;
@@ -65,7 +67,8 @@ export async function readMined(
   // Read the final block before the receipt. Otherwise the receipt could be of a block that was then undone.
   const final = asksFinal ? await finalBlock(node) : -1;
   let found = await withContent(
-    await receiptOf(node, [await transactionHash(transaction), ...earlier.toReversed()]),
+    (asksFinal ? undefined : fresh) ??
+      (await receiptOf(node, [await transactionHash(transaction), ...earlier.toReversed()])),
   );
   if (found === undefined) {
     const next = Number(await transactionCountOf(node, order.from, 'latest'));

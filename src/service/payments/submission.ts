@@ -5,7 +5,6 @@
 import { decimal } from '../../content/amount.js';
 import { COIN_DECIMALS } from '../../content/ethereum/assets.js';
 import { contentOf } from '../../content/ethereum/transfer.js';
-import type { Fees } from '../../content/ethereum/unsigned.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
@@ -18,8 +17,8 @@ import { transactionCountOf } from '../ethereum/chain-queries.js';
 import type { User } from '../parts.js';
 import type { OrderParams, PaymentResult } from '../payment-schemas.js';
 import { describeOrder } from './describe.js';
-import { capOf, currentFees, type Draft, type Drafted, estimateGas, signParamsOf } from './drafts.js';
-import { type Balances, balanceOf, type CostedOrder, checkFunds, coinOfChain, needsOf } from './funds.js';
+import { capOf, type Draft, type Drafted, estimateGas, signParamsOf } from './drafts.js';
+import { type CostedOrder, checkFunds, coinOfChain, type Funds, fundsFor, needsOf } from './funds.js';
 import type { Jobs } from './jobs.js';
 import { NonceLine } from './nonce-line.js';
 import { orderOf, otherOrderError, repeats } from './orders.js';
@@ -38,12 +37,8 @@ export interface NewOrder {
 type DraftedOrder = NewOrder & Draft;
 
 /** The new orders for one chain, with what the node has said about their account. */
-interface OnChain {
+interface OnChain extends Funds {
   readonly orders: readonly NewOrder[];
-  readonly fees: Fees;
-  readonly balances: Balances;
-  /** The account's next nonce. The balances do not reflect the transactions from that nonce on. */
-  readonly latest: number;
   /** Set for a dry run, and for a call with several payments. */
   readonly requests?: readonly PlannedRequest<DraftedOrder>[];
 }
@@ -213,15 +208,7 @@ export class Submission {
   async #readChain(orders: readonly Order[]): Promise<OnChain> {
     const [{ chain, from }] = orders as [Order];
     const node = nodeOf(this.#parts, chain);
-    const assets = new Map(
-      [coinOfChain(this.#parts, chain), ...orders].map((asset) => [asset.token ?? '', asset]),
-    );
-    const read = Array.from(
-      assets,
-      async ([token, asset]) => [token, await balanceOf(node, from, asset)] as const,
-    );
-    const [fees, ...entries] = await Promise.all([currentFees(node), ...read]);
-    const balances = new Map(entries);
+    const { fees, balances, latest } = await fundsFor(this.#parts, orders);
     // The node's own words for a lack of funds are less clear, so check the amounts before the estimates.
     checkFunds(
       this.#parts,
@@ -243,12 +230,7 @@ export class Submission {
         throw error;
       }
     });
-    // The count is read after the balances. A transaction that is mined in between then is not counted twice.
-    const [latest, ...estimated] = await Promise.all([
-      transactionCountOf(node, from, 'latest'),
-      ...estimates,
-    ]);
-    return { orders: estimated, fees, balances, latest: Number(latest) };
+    return { orders: await Promise.all(estimates), fees, balances, latest };
   }
 
   #checkFunds(onChain: OnChain): void {

@@ -8,6 +8,7 @@ import { hasEnded, type Payment } from '../../core/payment.js';
 import { boundOf, type Claim, chosenOf, nameOf } from '../../daemon/claims/claim.js';
 import type { KeyAccount } from '../../daemon/claims/claims.js';
 import { paymentRecord } from '../../storage/audit/payment-record.js';
+import type { Receipt } from '../ethereum/chain-queries.js';
 import { accountOf, type TransactionHead, transactionsOf } from '../ethereum/transaction-store.js';
 import { describePayment, peerRequests, trackedOf } from './describe.js';
 import type { Jobs } from './jobs.js';
@@ -42,9 +43,9 @@ export class Tracker {
   resume(): void {
     const { service, claims, warn } = this.#parts;
     const store = transactionsOf(service.context);
-    store.paymentChanged = ({ head }, before) => {
+    store.paymentChanged = ({ head, receipt }, before) => {
       if (head.block !== before.block || head.replacedBy !== before.replacedBy || head.final !== before.final)
-        this.#checkUntilAnswered(nameOfHead(head), head.final === true);
+        this.#checkUntilAnswered(nameOfHead(head), head.final === true, receipt);
     };
     for (const { head } of store.all) {
       if (head.paymentId === undefined) continue;
@@ -99,11 +100,14 @@ export class Tracker {
    * Asks the node about a payment, and stores and reports the result. Resolves to a remark if the node has
    * given no result.
    */
-  check(name: string, asksFinal: boolean): Promise<string | undefined> {
+  check(name: string, asksFinal: boolean, fresh?: Receipt): Promise<string | undefined> {
+    // A receipt is no longer fresh after the wait for another check.
     const run = (): Promise<string | undefined> => this.#check(name, asksFinal);
-    const check = (this.#checks.get(name)?.then(run, run) ?? run()).finally(() => {
-      if (this.#checks.get(name) === check) this.#checks.delete(name);
-    });
+    const check = (this.#checks.get(name)?.then(run, run) ?? this.#check(name, asksFinal, fresh)).finally(
+      () => {
+        if (this.#checks.get(name) === check) this.#checks.delete(name);
+      },
+    );
     this.#checks.set(name, check);
     return check;
   }
@@ -128,7 +132,7 @@ export class Tracker {
     claims.store.setProgress(name, { reported: payment.state });
   }
 
-  async #check(name: string, asksFinal: boolean): Promise<string | undefined> {
+  async #check(name: string, asksFinal: boolean, fresh?: Receipt): Promise<string | undefined> {
     const { claims, answers } = this.#parts;
     const claim = claims.store.get(name);
     const binding = claim?.isChosen && boundOf(claim);
@@ -142,6 +146,7 @@ export class Tracker {
         read = await readMined(nodeOf(this.#parts, claim.order.chain), claim.order, binding, {
           original,
           asksFinal,
+          fresh,
         });
       } catch (cause) {
         const { code, message } = asMpcError(cause);
@@ -161,7 +166,7 @@ export class Tracker {
     return undefined;
   }
 
-  #checkUntilAnswered(name: string, asksFinal: boolean): void {
+  #checkUntilAnswered(name: string, asksFinal: boolean, fresh?: Receipt): void {
     const { service, claims, warn } = this.#parts;
     const { clock, signal } = service.context;
     // The outbox and this check may have met nodes that are not equally far.
@@ -180,7 +185,7 @@ export class Tracker {
         });
       this.#retries.set(name, asksFinal || this.#retries.get(name) === true);
     };
-    this.check(name, asksFinal)
+    this.check(name, asksFinal, fresh)
       .then(() => isBehindOutbox() && again())
       .catch((cause: unknown) => {
         warn(cause);

@@ -74,6 +74,33 @@ export const mutants: readonly Mutant[] = [
     named: 'a waiting transaction of JSON-RPC moves',
   },
   {
+    name: 'unrelated payments go to the approvers together',
+    file: 'service/payments/job-requests',
+    edits: [["drafted.verdict?.is === 'allow' ?", 'true ?']],
+    test: 'service/payments/payments',
+    named: 'share a request only if',
+  },
+  {
+    name: 'all payments of a shared request fail with it',
+    file: 'service/payments/job-requests',
+    edits: [['job.stored.isShared && daemon', 'false && daemon']],
+    test: 'service/payments/payments',
+    named: 'a shared request that the rules deny',
+  },
+  {
+    name: 'the requests of one call are judged without each other',
+    file: 'service/payments/plan',
+    edits: [['start + size < all.length', 'false']],
+    test: 'service/payments/payments',
+    named: 'a call is divided',
+  },
+  {
+    name: 'a party without a node holds up the account',
+    ...QUEUE,
+    edits: [['await this.#advanceWithoutNode(jobs);', '']],
+    named: "the outage of one party's node",
+  },
+  {
     name: 'the console shows signatures',
     file: 'endpoints/console/state',
     edits: [['newest.map(shownRecord)', 'newest']],

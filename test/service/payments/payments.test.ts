@@ -337,6 +337,39 @@ test('a call is divided where the rules would deny one request, and its parts co
   for (const { id } of payments) await cluster.reaches('alice', id, 'paid');
 });
 
+test('concurrent calls share a request only if nobody must approve it', async () => {
+  const cluster = await start();
+  const requestsOf = async (...amounts: string[]): Promise<number> => {
+    const calls = amounts.map((amount, at) => cluster.pay('alice', `${amounts} ${at}`, amount));
+    const paid = [];
+    for (const { id } of await Promise.all(calls)) paid.push(await cluster.reaches('alice', id, 'paid'));
+    return new Set(paid.map(({ request }) => request)).size;
+  };
+  assert.equal(await requestsOf('0.1', '0.2', '0.3'), 1);
+  // The sum is above the amount that needs nobody.
+  assert.equal(await requestsOf('0.6', '0.7'), 2);
+});
+
+test('the payments of a shared request that the rules deny are each asked for again', async () => {
+  const cluster = await start([{ ...RULES[0], perDay: '1' }]);
+  // The limit is used up in part while alice's request is on its way.
+  cluster.drops = ({ from, frame }) => from === 'alice' && 'subject' in frame && frame.subject === 'request';
+  const calls = await Promise.all(['a', 'b'].map((id) => cluster.pay('alice', id, '0.4')));
+  assert.equal(calls[0]!.request, calls[1]!.request);
+  await cluster.kill('alice');
+  cluster.drops = () => false;
+  const payments = [{ id: 'other', amount: '0.5', asset: 'ETH', to: ACME }];
+  await cluster.run('bob', 'pay', { payments, path: '1' });
+  await cluster.passUntil(() => cluster.ends.length === 1, 'the other payment', 5_000);
+  await cluster.up('alice');
+  await cluster.passUntil(
+    () => cluster.ends.length === 3,
+    () => String(cluster.ends),
+    5_000,
+  );
+  assert.deepEqual(cluster.ends.toSorted(), ['alice a paid', 'alice b failed', 'bob other paid']);
+});
+
 test('a token payment has enough gas for a recipient who empties the address while approvers decide', async () => {
   const cluster = await start();
   const [request] = (await cluster.run('alice', 'pay-dry-run', { payments: rows('1') })).requests;
