@@ -73,6 +73,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   'backup keygen': ALWAYS,
   'backup inspect': ALWAYS,
   'backup verify': ALWAYS,
+  'backup prune': OF_DAEMON,
   'backup open': ALWAYS,
   'backup export': ALWAYS,
   audit: OF_FOLDER,

@@ -217,6 +217,7 @@ const COMMANDS = [
   'backup create',
   'backup inspect',
   'backup verify',
+  'backup prune',
   'backup export',
   'backup recover',
   'backup open',

@@ -7,7 +7,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { randomBytes, toHex } from '../../core/bytes.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
+import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { type BackupManifest, hasLeft, isConfirmed } from '../../party/backups/manifest-file.js';
@@ -18,6 +18,7 @@ import { verifyBackup } from '../../protocol/backup/backup.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
+import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../../storage/files/files.js';
 import { isDeletionDue } from '../../storage/keystore/attributes.js';
@@ -66,28 +67,69 @@ export interface DrillOptions {
   readonly isWanted?: ((sharing: Sharing) => boolean) | undefined;
 }
 
-/**
- * Runs the restore drill and prints its results. Throws `BACKUP` if a key cannot be rebuilt, or if a file
- * that may be needed is damaged.
- */
+/** A sharing of which the folders have verified backups of a quorum. */
+export interface RebuiltKey {
+  readonly sharing: Sharing;
+  /** The holders that have backups of the key in the folders, but no valid backup of this sharing. */
+  readonly behind: readonly PartyName[];
+}
+
+export interface DrillJob extends Pick<DrillOptions, 'isWanted'> {
+  /** Runs the computations that verify backups. */
+  readonly compute?: Compute | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Called as soon as a key has been checked. */
+  readonly onKey?: (result: DrillResult) => void;
+}
+
+export interface Drill {
+  readonly keys: readonly DrillResult[];
+  readonly damaged: readonly FileProblem[];
+  /** The keys that the folders rebuild, by key id in hex. */
+  readonly rebuilt: ReadonlyMap<string, RebuiltKey>;
+  /** Set if a key cannot be rebuilt, or if a file that may be needed is damaged. */
+  readonly error: MpcError | undefined;
+}
+
+/** A drill that is under way, with its findings so far. */
+interface DrillRun extends DrillJob {
+  readonly problems: Map<string, FileProblem>;
+  readonly rebuilt: Map<string, RebuiltKey>;
+}
+
+/** Runs the restore drill and prints its results. Throws `BACKUP` if it fails. */
 export async function verifyFolders(
   folders: readonly string[],
   { json, isWanted }: DrillOptions,
 ): Promise<void> {
   const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
-  const problems = new Map<string, FileProblem>();
-  const found = readFolders(folders, problems).filter(({ sharing }) => isWanted?.(sharing) ?? true);
-  const keys: DrillResult[] = [];
-  for (const key of found) {
-    const verdict = await evaluateKey(key, problems, isWanted !== undefined);
+  const onKey = (verdict: DrillResult): void => {
     const { rebuilds, needed, parties, epoch, reason, warnings } = verdict;
-    keys.push(verdict);
     if (rebuilds)
       say(`✓ ${labelOf(verdict)}: the backups of ${parties!.join(', ')} rebuild it (epoch ${epoch})`);
     else say(needed ? `✗ ${labelOf(verdict)}: ${reason}` : `- ${labelOf(verdict)}: skipped, ${reason}`);
     for (const warning of warnings) say(`  warning: ${warning}`);
+  };
+  const { keys, damaged, rebuilt, error } = await runDrill(folders, { isWanted, onKey });
+  const needed = keys.filter((key) => key.needed);
+  for (const { file, reason } of damaged) say(`✗ ${file}: ${reason}`);
+  say(`These folders rebuild ${rebuilt.size} of ${needed.length} ${needed.length === 1 ? 'key' : 'keys'}`);
+  if (json) printJson({ verified: error === undefined, keys, damaged });
+  if (error !== undefined) throw error;
+}
+
+/** Runs the restore drill. Prints nothing. */
+export async function runDrill(folders: readonly string[], job: DrillJob): Promise<Drill> {
+  const { isWanted, onKey } = job;
+  const run: DrillRun = { ...job, problems: new Map(), rebuilt: new Map() };
+  const found = readFolders(folders, run.problems).filter(({ sharing }) => isWanted?.(sharing) ?? true);
+  const keys: DrillResult[] = [];
+  for (const key of found) {
+    const verdict = await evaluateKey(key, run);
+    keys.push(verdict);
+    onKey?.(verdict);
   }
-  const damaged = [...problems.values()];
+  const damaged = [...run.problems.values()];
   const needed = keys.filter((key) => key.needed);
   const failed = needed.filter(({ rebuilds }) => !rebuilds);
   const failures = [
@@ -97,21 +139,19 @@ export async function verifyFolders(
     ...(failed.length > 0 ? [`the folders do not rebuild ${listed(failed.map(labelOf))}`] : []),
     ...(damaged.length > 0 ? [`cannot use ${listed(damaged.map(({ file }) => file))}`] : []),
   ];
-  for (const { file, reason } of damaged) say(`✗ ${file}: ${reason}`);
-  say(
-    `These folders rebuild ${needed.length - failed.length} of ${needed.length} ${needed.length === 1 ? 'key' : 'keys'}`,
-  );
-  if (json) printJson({ verified: failures.length === 0, keys, damaged });
-  if (failures.length > 0)
-    throw new MpcError('BACKUP', failures.join('; '), {
-      hint: 'name current copies of the folders of a quorum; to replace a damaged file, move it away at its party and run `ecdsa-mpc backup create --all` there',
-    });
+  const error =
+    failures.length === 0
+      ? undefined
+      : new MpcError('BACKUP', failures.join('; '), {
+          hint: 'name current copies of the folders of a quorum; to replace a damaged file, move it away at its party and run `ecdsa-mpc backup create --all` there',
+        });
+  return { keys, damaged, rebuilt: run.rebuilt, error };
 }
 
 const labelOf = ({ name, keyId }: DrillResult): string =>
   name === undefined ? keyId.slice(0, 8) : `${name} (${keyId.slice(0, 8)})`;
 
-const listed = (items: readonly string[]): string =>
+export const listed = (items: readonly string[]): string =>
   `${items.slice(0, 10).join(', ')}${items.length > 10 ? `, and ${items.length - 10} more` : ''}`;
 
 /**
@@ -147,18 +187,14 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
   return [...keys.keys()].toSorted().map((id) => keys.get(id)!);
 }
 
-async function evaluateKey(
-  key: FoundKey,
-  problems: Map<string, FileProblem>,
-  isNamed: boolean,
-): Promise<DrillResult> {
+async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
   const { sharing, files, manifests } = key;
   const newest = trustedManifest(
     manifests,
     files.map(({ backup }) => backup.subject),
   );
   const keyId = printId(sharing.keyId);
-  const whyNotNeeded = newest && !isNamed ? whyUnused(newest, key) : undefined;
+  const whyNotNeeded = newest && run.isWanted === undefined ? whyUnused(newest, key) : undefined;
   const verdict = {
     keyId,
     name: newest?.attributes?.name ?? undefined,
@@ -172,7 +208,7 @@ async function evaluateKey(
 
   let reason: string | undefined;
   for (const group of candidates(files, newest)) {
-    const backups = (await verified(group, problems)).map(({ backup }) => backup);
+    const backups = (await verified(group, run)).map(({ backup }) => backup);
     if (backups.length === 0) continue;
     try {
       quorumOf(backups);
@@ -183,6 +219,10 @@ async function evaluateKey(
     }
     const { subject } = backups[0]!;
     const parties = [...new Set(backups.map((backup) => backup.subject.party))].toSorted();
+    const behind = subject.parties.filter(
+      (party) => !parties.includes(party) && files.some(({ backup }) => backup.subject.party === party),
+    );
+    run.rebuilt.set(keyId, { sharing: subject, behind });
     return {
       ...verdict,
       rebuilds: true,
@@ -224,13 +264,14 @@ function candidates(files: readonly BackupFile[], newest: BackupManifest | undef
 
 async function verified(
   files: readonly BackupFile[],
-  problems: Map<string, FileProblem>,
+  { problems, signal, compute = inlineCompute(randomBytes) }: DrillRun,
 ): Promise<BackupFile[]> {
   const valid: BackupFile[] = [];
   for (const { file, backup } of files) {
     await setImmediate();
+    throwIfAborted(signal);
     try {
-      await verifyBackup(inlineCompute(randomBytes), backup);
+      await verifyBackup(compute, backup);
       valid.push({ file, backup });
     } catch (error) {
       if (!(error instanceof MpcError)) throw error;

@@ -9,9 +9,8 @@
  * - A backup is *superseded* if the authoritative manifest proves that its sharing can never be current
  *   again.
  */
-import { basename, join } from 'node:path';
+import { basename } from 'node:path';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { isPartyName } from '../../crypto/access/policy.js';
 import {
   type BackupManifest,
   confirmedEpoch,
@@ -25,13 +24,11 @@ import { type RecoveryKeyUse, recoveryKeyUseOf } from '../../party/backups/repla
 import type { BackupFile } from '../../party/backups/restore.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
-import { displayPath, isPlainFile, listFolder } from '../../storage/files/files.js';
-import { isFolder, readBackup } from './backup-files.js';
+import { displayPath, isPlainFile } from '../../storage/files/files.js';
+import { readBackup } from './backup-files.js';
+import { filesIn, partsOfName, splitByAge } from './backup-listing.js';
 
-/**
- * The maximum number of files in a folder. This is enough for monthly backups of a thousand keys for eight
- * years.
- */
+/** The maximum number of files that are read in a folder. Old backups that stay unread do not count. */
 const MAX_FILES = 100_000;
 
 /**
@@ -42,12 +39,6 @@ const MAX_FILES = 100_000;
  * and those backups must not push out the backup of the current share.
  */
 const MAX_EXTRA_BACKUPS = 256;
-
-/**
- * Matches the name that a daemon gives to a backup or manifest. Captures the party, the first digits of the
- * key id and, for a backup, the epoch.
- */
-const DAEMON_NAME = /^(.+)-([0-9a-f]{8})(?:-epoch-(\d+)-.*\.backup|[0-9a-f]{24}\.manifest)$/;
 
 export type ManifestFile = BackupManifest & { readonly file: string };
 
@@ -84,10 +75,12 @@ export interface BackupFolder {
    */
   readonly manifests: readonly ManifestFile[];
   /**
-   * For each key id (in hex), the recovery keys that the key's backups are encrypted to. Superseded backups
-   * are included.
+   * For each key id (in hex), the recovery keys that the key's backups are encrypted to. The newest
+   * superseded backups are included.
    */
   readonly uses: ReadonlyMap<string, readonly RecoveryKeyUse[]>;
+  /** The backups, of any party, that were not read because their names show that they are superseded. */
+  readonly unread: readonly string[];
   /** Files that may be needed for a recovery, but cannot be used. */
   readonly damaged: readonly FileProblem[];
   /**
@@ -108,26 +101,17 @@ export interface BackupFolder {
   readonly ignored: number;
 }
 
-/**
- * Lists the entries of `folder`, and of its subfolder that is named after the party, such as `alice/`. If
- * `party` is the empty string, includes every subfolder whose name is a valid party name.
- */
-function filesIn(folder: string, party: PartyName): string[] {
-  const files = listFolder(folder).flatMap((name) => {
-    const path = join(folder, name);
-    const isRead = (party === '' ? isPartyName(name) : name === party) && isFolder(path);
-    return isRead ? listFolder(path).map((each) => join(path, each)) : [path];
-  });
-  if (files.length <= MAX_FILES) return files.toSorted();
-  throw new MpcError('FILE', `${displayPath(folder)} has more than ${MAX_FILES} files`, {
-    hint: 'move superseded backups out of the folder',
+/** Sorts `paths`, and keeps only regular files, because reading a named pipe could block forever. */
+function readableOf(folder: string, paths: readonly string[]): string[] {
+  if (paths.length <= MAX_FILES) return paths.filter(isPlainFile).sort();
+  throw new MpcError('FILE', `${displayPath(folder)} has more than ${MAX_FILES} files that may be current`, {
+    hint: 'put the manifests back into the folder, or move old backups and other files out of it',
   });
 }
 
 /** Reads the backups and manifests of `party` in `folder`. Throws `FILE` if the folder cannot be listed. */
 export function readBackupFolder(folder: string, party: PartyName): BackupFolder {
-  // Read only regular files, because reading a named pipe could block forever.
-  const files = filesIn(folder, party).filter((file) => isPlainFile(file));
+  const entries = filesIn(folder, party);
   const unusable: FileProblem[] = [];
   const read = <T>(file: string, reader: (file: string) => T): T | undefined => {
     try {
@@ -149,8 +133,12 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   };
   const allManifests = new Map<string, ManifestFile[]>();
   const foreign: Sharing[] = [];
-  for (const file of files.filter(isManifestName)) {
-    const manifest = read(file, readManifest);
+  const manifestFiles = new Map(
+    readableOf(folder, entries.filter(isManifestName)).map((file) => [file, read(file, readManifest)]),
+  );
+  const { toRead, unread } = splitByAge(entries, manifestFiles);
+  const files = readableOf(folder, toRead);
+  for (const [file, manifest] of manifestFiles) {
     if (manifest === undefined) continue;
     if (isOwn(file, manifest.party, 'the manifest'))
       addTo(allManifests, manifest.sharing, { ...manifest, file });
@@ -195,8 +183,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   // A file that cannot be read is judged by its file name. The file is not needed if the name shows another
   // party. Nor is it needed if the name shows a lower epoch than the key's confirmed manifest.
   const mayBeNeeded = ({ file }: FileProblem): boolean => {
-    const [, owner = party, key = '', epoch = Infinity] = DAEMON_NAME.exec(basename(file)) ?? [];
-    return owner === party && Number(epoch) >= (confirmed.get(key) ?? 0);
+    const named = partsOfName(file);
+    return named === undefined || (named.party === party && named.epoch >= (confirmed.get(named.key) ?? 0));
   };
   const damaged = unusable.filter(mayBeNeeded);
   const skipped = [
@@ -229,10 +217,11 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     keys,
     manifests: [...manifests.values()],
     uses,
+    unread,
     damaged,
     skipped,
     others: [...others.keys()].toSorted(),
-    ignored: files.length - used,
+    ignored: files.length + unread.length - used,
   };
 }
 
@@ -249,7 +238,7 @@ export const epochOf = ({ backup }: BackupFile): number => backup.subject.epoch;
 
 export const allOf = ({ newest, earlier }: KeyBackups): BackupFile[] => [...newest, ...earlier];
 
-export const ownerInName = (file: string): string | undefined => DAEMON_NAME.exec(basename(file))?.[1];
+export const ownerInName = (file: string): string | undefined => partsOfName(file)?.party;
 
 /** Whether the manifest proves that `sharing` can never become the current sharing again. */
 export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefined): boolean {

@@ -8,7 +8,7 @@ export function backupCommand(context: CommandContext): Command {
   return new Command('backup')
     .summary('set up, create, verify and recover backups')
     .description(
-      'Generate recovery keys, and set up, create, inspect, verify and recover backups of key shares. All ' +
+      'Generate recovery keys, and set up, create, inspect, verify, prune and recover backups of key shares. All ' +
         'these commands work offline.',
     )
     .addCommand(keygenCommand(context))
@@ -16,6 +16,7 @@ export function backupCommand(context: CommandContext): Command {
     .addCommand(createCommand(context))
     .addCommand(inspectCommand())
     .addCommand(verifyCommand())
+    .addCommand(pruneCommand(context))
     .addCommand(recoverCommand(context))
     .addCommand(openCommand(context))
     .addCommand(exportCommand(context));
@@ -157,6 +158,29 @@ function verifyCommand(): Command {
   $ ecdsa-mpc backup verify alice.backup bob.backup charlie.backup --public-key 04abc123…
   ✓ Together the backups rebuild the key 04abc123… (epoch 1): alice + bob + charlie
     checked against: public key`,
+  );
+}
+
+function pruneCommand(context: CommandContext): Command {
+  const command = new Command('prune')
+    .summary('delete superseded backups, if the copies pass the drill')
+    .description(
+      "Run the restore drill on copies of the backup folders, and then delete this party's superseded backups. " +
+        'If the drill fails, nothing is deleted. A key keeps its old backups if the copies do not have its ' +
+        'current shares, or if the folder has no valid backup of its current share. In all these cases the exit ' +
+        'status is 5. The command needs no secret, and the daemon may be running.',
+    )
+    .requiredOption('--copies <folders...>', 'off-site copies of the backup folders of at least a quorum')
+    .option('--folder <folder>', 'folder to prune (default: the setting backup.folder)')
+    .option('--dry-run', 'check everything, but delete nothing')
+    .action(async (_options, self: Command) =>
+      (await import('../actions/backup-prune.js')).prune(self.optsWithGlobals(), context),
+    );
+  return addExamples(
+    command,
+    `  $ ecdsa-mpc backup prune --copies /mnt/copies/alice /mnt/copies/bob /mnt/copies/charlie
+  ✓ treasury: deleted 30 superseded backups; epoch 30 is current
+  Deleted 30 superseded backups of alice in backups/alice`,
   );
 }
 

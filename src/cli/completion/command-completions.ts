@@ -45,7 +45,7 @@ function valuesOf(name: string, { argChoices }: Argument | Option): ValueComplet
   const isFile = /^(files?|prefix|program|backups?)\b/.test(name);
   return {
     words: argChoices ?? WORDS[name] ?? [],
-    paths: isFile ? 'files' : name === 'folder' ? 'folders' : '',
+    paths: isFile ? 'files' : /^folders?$/.test(name) ? 'folders' : '',
   };
 }
 

@@ -31,6 +31,7 @@ import {
   isKeyFile,
   isSetupFile,
   type KeyManifest,
+  keptBackups,
   keyOfManifestFile,
   type ListedManifest,
   listManifest,
@@ -193,9 +194,11 @@ export class KeyFiles implements Disposable {
     );
   }
 
-  /** Replaces the manifest of a key. */
-  write(manifest: KeyManifest): void {
+  /** Replaces the manifest of a key, and drops its old backup records. */
+  write(changed: KeyManifest): void {
     this.#lock.check();
+    const stored = changed.sharings.map(({ sharing }) => sharing.shid);
+    const manifest = { ...changed, backups: keptBackups(changed.backups, stored) };
     const { keyId } = manifest;
     // Index the key's new name before writing. The write may replace the file and still throw, and the key
     // must then be found under its new name.

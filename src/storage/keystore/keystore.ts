@@ -43,7 +43,6 @@ import {
   filesOf,
   type KeyManifest,
   type ListedSharing,
-  MAX_BACKUPS,
   type SetupInfo,
   type SharingInfo,
   setupFile,
@@ -69,7 +68,7 @@ export interface StoredKey {
    * public data of one sharing (`recordOf`).
    */
   readonly successors: readonly Uint8Array[];
-  /** The backups that were made, oldest first. */
+  /** The backups that were made, oldest first. Of superseded ones, only the first and the newest are kept. */
   readonly backups: readonly BackupRecord[];
 }
 
@@ -491,7 +490,7 @@ export class Keystore implements Disposable {
   /** Notes that a backup was made. */
   recordBackup(keyId: Uint8Array, record: BackupRecord): void {
     const manifest = this.#manifest(keyId);
-    this.#files.write({ ...manifest, backups: [...manifest.backups, record].slice(-MAX_BACKUPS) });
+    this.#files.write({ ...manifest, backups: [...manifest.backups, record] });
   }
 
   /** Returns the content that {@link writeOwn} stored, if any. The caller must dispose of it. */

@@ -82,7 +82,30 @@ export interface Departure {
 }
 
 /** The maximum number of backup records in a manifest. The newest ones are kept. */
-export const MAX_BACKUPS = 1000;
+const MAX_BACKUPS = 1000;
+
+/** The number of recent backup records that a manifest keeps for shares that are not stored. */
+const MAX_OTHER_BACKUPS = 8;
+
+/**
+ * Returns the backup records that are worth keeping. `stored` lists the ids of the stored sharings.
+ *
+ * - The records of stored shares are kept, because they name the folders that get backup manifests.
+ * - The newest other records are kept, because a new share is backed up before it is stored.
+ * - The first record is kept, because it may be the only evidence of the key's age.
+ *
+ * A party that has left a key has no stored sharing, and needs all of its remaining records.
+ */
+export function keptBackups(
+  backups: readonly BackupRecord[],
+  stored: readonly Uint8Array[],
+): readonly BackupRecord[] {
+  if (stored.length === 0) return backups.slice(-MAX_BACKUPS);
+  const isStored = ({ shid }: BackupRecord): boolean => stored.some((each) => equalBytes(each, shid));
+  const others = [...backups.keys()].filter((at) => !isStored(backups[at]!));
+  const recent = others.at(-MAX_OTHER_BACKUPS) ?? 0;
+  return backups.filter((record, at) => at === 0 || at >= recent || isStored(record)).slice(-MAX_BACKUPS);
+}
 
 export interface KeyManifest {
   readonly curve: Curve;
@@ -100,7 +123,7 @@ export interface KeyManifest {
    * Set once a resharing has moved the key to other holders. Null while this party is a holder of the key.
    */
   readonly departure: Departure | null;
-  /** The backups that were made, oldest first. */
+  /** The backups that were made, oldest first. See {@link keptBackups}. */
   readonly backups: readonly BackupRecord[];
   /** The names of the files that must be erased. */
   readonly condemned: readonly string[];
@@ -282,12 +305,16 @@ export const encodeManifest = (manifest: KeyManifest): Uint8Array =>
 
 /**
  * Decodes the fields of a manifest from a file of the given version. Throws {@link UndecodableError} if they
- * are invalid.
+ * are invalid. Versions up to 0.4 kept the records of superseded backups, which would fill the memory.
  */
-const fieldsOf = (bytes: Uint8Array, version: number): z.output<typeof manifestSchema> =>
-  version === 1
-    ? upgradeFromVersion1(decodeAs(manifestSchema1, bytes, CONTENT_MAX_BYTES, Infinity))
-    : decodeAs(compiled(manifestSchema), bytes, CONTENT_MAX_BYTES, Infinity);
+function fieldsOf(bytes: Uint8Array, version: number): z.output<typeof manifestSchema> {
+  const fields =
+    version === 1
+      ? upgradeFromVersion1(decodeAs(manifestSchema1, bytes, CONTENT_MAX_BYTES, Infinity))
+      : decodeAs(compiled(manifestSchema), bytes, CONTENT_MAX_BYTES, Infinity);
+  const stored = fields.sharings.map(({ shid }) => shid);
+  return { ...fields, backups: [...keptBackups(fields.backups, stored)] };
+}
 
 /**
  * Decodes the summary of the key `keyId`. This takes a tenth of the time of {@link decodeManifest}, which

@@ -237,6 +237,8 @@ export class Actions {
     'replace-recovery-key': (step, site) =>
       this.#follow(procedures.replaceRecoveryKey(this.#cluster, site, step)),
     'ignore-totals': (step, site) => this.#follow(procedures.ignoreTotals(this.#cluster, site, step)),
+    // The run does not wait for this procedure, which may go on during the repairs.
+    'prune-backups': (step, site) => procedures.pruneOldBackups(this.#cluster, site, step),
 
     'lose-and-restore': (step, site) => this.#lose(step, site, true),
     'lose-and-restore-stale': (step, site) => this.#lose(step, site, true),

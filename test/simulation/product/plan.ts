@@ -242,6 +242,7 @@ const DRAWS = {
   'new-ca': pace,
   'replace-recovery-key': pace,
   'ignore-totals': pace,
+  'prune-backups': pace,
   'lose-and-restore': (dice) => ({ ...duration(dice), hasNewCa: dice.oneIn(4) }),
   /**
    * Recovers from stale off-site copies. They date from the start of the run, or from the party's last
@@ -318,6 +319,8 @@ export interface Plan extends Setup {
 
 export const FAULTS = ACTIONS.slice(ACTIONS.indexOf('kill'));
 const PROCEDURES = ACTIONS.slice(ACTIONS.indexOf('install-policy'), ACTIONS.indexOf('lose-and-restore'));
+/** The actions that the seed's own dice choose. {@link pruningOf} adds the remaining one. */
+const DRAWN = ACTIONS.filter((action) => action !== 'prune-backups');
 const DISHONEST: readonly Action[] = ['lie', 'withhold', 'garble', 'misreport'];
 
 /** Groups of related actions. A seed takes most of its actions from one group, and a few from all actions. */
@@ -365,7 +368,7 @@ const AREAS: Readonly<Record<string, readonly Action[]>> = {
   certificates: ['new-ca', 'renew-certificate', 'freeze', 'suspend', 'reinstate', 'lie', 'lose-and-restore'],
   copies: ['lose-and-restore-stale', 'replace-recovery-key', 'change-attributes', 'readd-approver', 'pay'],
   ...CHAIN_AREAS,
-  all: ACTIONS,
+  all: DRAWN,
 };
 
 /**
@@ -420,7 +423,7 @@ const MAX_BURSTS = 4;
 function actionsOf(dice: Dice): Action[] {
   const area = dice.pick(Object.values(AREAS));
   const chosen = [
-    ...distinct(dice, dice.below(3), ACTIONS),
+    ...distinct(dice, dice.below(3), DRAWN),
     ...distinct(dice, dice.pick([1, 2, 3, 3, 4, 4, 5]), area),
   ].flatMap((action) => (NEEDS[action] ? [dice.pick(NEEDS[action]), action] : [action]));
   // A false report has an effect only on the payments that follow it.
@@ -482,7 +485,22 @@ export function planOf(seed: number): Plan {
   });
   const endsMonth = setup.limits?.perMonth !== undefined && !dice.oneIn(3);
   const monthEndsAt = endsMonth ? dice.pick(steps).at + dice.pick([-SECOND, 100, 500, SECOND]) : undefined;
-  return { seed, ...setup, monthEndsAt, steps };
+  const all = [...steps, ...pruningOf(seed, setup, steps)].sort((a, b) => a.at - b.at);
+  return { seed, ...setup, monthEndsAt, steps: all };
+}
+
+/**
+ * Returns a step that prunes backups, for half of the plans that supersede some. It has dice of its own, and
+ * no daemon notices it, so the rest of the history is the same with and without it.
+ */
+function pruningOf(seed: number, setup: Setup, steps: readonly Step[]): Step[] {
+  const dice = new Dice(~seed);
+  const first = steps.findIndex(({ action }) =>
+    /^(refresh|reshare|replace-recovery-key)|-party$/.test(action),
+  );
+  if (first < 0 || dice.oneIn(2)) return [];
+  const { party, at } = dice.pick(steps.slice(first));
+  return [{ action: 'prune-backups', party, at, afterMessages: 0, ...pace(dice, setup, 10 * MINUTE) }];
 }
 
 function setupOf(dice: Dice, actions: readonly Action[]): Setup {

@@ -104,3 +104,20 @@ test('recovering from the newest backups stops the use of a replaced recovery ke
   assert.deepEqual([stale!.recoveryKey, newest!.recoveryKey], [0, 1]);
   assert.ok(trace.last('backed-up', { party: 'alice', recoveryKey: 0 })!.n < newest!.n);
 });
+
+test('backups are pruned only while the copies are current, and what is left recovers all machines', async () => {
+  const refresh = { action: 'refresh', ...APPROVED, key: 'treasury' } as const;
+  const trace = await traceOf(
+    at(0, 'bob', refresh),
+    // The copies are made at once. Alice prunes before the next refresh, and the others after it.
+    at(20, 'alice', { action: 'prune-backups', pause: 0, interruption: { after: 5, millis: 30 * SECOND } }),
+    at(30, 'bob', refresh),
+    at(60, 'bob', { action: 'prune-backups', ...AT_ONCE }),
+    at(70, 'alice', { action: 'lose-all', millis: SECOND, onlyQuorum: true }),
+  );
+  assert.deepEqual(
+    trace.all('pruned').map(({ party, epoch }) => `${party} ${epoch}`),
+    ['alice 0', 'bob 0', 'bob 1', 'carol 0', 'carol 1', 'alice 1'],
+  );
+  assert.equal(trace.all('pruned', {}, trace.last('step', { action: 'prune-backups' })!.n).length, 1);
+});

@@ -9,6 +9,7 @@ import { editPolicy, withApprover, withConsoles } from './fixtures.js';
 import { ignoreLiars, noteDisputes } from './limits.js';
 import { holdersOf, satisfies, sharingOf } from './model/state.js';
 import { APPROVERS, KEYS, MINUTE, type Pace, SECOND, type Step } from './plan.js';
+import { copyBackups, pruneBackups } from './pruning.js';
 import type { Site } from './site.js';
 
 /**
@@ -282,6 +283,13 @@ export const replaceRecoveryKey = procedure<Step<'replace-recovery-key'>>(async 
   if (site.running?.context.store.list().length)
     await operators.request(site, () => ({ operation: 'refresh-all', fields: { again: true } }));
   return undefined;
+});
+
+/** docs/operate/backups.md, "Delete old backups". The pauses give copies of different epochs. */
+export const pruneOldBackups = procedure<Step<'prune-backups'>>(async (operators, cluster, site) => {
+  await operators.pause();
+  await operators.inTurn(site, copyBackups);
+  return void (await operators.inTurn(site, (each) => pruneBackups(cluster, each)));
 });
 
 /** Each honest operator reads `status`, and then ignores the spend totals of the dishonest parties. */

@@ -8,7 +8,8 @@ import { equalBytes, randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { allOf } from '#src/crypto/access/policy.js';
 import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/storage/keystore/attributes.js';
 import { KeyFiles } from '#src/storage/keystore/key-files.js';
-import { isStateFolder } from '#src/storage/keystore/keystore.js';
+import { isStateFolder, type ListedKey } from '#src/storage/keystore/keystore.js';
+import type { KeyManifest } from '#src/storage/keystore/manifest.js';
 import {
   contents,
   openKeystore,
@@ -29,6 +30,33 @@ afterEach(() => assert.equal(Secret.live, live, 'secrets are left'));
 
 let count = 0;
 const freshFolder = (): string => join(root, 'state', `alice-${count++}`);
+test('keeps the records of stored shares, the first record and the eight newest others', async (t) => {
+  const folder = freshFolder();
+  const key = testKey();
+  using share = key.share(20);
+  const { keyId } = share.sharing;
+  const other = (epoch: number) => ({ ...testBackup(share), epoch, shid: randomBytes(32) });
+  const records = Array.from({ length: 40 }, (_, at) => (at === 20 ? testBackup(share) : other(at)));
+  const epochsIn = ({ backups }: Pick<ListedKey, 'backups'>): number[] => backups.map(({ epoch }) => epoch);
+  const kept = [0, 20, 32, 33, 34, 35, 36, 37, 38, 39];
+  {
+    using keystore = await openKeystore(folder);
+    keystore.addSharing(share, 'refresh');
+    for (const record of records) keystore.recordBackup(keyId, record);
+    assert.deepEqual(epochsIn(keystore.key(keyId)!), kept);
+    // Store all records, as version 0.4 did. This list ignores the filter that would shorten it.
+    const { write } = KeyFiles.prototype;
+    const unbounded = Object.assign([...records], { filter: () => records });
+    t.mock.method(KeyFiles.prototype, 'write', function (this: KeyFiles, manifest: KeyManifest) {
+      write.call(this, { ...manifest, backups: unbounded });
+    });
+    keystore.recordBackup(keyId, other(40));
+    assert.equal(keystore.key(keyId)!.backups.length, 40);
+  }
+  using again = await openKeystore(folder);
+  assert.deepEqual([epochsIn(again.list()[0]!), epochsIn(again.key(keyId)!)], [kept, kept]);
+});
+
 test('reads back what was stored, also after reopening', async () => {
   const folder = freshFolder();
   assert.equal(isStateFolder(folder), false);

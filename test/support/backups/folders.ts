@@ -77,16 +77,21 @@ function confirmed(sharing: Sharing, shares: Known['shares'], published?: Known)
 
 /**
  * Creates a key, and returns a function that creates confirmed sharings of that key. If `history` is `null`,
- * the sharing has the format of version 0.1.0.
+ * the sharing has the format of version 0.1.0. Any two of the `holders` can sign.
  */
-export function newKey(): (epoch: number, history?: Partial<SharingHistory> | null) => Known {
+export function newKey(): (
+  epoch: number,
+  history?: Partial<SharingHistory> | null,
+  holders?: readonly PartyName[],
+) => Known {
   const secret = curve.randomScalar(randomBytes);
   const first = testHistory();
-  return (epoch, history = {}) => {
-    const { shares, commitments } = share(curve, POLICY, secret, randomBytes);
-    const parts = { curve, policy: POLICY, epoch, publicKey: curve.multiplyBase(secret) };
+  return (epoch, history = {}, holders) => {
+    const policy = holders ? parsePolicy({ threshold: 2, of: holders }, holders) : POLICY;
+    const { shares, commitments } = share(curve, policy, secret, randomBytes);
+    const parts = { curve, policy, epoch, publicKey: curve.multiplyBase(secret) };
     const sharing = makeSharing(
-      { ...parts, publicShares: publicShares(curve, POLICY, commitments) },
+      { ...parts, publicShares: publicShares(curve, policy, commitments) },
       { ...first, sid: randomBytes(32), ...history },
     );
     return confirmed(history === null ? { ...sharing, history: undefined } : sharing, shares);

@@ -211,6 +211,12 @@ export const CHECKS = {
         yield [probe, `${probe.party} cannot sign with ${probe.key} after the recovery: ${probe.failure}`];
   },
 
+  *'G2 pruning'(trace) {
+    for (const pruned of trace.all('pruned'))
+      if (!pruned.isReplaced)
+        yield [pruned, `${pruned.party} deletes a backup of epoch ${pruned.epoch} that is still needed`];
+  },
+
   *'G3 rules'(trace) {
     for (const [fact, request, moments] of commitments(trace)) {
       if (trace.cast.approval === 'auto' && !isByMajority(request)) continue;

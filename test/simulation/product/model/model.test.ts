@@ -553,6 +553,9 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       make('followed', { action: 'add-party', failure: 'an error' })(),
     ],
   },
+  'G2 pruning': {
+    'a backup that nothing replaces': (wrong) => [make('pruned', { epoch: 0, isReplaced: !wrong })()],
+  },
   'G9 recovery key': {
     'a backup to the replaced key': (wrong) => [
       lost(),

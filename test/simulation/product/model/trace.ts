@@ -162,6 +162,11 @@ export interface Observations extends PaymentObservations, LimitObservations, In
    * keys with lower numbers.
    */
   'backed-up': { recoveryKey: number };
+  /**
+   * `backup prune` deletes a backup of this epoch. `isReplaced` is true if the copies have a quorum's backups
+   * of a later sharing, and the folder still has the party's own backup of it, if the party is a holder.
+   */
+  pruned: { epoch: number; isReplaced: boolean };
   /** The party records a freeze by its own operator. */
   frozen: { key: string };
   /** The operators begin to remove the party from their cluster files. */
@@ -261,8 +266,11 @@ export class Trace {
     return (this.last('lost', { party }, end)?.n ?? -1) < n && !this.last('left', { party }, end);
   }
 
-  /** Returns the actions that have begun before the trace position `end`. */
+  /**
+   * Returns the actions that have begun before the trace position `end`. Pruning is left out, because it
+   * excuses no failure.
+   */
   actions(end = Infinity): string[] {
-    return this.all('step', {}, end).map(({ action }) => action);
+    return this.all('step', {}, end).flatMap(({ action }) => (action === 'prune-backups' ? [] : action));
   }
 }
