@@ -11,6 +11,7 @@ groups:
         for: 5m
       - alert: ClocksDiffer
         expr: ecdsa_mpc_clock_difference_seconds != 0
+      # The label `name` says which one. Once that of `console:PARTY` has expired, nobody can approve or freeze there.
       - alert: CertificateExpires
         expr: ecdsa_mpc_certificate_expiry_timestamp_seconds - time() < 14 * 86400
       - alert: SshCertificateExpires

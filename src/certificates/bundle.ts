@@ -5,22 +5,22 @@
  *
  * - the CA's certificate
  * - the party's certificate, unless that certificate was issued on another machine
- * - the cluster file, with the fingerprint of every party's certificate added (the certificates are *pinned*)
+ * - the cluster file, with a *pin* for every party: the fingerprint of its public key, or of its certificate
  *
  * A bundle is not secret. The cluster file is the same in all bundles, so the parties can compare its SHA-256
  * to verify that nothing was replaced in transit.
  */
 import { createHash } from 'node:crypto';
-import { resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { type ClusterConfig, clusterParty, loadCluster, parseCluster, partiesOf } from '../config/cluster.js';
 import { parseFields, parseJson } from '../config/json-file.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import { fingerprintOf } from '../network/certificate.js';
+import { fingerprintOf, keyFingerprint, pinOf } from '../network/certificate.js';
 import { displayPath, exists, MAX_FILE_BYTES, PUBLIC, putInPlace, readText } from '../storage/files/files.js';
-import { asidePath } from './csr.js';
-import { certificateIn, readCertificate } from './files.js';
+import { type ClusterFile, clusterChanges, clusterJsonOf, policyChange } from './cluster-changes.js';
+import { asidePath, certificateIn, readCertificate } from './files.js';
 import { type InstalledCertificate, install } from './install.js';
 
 /** The schema of a `NAME.bundle` file. */
@@ -45,6 +45,11 @@ const errorTexts = {
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
+const textOf = (json: object): string => `${JSON.stringify(json, null, 2)}\n`;
+
+/** What a bundle pins. Versions before 0.5 can only read a cluster file that pins certificates. */
+export type PinType = 'key' | 'certificate';
+
 export interface CreatedBundles {
   /** The paths of the bundles, one for each party. The list is empty if certificates are missing. */
   readonly bundles: readonly string[];
@@ -56,10 +61,10 @@ export interface CreatedBundles {
 
 /**
  * Writes the bundles of all parties into `folder`, and replaces earlier bundles. Writes nothing unless the
- * certificates of all parties are known. A certificate is known if it is on this machine, or if the cluster
- * file has its fingerprint.
+ * pins of all parties are known. A pin is known if the certificate is on this machine, or if the cluster file
+ * has it.
  */
-export function makeBundles(cluster: ClusterConfig, folder = '.'): CreatedBundles {
+export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType = 'key'): CreatedBundles {
   const ca = readCertificate(cluster, cluster.caCertPath);
   const certificates = new Map(
     cluster.parties.flatMap(({ name, certPath }) => {
@@ -69,17 +74,19 @@ export function makeBundles(cluster: ClusterConfig, folder = '.'): CreatedBundle
     }),
   );
   const missing = cluster.parties
-    .filter(({ name, fingerprint }) => !certificates.has(name) && fingerprint === undefined)
+    .filter((party) => !certificates.has(party.name))
+    .filter((party) => (pin === 'key' ? pinOf(party) : party.fingerprint) === undefined)
     .map(({ name }) => name);
-  // Start from the raw JSON, so that the fields stay as the user wrote them and only the fingerprints change.
-  const file = parseJson(readText(cluster.path), displayPath(cluster.path)) as {
-    parties: { name: PartyName }[];
-  };
+  // Start from the raw JSON, so that the fields stay as the user wrote them and only the pins change.
+  const file = clusterJsonOf(readText(cluster.path));
   const parties = file.parties.map((party) => {
     const certificate = certificates.get(party.name);
-    return certificate ? { ...party, fingerprint: fingerprintOf(certificate) } : party;
+    if (certificate === undefined) return party;
+    return pin === 'key'
+      ? { ...party, fingerprint: undefined, public_key: keyFingerprint(certificate.publicKey) }
+      : { ...party, fingerprint: fingerprintOf(certificate), public_key: undefined };
   });
-  const text = `${JSON.stringify({ ...file, parties }, null, 2)}\n`;
+  const text = textOf({ ...file, parties });
   const clusterHash = sha256(text);
   if (missing.length > 0) return { bundles: [], missing, clusterHash };
   const files = partiesOf(cluster).map((party) => {
@@ -91,7 +98,7 @@ export function makeBundles(cluster: ClusterConfig, folder = '.'): CreatedBundle
       ca: ca.toString(),
       certificate: certificates.get(party)?.toString() ?? null,
     };
-    return { path, contents: `${JSON.stringify(bundle, null, 2)}\n` };
+    return { path, contents: textOf(bundle) };
   });
   if (files.some(({ contents }) => Buffer.byteLength(contents) > MAX_FILE_BYTES))
     throw new MpcError('CONFIG', `${displayPath(cluster.path)} is too large for a bundle of 1 MiB`, {
@@ -117,8 +124,14 @@ export function checkBundle(file: string, clusterHash: string): void {
 }
 
 export interface InstalledBundle extends InstalledCertificate {
-  /** The SHA-256 of the cluster file, in hex. The operators of all parties compare this value. */
+  /** The SHA-256 of the bundle's cluster file, in hex. The operators of all parties compare this value. */
   readonly clusterHash: string;
+  /** What has changed in the installed cluster file, in words. */
+  readonly changes: readonly string[];
+  /** Set if the party keeps listening on its own address, although its peers dial another one. */
+  readonly keptAddress: { readonly listening: string; readonly dialled: string } | undefined;
+  /** What the operator must check or arrange. */
+  readonly warnings: readonly string[];
 }
 
 /**
@@ -127,7 +140,7 @@ export interface InstalledBundle extends InstalledCertificate {
  * run this again after an interruption.
  *
  * Replaced files are kept with a timestamp in their names. The old cluster file is not kept if the new one
- * differs only in fingerprints or formatting.
+ * differs only in pins or formatting. The party's own address stays if it was edited on this machine.
  *
  * If the bundle is invalid, or belongs to another party or CA, changes nothing and throws `CONFIG`,
  * `CERTIFICATE` or `USAGE`.
@@ -141,6 +154,7 @@ export function installBundle(
   const shown = displayPath(resolve(file));
   const bundle = parseFields(bundleSchema, parseJson(readText(file), shown), shown, errorTexts);
   const installedCluster = loadCluster(clusterPath);
+  const old = { config: installedCluster, text: readText(installedCluster.path) };
   // Check the JSON syntax first, so that the error names the bundle. An error from `parseCluster` would name
   // the installed cluster file.
   parseJson(bundle.cluster, `the cluster file in ${shown}`);
@@ -157,11 +171,11 @@ export function installBundle(
         hint: "write the same paths into `cluster.json` here and on the machine that holds the CA's key",
       },
     );
-  const unpinned = cluster.parties.find(({ fingerprint }) => fingerprint === undefined);
+  const unpinned = cluster.parties.find((party) => pinOf(party) === undefined);
   if (unpinned !== undefined)
     throw new MpcError('CONFIG', `${shown} has no fingerprint of ${unpinned.name}`, { hint: RECREATE_HINT });
   const authority = certificateIn(bundle.ca, `the CA's certificate in ${shown}`, RECREATE_HINT);
-  const { certPath } = clusterParty(cluster, bundle.party);
+  const { certPath, address } = clusterParty(cluster, bundle.party);
   const issued =
     bundle.certificate === null
       ? { path: certPath, certificate: readCertificate(cluster, certPath) }
@@ -169,16 +183,58 @@ export function installBundle(
           path: resolve(file),
           certificate: certificateIn(bundle.certificate, `the certificate in ${shown}`, RECREATE_HINT),
         };
+  const next = withLocalAddress({ config: cluster, text: bundle.cluster }, installedCluster, bundle.party);
   const { kept, ...installed } = install(cluster, bundle.party, { ...issued, authority }, now);
-  const old = readText(cluster.path);
-  const differsBeyondPins = withoutPins(old) !== withoutPins(bundle.cluster);
+  const differsBeyondPins = withoutPins(old.text) !== withoutPins(next.text);
   const aside = differsBeyondPins ? asidePath(cluster.path, now) : undefined;
-  if (old !== bundle.cluster) putInPlace(cluster.path, bundle.cluster, PUBLIC, aside);
+  if (old.text !== next.text) putInPlace(cluster.path, next.text, PUBLIC, aside);
+  // Write this file last. Otherwise, after an interruption, the old address would look like a local edit.
+  putInPlace(addressPath(cluster, bundle.party), `${address}\n`, PUBLIC);
+  const listening = clusterParty(next.config, bundle.party).address;
   return {
     ...installed,
     kept: aside === undefined ? kept : [...kept, aside],
     clusterHash: sha256(bundle.cluster),
+    changes: clusterChanges(old, next),
+    keptAddress: listening === address ? undefined : { listening, dialled: address },
+    warnings: warningsAbout(installedCluster, cluster, installed),
   };
+}
+
+/** Returns the path of the file that holds the party's address as the last installed bundle gave it. */
+const addressPath = (cluster: ClusterConfig, party: PartyName): string =>
+  join(dirname(clusterParty(cluster, party).certPath), `${party}.address`);
+
+/**
+ * Returns the bundle's cluster file, but with the installed address of `self` unless that address came from a
+ * bundle. Behind NAT or a load balancer, a party cannot listen on the address that its peers dial.
+ */
+function withLocalAddress(bundled: ClusterFile, installed: ClusterConfig, self: PartyName): ClusterFile {
+  const { address } = clusterParty(installed, self);
+  const path = addressPath(installed, self);
+  const isFromBundle = exists(path) && readText(path).trim() === address;
+  if (isFromBundle || clusterParty(bundled.config, self).address === address) return bundled;
+  const file = clusterJsonOf(bundled.text);
+  const parties = file.parties.map((party) => (party.name === self ? { ...party, address } : party));
+  const text = textOf({ ...file, parties });
+  return { text, config: parseCluster(text, installed.path) };
+}
+
+function warningsAbout(
+  before: ClusterConfig,
+  after: ClusterConfig,
+  { party, fingerprint }: Pick<InstalledCertificate, 'party' | 'fingerprint'>,
+): string[] {
+  const warnings: string[] = [];
+  if (policyChange(before, after) !== undefined)
+    warnings.push(
+      "the bundle has changed the signing policy; if you did not agree to that, create no key, and have cluster.json corrected on the CA's machine",
+    );
+  if ((clusterParty(before, party).fingerprint ?? fingerprint) !== fingerprint)
+    warnings.push(
+      `a peer that pins the previous certificate refuses ${party} until that peer has installed its bundle`,
+    );
+  return warnings;
 }
 
 /** Returns the paths of the TLS files that installing a bundle may write at a party. */
@@ -187,6 +243,8 @@ function pathsIn(cluster: ClusterConfig, party: PartyName): readonly string[] {
   return [cluster.caCertPath, certPath, keyPath];
 }
 
-/** Returns the content of a cluster file without the certificate fingerprints, for comparison. */
+const PIN_FIELDS: readonly string[] = ['fingerprint', 'public_key'];
+
+/** Returns the content of a cluster file without the pins, for comparison. */
 const withoutPins = (text: string): string =>
-  JSON.stringify(JSON.parse(text, (field, value) => (field === 'fingerprint' ? undefined : value)));
+  JSON.stringify(clusterJsonOf(text), (field, value) => (PIN_FIELDS.includes(field) ? undefined : value));

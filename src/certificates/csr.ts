@@ -13,6 +13,7 @@ import { equalBytes } from '../core/bytes.js';
 import { sequenceOf } from '../core/der.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
+import { keyFingerprint } from '../network/certificate.js';
 import {
   displayPath,
   exists,
@@ -23,6 +24,7 @@ import {
   writeNewFile,
 } from '../storage/files/files.js';
 import {
+  asidePath,
   type CertificateDetails,
   caKeyPath,
   certificateDetails,
@@ -30,6 +32,7 @@ import {
   checkAuthority,
   checkKeyMatches,
   invocation,
+  nextKeyPath,
   readCertificate,
   readPrivateKey,
 } from './files.js';
@@ -41,7 +44,6 @@ import {
   isP256,
   isPlainP256,
   issueParty,
-  keyFingerprint,
   loadX509,
   nameExtension,
   type X509Library,
@@ -49,12 +51,6 @@ import {
 import { newKey } from './trial-ca.js';
 
 // The steps on the party's machine
-
-/**
- * Returns the path at which the new key of `party` is kept until its certificate arrives. `certs install`
- * then installs the key and the certificate together.
- */
-export const nextKeyPath = (party: ClusterParty): string => `${party.keyPath}.new`;
 
 export interface CsrOptions {
   /** The path to which the CSR is written. The default is NAME.csr next to the certificate. */
@@ -239,14 +235,15 @@ function certificateFor(
 }
 
 /**
- * Returns the path to which a replaced file is moved: `path` with a timestamp before its extension. A number
- * is added if that name is already taken.
+ * Whether the certificate that `signed` has replaced was for the same key. Undefined if it has replaced none,
+ * or none that can be read.
  */
-export function asidePath(path: string, now: Date): string {
-  const time = now.toISOString().replace(/[-:]|\.\d+/g, '');
-  for (let count = 1; ; count++) {
-    const aside = path.replace(/(\.[^./\\]+)?$/, `-until-${time}${count === 1 ? '' : `-${count}`}$1`);
-    if (!exists(aside)) return aside;
+export function keepsKey({ kept, publicKey }: SignedCertificate): boolean | undefined {
+  if (kept === undefined) return undefined;
+  try {
+    return keyFingerprint(new X509Certificate(readPem(kept)).publicKey) === publicKey;
+  } catch {
+    return undefined;
   }
 }
 

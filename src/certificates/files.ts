@@ -3,12 +3,12 @@
  * the user what to do.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
-import { resolve } from 'node:path';
+import { dirname, join, parse, resolve } from 'node:path';
 import type { ClusterConfig, ClusterParty } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { validatedKey } from '../core/validated-key.js';
-import { evaluateCertificate, fingerprintOf, isWeak } from '../network/certificate.js';
-import { displayPath, readPem } from '../storage/files/files.js';
+import { evaluateCertificate, fingerprintOf, isWeak, keyFingerprint } from '../network/certificate.js';
+import { displayPath, exists, listFolder, readPem } from '../storage/files/files.js';
 import { isOpenToOthers, permissionsHint } from '../storage/files/private.js';
 
 export const certificateError = (message: string, hint: string, cause?: unknown): MpcError =>
@@ -49,6 +49,35 @@ export const invocation = (cluster: ClusterConfig, command: string): string =>
  */
 export const caKeyPath = (cluster: ClusterConfig): string =>
   `${cluster.caCertPath.replace(/\.(pem|crt|cer)$/, '')}-key.pem`;
+
+/**
+ * Returns the path at which the new key of `party` is kept until its certificate arrives. `certs install`
+ * then installs the key and the certificate together.
+ */
+export const nextKeyPath = (party: ClusterParty): string => `${party.keyPath}.new`;
+
+/**
+ * Returns the path to which a replaced file is moved: `path` with a timestamp before its extension. A number
+ * is added if that name is already taken.
+ */
+export function asidePath(path: string, now: Date): string {
+  const time = now.toISOString().replace(/[-:]|\.\d+/g, '');
+  for (let count = 1; ; count++) {
+    const aside = path.replace(/(\.[^./\\]+)?$/, `-until-${time}${count === 1 ? '' : `-${count}`}$1`);
+    if (!exists(aside)) return aside;
+  }
+}
+
+/** Returns the files that were moved from `path` to an {@link asidePath}, the newest first. */
+export function asideFiles(path: string): string[] {
+  const folder = dirname(path);
+  const start = `${parse(path).name}-until-`;
+  return (exists(folder) ? listFolder(folder) : [])
+    .filter((name) => name.startsWith(start))
+    .toSorted()
+    .toReversed()
+    .map((name) => join(folder, name));
+}
 
 /** Whether `path` is one of the files that the cluster file names, or the CA's key. */
 const belongsTo = (cluster: ClusterConfig, path: string): boolean =>
@@ -167,11 +196,17 @@ export function checkPartyCertificate(
     const whose = name === undefined ? 'names no party of this cluster' : `is ${name}'s`;
     throw certificateError(`${shown} ${whose}, not ${party.name}'s: its DNS names decide`, hint);
   }
-  if (problem !== undefined)
-    throw certificateError(
-      `${shown} does not have the fingerprint that ${displayPath(cluster.path)} gives for ${party.name}`,
-      `correct the fingerprint (the file has ${fingerprintOf(certificate)}) or put the pinned certificate back`,
-    );
+  if (problem === undefined) return;
+  const file = displayPath(cluster.path);
+  throw party.publicKey === undefined
+    ? certificateError(
+        `${shown} does not have the fingerprint that ${file} gives for ${party.name}`,
+        `install the bundles from \`certs sign\`, this party's last; or correct the fingerprint (the file has ${fingerprintOf(certificate)}), or put the pinned certificate back`,
+      )
+    : certificateError(
+        `${shown} is not for the public key that ${file} pins for ${party.name}`,
+        `for a new key, install the bundles from \`certs sign\`: at one peer, then here, then at the rest; or correct public_key (the file has ${keyFingerprint(certificate.publicKey)})`,
+      );
 }
 
 /**

@@ -10,20 +10,24 @@
  *
  * - files.ts reads and checks the files.
  * - issue.ts builds certificates and certificate signing requests (CSRs).
+ * - cluster-changes.ts describes what a bundle changes in the cluster file.
  * - trial-ca.ts creates all keys and certificates on one machine.
  * - csr.ts, bundle.ts and install.ts are the alternative to trial-ca.ts: each party creates its key on its
  *   own machine, and the key stays there.
  */
 
 import type { X509Certificate } from 'node:crypto';
-import { type ClusterConfig, clusterParty } from '../config/cluster.js';
+import { type ClusterConfig, type ClusterParty, clusterParty } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import { fingerprintOf } from '../network/certificate.js';
 import { type PartyIdentity, partySigner } from '../network/party-signature.js';
+import { exists } from '../storage/files/files.js';
 import {
+  asideFiles,
   checkAuthority,
   checkKeyMatches,
   checkPartyCertificate,
+  nextKeyPath,
   readCertificate,
   readPrivateKey,
 } from './files.js';
@@ -31,6 +35,8 @@ import {
 /** The validated TLS files of one party. */
 export interface LoadedIdentity {
   readonly name: PartyName;
+  /** The file from which the certificate was read. */
+  readonly certPath: string;
   /**
    * The next three fields are in PEM: the CA's certificate, this party's certificate, and this party's
    * private key.
@@ -51,9 +57,28 @@ export interface LoadedIdentity {
 /**
  * Loads the identity of the party `self`, and checks that it is valid at `now`. Throws `CERTIFICATE`, or
  * `USAGE` for an unknown party name.
+ *
+ * If the party's machine also holds the CA, `certs sign` replaces the party's certificate file, perhaps days
+ * before `certs install` brings the key or the pin that goes with it. Until then the party uses the replaced
+ * certificate, so that it can still restart and reload.
  */
 export function loadIdentity(cluster: ClusterConfig, self: PartyName, now = new Date()): LoadedIdentity {
   const party = clusterParty(cluster, self);
+  try {
+    return readIdentity(cluster, party, now);
+  } catch (error) {
+    const mayAwaitInstallation = exists(nextKeyPath(party)) || party.fingerprint !== undefined;
+    for (const certPath of mayAwaitInstallation ? asideFiles(party.certPath) : [])
+      try {
+        return readIdentity(cluster, { ...party, certPath }, now);
+      } catch {
+        // The error about the configured file is the one that helps the operator.
+      }
+    throw error;
+  }
+}
+
+function readIdentity(cluster: ClusterConfig, party: ClusterParty, now: Date): LoadedIdentity {
   const authority = readCertificate(cluster, cluster.caCertPath);
   checkAuthority(cluster, authority, now);
   const certificate = readCertificate(cluster, party.certPath);
@@ -61,7 +86,8 @@ export function loadIdentity(cluster: ClusterConfig, self: PartyName, now = new 
   const key = readPrivateKey(cluster, party.keyPath);
   checkKeyMatches(certificate, party.certPath, key, party.keyPath);
   return {
-    name: self,
+    name: party.name,
+    certPath: party.certPath,
     ca: authority.toString(),
     cert: certificate.toString(),
     key: key.export({ type: 'pkcs8', format: 'pem' }).toString(),
@@ -69,6 +95,6 @@ export function loadIdentity(cluster: ClusterConfig, self: PartyName, now = new 
     fingerprint: fingerprintOf(certificate),
     expires: new Date(certificate.validTo),
     authority,
-    sign: partySigner(self, certificate, key),
+    sign: partySigner(party.name, certificate, key),
   };
 }

@@ -12,8 +12,8 @@ import {
   putInPlace,
   writeNewFile,
 } from '../storage/files/files.js';
-import { asidePath, nextKeyPath } from './csr.js';
 import {
+  asidePath,
   type CertificateDetails,
   certificateDate,
   certificateDetails,
@@ -21,6 +21,7 @@ import {
   checkAuthority,
   checkPartyCertificate,
   invocation,
+  nextKeyPath,
   readCertificate,
   readPrivateKey,
   renewHint,
@@ -160,7 +161,7 @@ export function checkOwnCertificate(
   now = new Date(),
 ): OwnCertificate {
   const identity = loadIdentity(cluster, self, now);
-  const { certPath } = clusterParty(cluster, self);
+  const { certPath } = identity;
   const certificate = new X509Certificate(identity.cert);
   const authority = new X509Certificate(identity.ca);
   const daysLeft = ({ validTo }: X509Certificate): number =>

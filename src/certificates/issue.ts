@@ -3,11 +3,12 @@
  * P-256, ECDSA and SHA-256. When a certificate is issued for a CSR, only the public key is copied from the
  * CSR. All other values come from the code below and from the cluster file.
  */
-import { createHash, createPublicKey, type KeyObject, webcrypto, type X509Certificate } from 'node:crypto';
+import { type KeyObject, webcrypto, type X509Certificate } from 'node:crypto';
 import type { Extension } from '@peculiar/x509';
 import type { ClusterParty } from '../config/cluster.js';
 import { equalBytes, fromHex, randomBytes, toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
+import { keyFingerprint, publicDer } from '../network/certificate.js';
 
 export const DAY_MILLIS = 24 * 60 * 60 * 1_000;
 const CA_DAYS = 3_650;
@@ -40,10 +41,6 @@ const P256_PREFIX = fromHex('3059301306072a8648ce3d020106082a8648ce3d03010703420
 /** Whether a SubjectPublicKeyInfo contains a P-256 key in the encoding that ecdsa-mpc generates. */
 export const isPlainP256 = (spki: Uint8Array): boolean =>
   equalBytes(spki.subarray(0, P256_PREFIX.length), P256_PREFIX);
-
-/** SHA-256 of the public half of `key` (SubjectPublicKeyInfo, DER), 64 lower-case hex digits. */
-export const keyFingerprint = (key: KeyObject): string =>
-  createHash('sha256').update(publicDer(key)).digest('hex');
 
 /** Creates the self-signed certificate of a CA with this private key, in PEM. */
 export async function issueAuthority(key: KeyObject, now: Date): Promise<string> {
@@ -170,9 +167,6 @@ async function issue({ signingKey, ...fields }: CertificateTemplate): Promise<st
   });
   return `${certificate.toString('pem')}\n`;
 }
-
-const publicDer = (key: KeyObject): Buffer =>
-  (key.type === 'public' ? key : createPublicKey(key)).export({ type: 'spki', format: 'der' });
 
 const webPublicKey = (key: KeyObject): Promise<webcrypto.CryptoKey> =>
   webcrypto.subtle.importKey('spki', publicDer(key), P256, true, ['verify']);

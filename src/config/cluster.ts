@@ -56,6 +56,11 @@ export interface ClusterParty {
    * certificate is accepted for the party.
    */
   readonly fingerprint?: string | undefined;
+  /**
+   * The SHA-256 hash of the party's public key, in the same form. If it is set, only certificates for this
+   * key are accepted. A party has at most one of the two pins.
+   */
+  readonly publicKey?: string | undefined;
 }
 
 /** A parsed and validated cluster file. Its parties are sorted by name. */
@@ -152,16 +157,16 @@ const addressField = z.string().transform((text, context) => {
   return z.NEVER;
 });
 
-const fingerprintField = z
-  .string()
-  .refine(
-    (text) => /^[0-9a-f]{64}$/.test(plainFingerprint(text)),
-    rule(
-      'is not a SHA-256 fingerprint',
-      'write the 64 hex digits that `openssl x509 -noout -fingerprint -sha256` prints',
-    ),
-  )
-  .transform(plainFingerprint);
+/** A SHA-256 hash in hex. `command` is the one that prints it. */
+const fingerprintField = (command: string) =>
+  z
+    .string()
+    .refine(
+      (text) => /^[0-9a-f]{64}$/.test(plainFingerprint(text)),
+      rule('is not a SHA-256 fingerprint', `write the 64 hex digits that \`${command}\` prints`),
+    )
+    .transform(plainFingerprint)
+    .optional();
 
 const pathField = z.string().min(1);
 
@@ -174,9 +179,12 @@ const partySchema = z.strictObject({
   ),
   cert: pathField.describe('the party’s TLS certificate, PEM; each machine needs only its own'),
   key: pathField.describe('the party’s private TLS key, PEM, mode 0600; each machine needs only its own'),
-  fingerprint: fingerprintField
-    .optional()
-    .describe('pins the certificate by its SHA-256 fingerprint: 64 hex digits, colons allowed'),
+  fingerprint: fingerprintField('openssl x509 -noout -fingerprint -sha256').describe(
+    'pins one certificate by its SHA-256 fingerprint: 64 hex digits, colons allowed',
+  ),
+  public_key: fingerprintField('ecdsa-mpc certs request').describe(
+    'pins the TLS key instead, by the SHA-256 of its SubjectPublicKeyInfo, so that a renewal needs no change',
+  ),
 });
 
 /**
@@ -250,7 +258,7 @@ function duplicate(values: readonly (readonly [string, string])[]): ConfigProble
 
 /**
  * Finds a party name, network address or file path that is used twice. Also finds a party whose host name
- * equals the name of another party.
+ * equals the name of another party, or that has two pins.
  */
 function crossCheck(file: z.output<typeof clusterSchema>): ConfigProblem | undefined {
   const parties = file.parties.map((party, index) => ({ ...party, field: `parties[${index}]` }));
@@ -265,6 +273,12 @@ function crossCheck(file: z.output<typeof clusterSchema>): ConfigProblem | undef
       ]),
     ]);
   if (repeated !== undefined) return repeated;
+  const pinnedTwice = parties.find((party) => party.fingerprint && party.public_key);
+  if (pinnedTwice !== undefined)
+    return {
+      what: `${pinnedTwice.field} has both fingerprint and public_key`,
+      hint: 'keep one pin: public_key stays valid when the certificate is renewed',
+    };
   // A party's certificate contains both the party's name and its host. If the host were another party's name,
   // the certificate would name two parties.
   for (const party of parties)
@@ -313,12 +327,13 @@ export function parseCluster(text: string, path: string, overrides: ClusterOverr
   return {
     path: absolute,
     caCertPath: fromFile(file.ca_cert),
-    parties: parties.map(({ name, address, cert, key, fingerprint }) => ({
+    parties: parties.map(({ name, address, cert, key, fingerprint, public_key }) => ({
       name,
       ...address,
       certPath: fromFile(cert),
       keyPath: fromFile(key),
       fingerprint,
+      publicKey: public_key,
     })),
     curve: file.curve,
     security: file.security,

@@ -30,6 +30,23 @@ export const expiryTimesIn = (pem: string): number[] =>
     emptyOnError(() => [Date.parse(new X509Certificate(block).validTo)]),
   );
 
+/** How long before its expiry a certificate is reported. The alert `CertificateExpires` does the same. */
+const WARNING_MILLIS = 14 * 86_400_000;
+
+/**
+ * Returns a message for each web certificate of the console that has expired, or expires soon. `expiries` is
+ * what the endpoints report.
+ */
+export const consoleCertificateProblems = (expiries: Expiries, now: number): string[] =>
+  Object.entries(expiries).flatMap(([name, end]) => {
+    const setting = /^(console|formerConsole):/.exec(name)?.[1];
+    if (setting === undefined || end - now >= WARNING_MILLIS) return [];
+    const date = new Date(end).toISOString().slice(0, 10);
+    const state =
+      end <= now ? `expired on ${date}, so nobody can approve or freeze there` : `expires on ${date}`;
+    return `the console's web certificate ${state}: renew the file \`${setting}.cert\` of the settings, and run \`ecdsa-mpc reload\``;
+  });
+
 function emptyOnError<T>(read: () => T[]): T[] {
   try {
     return read();

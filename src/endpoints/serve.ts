@@ -41,7 +41,12 @@ import { capacityOf } from './capacity.js';
 import { consoleLink } from './console/invitations.js';
 import { ConsoleSessions } from './console/sessions.js';
 import { checkSameEndpoints, type Endpoint, type EndpointContext, openEndpoints } from './endpoints.js';
-import { type Expiries, offeredExpiries, ServerCertificates } from './expiries.js';
+import {
+  consoleCertificateProblems,
+  type Expiries,
+  offeredExpiries,
+  ServerCertificates,
+} from './expiries.js';
 import { Nodes } from './http/ethereum/nodes.js';
 import type { Metrics, MetricsSnapshot } from './metrics.js';
 import { Notifications } from './notifications/notifications.js';
@@ -290,7 +295,11 @@ class DaemonServer implements ServiceControl {
         await renewal.check();
         return this.#status();
       },
-      reload: () => this.#reloadInTurn().then(() => this.#host.settings.warnings),
+      reload: async () => {
+        await this.#reloadInTurn();
+        const warnings = [...(this.#host.settings.warnings ?? []), ...(this.#certificateProblems() ?? [])];
+        return warnings.length > 0 ? warnings : undefined;
+      },
       nodes: () => this.#nodes.health(),
       consoleLink: settings.console && ((invited) => consoleLink(settings, context, sessions, invited)),
     });
@@ -350,7 +359,19 @@ class DaemonServer implements ServiceControl {
       approval: settings.approval.by,
       schedule: this.#schedule,
     });
-    return { ...status, notifications: settings.notifications && { problem: this.#notifications?.problem } };
+    return {
+      ...status,
+      notifications: settings.notifications && { problem: this.#notifications?.problem },
+      certificateProblems: this.#certificateProblems(),
+    };
+  }
+
+  #certificateProblems(): string[] | undefined {
+    const now = systemClock.now().getTime();
+    const problems = this.#endpoints.flatMap((each) =>
+      consoleCertificateProblems(each.expiries?.() ?? {}, now),
+    );
+    return problems.length > 0 ? problems : undefined;
   }
 
   #expiries(): Expiries {

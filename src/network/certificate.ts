@@ -5,12 +5,13 @@
  * - It is valid at the current time.
  * - It may be used both by a TLS server and by a TLS client.
  * - Exactly one of its DNS names is the name of a party. The common name (CN) is ignored.
+ * - It matches that party's *pin*, if the cluster file has one: a public key, or a whole certificate.
  *
  * Both sides of a connection run these checks after the TLS handshake, and before they read anything from the
  * peer. Node's `rejectUnauthorized` is not used. It would close the connection without a reason, and the
  * operator at the other side would never learn what is wrong.
  */
-import type { KeyObject, X509Certificate } from 'node:crypto';
+import { createHash, createPublicKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import type { PartyName } from '../core/errors.js';
 import type { ConnectionRefusal } from './refusal.js';
@@ -29,6 +30,8 @@ export interface KnownParty {
    * written in hex, in upper or lower case, and may contain colons.
    */
   readonly fingerprint?: string | undefined;
+  /** The {@link keyFingerprint} of the party's key. If set, only certificates for that key are accepted. */
+  readonly publicKey?: string | undefined;
 }
 
 export interface CertificateVerdict {
@@ -88,11 +91,16 @@ function problemOfNames(
   const [party, another] = named;
   if (party === undefined) return 'no-name';
   if (another !== undefined) return 'several-names';
-  const { fingerprint } = party;
-  return fingerprint === undefined || plainFingerprint(fingerprint) === fingerprintOf(certificate)
-    ? undefined
-    : 'fingerprint';
+  return matchesPin(certificate, party) ? undefined : 'fingerprint';
 }
+
+/** Whether `certificate` matches the pin of `party`. Any certificate does if the party has no pin. */
+export const matchesPin = (certificate: X509Certificate, { fingerprint, publicKey }: KnownParty): boolean =>
+  (fingerprint === undefined || plainFingerprint(fingerprint) === fingerprintOf(certificate)) &&
+  (publicKey === undefined || publicKey === keyFingerprint(certificate.publicKey));
+
+/** Returns the pin of `party`, of either type. */
+export const pinOf = ({ publicKey, fingerprint }: KnownParty): string | undefined => publicKey ?? fingerprint;
 
 /**
  * Whether `name` is exactly one of the certificate's DNS names. OpenSSL does the comparison, so that
@@ -113,6 +121,14 @@ export const plainFingerprint = (text: string): string => text.replaceAll(':', '
 /** SHA-256 of a certificate (DER), 64 lower-case hex digits. */
 export const fingerprintOf = (certificate: X509Certificate): string =>
   plainFingerprint(certificate.fingerprint256);
+
+/** The public half of `key`, as a SubjectPublicKeyInfo in DER. */
+export const publicDer = (key: KeyObject): Buffer =>
+  (key.type === 'public' ? key : createPublicKey(key)).export({ type: 'spki', format: 'der' });
+
+/** SHA-256 of the public half of `key` (SubjectPublicKeyInfo, DER), 64 lower-case hex digits. */
+export const keyFingerprint = (key: KeyObject): string =>
+  createHash('sha256').update(publicDer(key)).digest('hex');
 
 /** The details that this party remembers about a peer's certificate. */
 export interface PresentedCertificate {

@@ -1,7 +1,6 @@
 /**
- * Of two parties, one dials (opens the connection) and the other listens. This file is the dialling side. It
- * connects to one peer, and connects again each time the connection ends. Each new connection is attached to
- * the peer's `Link`, the object that delivers messages to that peer across reconnections.
+ * Dials one peer (opens a connection to it) whenever there is no connection. Each new connection is attached
+ * to the peer's `Link`, the object that delivers messages to that peer across reconnections.
  */
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
@@ -47,17 +46,24 @@ export class Dialler {
     this.#handshake = handshake;
   }
 
-  /** Keeps dialling until {@link stop} is called. */
-  async run(): Promise<void> {
+  /**
+   * Keeps dialling until {@link stop} is called. The peer gets `headStartMillis` to dial first: at the start,
+   * and after the end of a connection that the peer has opened.
+   */
+  async run(headStartMillis: number): Promise<void> {
     const { redialMillis, redialMaxMillis } = this.#limits;
     const { signal } = this.#stopped;
+    const wait = (millis: number) => pause(millis, undefined, { signal, ref: false }).catch(() => {});
+    if (headStartMillis > 0) await wait(headStartMillis);
     for (let failures = 0; !signal.aborted; failures += 1) {
+      const isDialled = this.#link.up;
+      if (isDialled) await this.#link.whenDown();
       // Reset the backoff after a connection that worked, because the peer is probably still running.
-      if (await this.#dial()) failures = 0;
+      if (isDialled || (await this.#dial())) failures = 0;
       // The pause is a random value between 50 and 100 % of `longest`. Otherwise parties that lost their
       // connections at the same moment would all dial again at the same moment.
       const longest = Math.min(redialMaxMillis, redialMillis * 2 ** Math.min(failures, 20));
-      await pause(longest * (randomInt(500, 1000) / 1000), undefined, { signal, ref: false }).catch(() => {});
+      await wait(longest * (randomInt(500, 1000) / 1000) + (isDialled ? headStartMillis : 0));
     }
   }
 

@@ -9,6 +9,9 @@
  *
  * So when the dialling side treats the connection as established, both sides have accepted it. A side that
  * refuses the connection sends the reason to the other side.
+ *
+ * Either side may dial. A hello describes the link at one moment, so a side must not use two handshakes that
+ * overlap. If both sides dial at once, both keep the connection from the party whose name sorts later.
  */
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
@@ -52,6 +55,8 @@ export class HandshakeError extends Error {
 const refused = (refusal: ConnectionRefusal): HandshakeError =>
   new HandshakeError(refusalOfPeer(refusal), refusal);
 
+const DIALLED_TWICE = 'both parties have dialled, and the other connection is used';
+
 /**
  * Runs the handshake at the dialling side. Wraps `socket` in a connection, attaches that connection to
  * `link`, and returns it. Throws {@link HandshakeError}, or the error that closed the socket, or
@@ -67,7 +72,9 @@ export async function handshakeAsDialler(
     const verdict = identifyPeer(socket, cluster.authorities, cluster.self, cluster.parties);
     if (verdict.refusal !== undefined) throw refused(verdict.refusal);
     if (verdict.party !== link.peer) throw refused('other-party');
+    if (link.up) throw new HandshakeError(DIALLED_TWICE);
     const introduction = link.introduction();
+    link.awaitingHello = connection;
     sendHello(cluster, connection, introduction);
     const hello = readHello(link, await connection.next());
     // While waiting for the answer, this side may have given up on the peer and reset the link. A reset
@@ -84,6 +91,8 @@ export async function handshakeAsDialler(
     if (error instanceof MpcError) link.disagree(error);
     refuseConnection(connection, error);
     throw error;
+  } finally {
+    link.awaitingHello = undefined;
   }
 }
 
@@ -128,10 +137,11 @@ function callerOf(
 /** Exchanges hellos with the party that has dialled. */
 async function exchangeHellos(cluster: HandshakeCluster, link: Link, connection: Connection): Promise<void> {
   const hello = await receiveHello(cluster, link, connection);
-  // In each pair of parties, only the one whose name sorts later may dial. Check this after `receiveHello`,
-  // because version 0.1.0 follows another rule. For such a peer, the operator should see a version mismatch
-  // and not "malformed".
-  if (link.peer < cluster.self) throw refused('malformed');
+  // A hello from the earlier name never replaces a connection, because its sender may have abandoned it for
+  // that very connection. If the connection is dead, this side notices within seconds.
+  const isBusy = link.up || link.awaitingHello !== undefined;
+  if (link.peer < cluster.self && isBusy) throw new HandshakeError(DIALLED_TWICE);
+  link.awaitingHello?.destroy(DIALLED_TWICE);
   const refusal = link.acceptHello(hello);
   if (refusal !== undefined) throw refused(refusal);
   sendHello(cluster, connection, link.introduction());

@@ -39,6 +39,11 @@ export interface TransportLimits {
    */
   readonly redialMillis: number;
   readonly redialMaxMillis: number;
+  /**
+   * How long the party whose name sorts first waits to be dialled, before it dials too. This is longer than
+   * `redialMaxMillis`, so that the two sides seldom dial at once.
+   */
+  readonly dialBackMillis: number;
   /** How long `TlsTransport.close` waits by default for the peers to acknowledge the queued messages. */
   readonly closeMillis: number;
   /** A peer is declared lost if more bytes than this are queued for it. */
@@ -59,6 +64,7 @@ export const DEFAULT_LIMITS: TransportLimits = {
   goneMillis: 15_000,
   redialMillis: 100,
   redialMaxMillis: 2_000,
+  dialBackMillis: 3_000,
   closeMillis: 500,
   // This is several times what an honest party leaves unacknowledged: at most 16 MiB of requests, plus 2 MiB
   // for each run of a protocol that is in progress.

@@ -59,6 +59,8 @@ interface ConnectionDetails {
 
 export class Link {
   readonly peer: PartyName;
+  /** The connection that this side has dialled, while its hello awaits the peer's answer. */
+  awaitingHello: Connection | undefined;
   readonly #limits: TransportLimits;
   readonly #logger: TransportLogger;
   readonly #events: LinkEvents;
@@ -77,6 +79,8 @@ export class Link {
    */
   #lost: MpcError | undefined;
   #problem: string | undefined;
+  /** The last problem that was logged since the link went down. */
+  #logged: string | undefined;
   #disagreement: MpcError | undefined;
   #heardAt = 0;
   /** The last time at which the peer acknowledged a message, or had none to acknowledge. */
@@ -100,6 +104,11 @@ export class Link {
 
   get up(): boolean {
     return this.#connection !== undefined;
+  }
+
+  /** Resolves when the link has no connection. */
+  async whenDown(): Promise<void> {
+    while (this.#connection !== undefined) await this.#connection.closed;
   }
 
   /** Why the link is not up, if known. */
@@ -131,8 +140,10 @@ export class Link {
    * problem.
    */
   note(problem: string, level: 'info' | 'warn' = 'info'): void {
-    if (this.up || this.#problem === problem) return;
+    if (this.up) return;
     this.#problem = problem;
+    if (this.#logged === problem) return;
+    this.#logged = problem;
     this.#logger[level]({ peer: this.peer, reason: problem }, 'no link');
   }
 
@@ -202,6 +213,7 @@ export class Link {
     this.#shortestMillis = undefined;
     this.#lost = undefined;
     this.#problem = undefined;
+    this.#logged = undefined;
     this.#disagreement = undefined;
     this.#heardAt = performance.now();
     this.#acknowledgedAt = performance.now();

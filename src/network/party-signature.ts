@@ -15,7 +15,7 @@ import type { z } from 'zod';
 import type { PartyName } from '../core/errors.js';
 import { validatedKey } from '../core/validated-key.js';
 import { partySignature } from '../storage/audit/fields.js';
-import { evaluateCertificate, fingerprintOf, type KnownParty } from './certificate.js';
+import { evaluateCertificate, fingerprintOf, type KnownParty, matchesPin } from './certificate.js';
 
 export const partySignatureSchema = partySignature;
 export type PartySignature = z.output<typeof partySignature>;
@@ -23,9 +23,10 @@ export type PartySignature = z.output<typeof partySignature>;
 /**
  * The result of verifying a party signature:
  *
- * - `current`: The signature is correct, and its certificate is valid now.
+ * - `current`: The signature is correct, and was made with the party's pinned key. If no key is pinned, its
+ *   certificate must be valid now, and be the one that the party uses.
  * - `replaced`: The signature is correct, and the cluster's CA has issued its certificate to that party. But
- *   the certificate is not valid now, or the party uses another one.
+ *   it is not current.
  * - `invalid`: anything else.
  */
 export type SignatureStatus = 'current' | 'replaced' | 'invalid';
@@ -101,8 +102,8 @@ export interface SignatureTrust {
   readonly authority: X509Certificate;
   readonly parties: readonly KnownParty[];
   /**
-   * The fingerprint of the certificate that the signer currently uses, if known. If the cluster file lists no
-   * fingerprints, this is the only way to tell that an unexpired certificate has been replaced.
+   * The fingerprint of the certificate that the signer currently uses, if known. If the cluster file has no
+   * pins, this is the only way to tell that an unexpired certificate has been replaced.
    */
   readonly inUse: string | undefined;
   readonly now: Date;
@@ -115,11 +116,14 @@ export function verifyPartySignature(
 ): SignatureStatus {
   const certificate = signingCertificate(signed, digest);
   if (certificate === undefined) return 'invalid';
-  // First check the certificate as of its start date. Ignore the fingerprints in the cluster file for this
+  // First check the certificate as of its start date. Ignore the pins in the cluster file for this
   // check, because they may already belong to a newer certificate.
   const unpinned = parties.map(({ name }) => ({ name }));
   const atIssue = evaluateCertificate(certificate, [authority], unpinned, new Date(certificate.validFrom));
   if (atIssue.fault !== undefined || atIssue.names[0] !== signed.party) return 'invalid';
+  const signer = parties.find(({ name }) => name === signed.party)!;
+  // A renewal keeps the key, and must not void what the party has signed under its earlier certificates.
+  if (signer.publicKey !== undefined) return matchesPin(certificate, signer) ? 'current' : 'replaced';
   if (inUse !== undefined && inUse !== fingerprintOf(certificate)) return 'replaced';
   return evaluateCertificate(certificate, [authority], parties, now).fault === undefined
     ? 'current'

@@ -20,7 +20,7 @@ const textsOf = (certificate: string) =>
     'several-names': `${certificate}'s DNS names include several parties of the cluster`,
     self: `${certificate} is of the party that it was shown to`,
     'other-party': `${certificate} is of another party`,
-    fingerprint: `${certificate} is not the one whose fingerprint cluster.json gives`,
+    fingerprint: `${certificate} does not match the public_key or fingerprint that cluster.json pins`,
     'other-name': 'the name in the first frame is not the one in the certificate',
     malformed: 'the data received do not follow the ecdsa-mpc protocol',
     superseded: 'another process has been started under the same name',

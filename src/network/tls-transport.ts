@@ -3,8 +3,8 @@
  * of `src/protocol/session/network.ts`.
  *
  * In each pair of parties, the one whose name sorts later dials (opens the connection), and dials again when
- * the connection ends. The other one listens. Nobody dials the party whose name sorts last, but that party
- * listens too. If it is started twice by mistake, the second process then fails, because the address is in
+ * the connection ends. If no connection comes, the other one dials too, so one of the two may be behind NAT.
+ * Every party listens. If it is started twice by mistake, the second process fails, because the address is in
  * use.
  *
  * This folder contains the transport between parties:
@@ -31,7 +31,7 @@ import {
 } from 'node:tls';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
 import type { Network, NetworkHandler } from '../protocol/session/network.js';
-import { APPLICATION_PROTOCOL, type KnownParty, type PresentedCertificate } from './certificate.js';
+import { APPLICATION_PROTOCOL, type KnownParty, type PresentedCertificate, pinOf } from './certificate.js';
 import { Dialler, type DialTarget } from './dialler.js';
 import {
   type HandshakeCluster,
@@ -81,7 +81,7 @@ export class TlsTransport implements Network {
   readonly #listener: Listener;
   readonly #address: ListenAddress;
   readonly #links = new Map<PartyName, Link>();
-  readonly #diallers: Dialler[] = [];
+  readonly #diallers = new Map<PartyName, Dialler>();
   readonly #handlers = new Set<NetworkHandler>();
   /**
    * Emits two events. 'link' has the arguments (peer, up), and means that a peer has connected or
@@ -182,19 +182,19 @@ export class TlsTransport implements Network {
 
   /**
    * Replaces the list of parties. The new list must contain all current parties. It may change their
-   * addresses and certificate fingerprints, and it may add parties. A connection is replaced only if the
-   * peer's fingerprint has changed. Resolves when the replaced connections are closed. Throws `INTERRUPTED`
-   * after {@link close} has been called.
+   * addresses and pins, and it may add parties. A connection is replaced only if the peer's pin has changed.
+   * Resolves when the replaced connections are closed. Throws `INTERRUPTED` after {@link close} has been
+   * called.
    */
   async change(parties: readonly TransportParty[]): Promise<void> {
     if (this.#closing !== undefined) throw closedError();
-    const pins = new Map(this.#parties.map(({ name, fingerprint }) => [name, fingerprint]));
+    const pins = new Map(this.#parties.map((party) => [party.name, pinOf(party)]));
     const links = parties
-      .filter(({ name, fingerprint }) => this.#links.has(name) && pins.get(name) !== fingerprint)
+      .filter((party) => this.#links.has(party.name) && pins.get(party.name) !== pinOf(party))
       .map(({ name }) => this.#link(name));
     this.#setParties(parties);
     this.#restartHandshakes('this party has read another list of parties');
-    await Promise.all(links.map((link) => link.reconnect('replaced after its fingerprint was changed')));
+    await Promise.all(links.map((link) => link.reconnect('replaced after its pin was changed')));
   }
 
   /**
@@ -263,7 +263,7 @@ export class TlsTransport implements Network {
     enough.abort();
     clearInterval(this.#ticker);
     this.#listener.close();
-    for (const dialler of this.#diallers) dialler.stop();
+    for (const dialler of this.#diallers.values()) dialler.stop();
     await Promise.all(links.map((link) => link.leave(closedError())));
   }
 
@@ -271,11 +271,13 @@ export class TlsTransport implements Network {
     this.#started = true;
     this.#tickedAt = performance.now();
     this.#ticker = setInterval(() => this.#tick(), this.#limits.pingMillis).unref();
-    for (const dialler of this.#diallers) this.#dial(dialler);
+    for (const [peer, dialler] of this.#diallers) this.#dial(peer, dialler);
   }
 
-  #dial(dialler: Dialler): void {
-    dialler.run().catch((cause) => this.#logger.error({ reason: String(cause) }, 'dialling ended by a bug'));
+  #dial(peer: PartyName, dialler: Dialler): void {
+    dialler
+      .run(peer > this.self ? this.#limits.dialBackMillis : 0)
+      .catch((cause) => this.#logger.error({ reason: String(cause) }, 'dialling ended by a bug'));
   }
 
   /** Replaces the list of parties, and starts to connect to the new ones. */
@@ -287,11 +289,10 @@ export class TlsTransport implements Network {
       if (name === this.self || this.#links.has(name)) continue;
       const link = this.#makeLink(name);
       this.#links.set(name, link);
-      if (name > this.self) continue;
       const greetPeer = (socket: TLSSocket) => handshakeAsDialler(this.#cluster, link, socket);
       const dialler = new Dialler(link, () => this.#routeTo(name), this.#limits, greetPeer);
-      this.#diallers.push(dialler);
-      if (this.#started) this.#dial(dialler);
+      this.#diallers.set(name, dialler);
+      if (this.#started) this.#dial(name, dialler);
     }
   }
 
@@ -306,7 +307,7 @@ export class TlsTransport implements Network {
    */
   #restartHandshakes(reason: string): void {
     this.#listener.dropUnauthenticated(reason);
-    for (const dialler of this.#diallers) dialler.restart(reason);
+    for (const dialler of this.#diallers.values()) dialler.restart(reason);
   }
 
   get #cluster(): HandshakeCluster {

@@ -98,6 +98,11 @@ export const status = z.strictObject({
   since: time,
   address: z.string(),
   certificateExpires: time,
+  /**
+   * Messages about web certificates of the console that have expired, or expire soon. Missing if there are
+   * none. Sent only with `limits`, and never to clients.
+   */
+  certificateProblems: z.array(z.string()).optional(),
   approval: z.string(),
   approvalPolicy: z.strictObject({
     /** The hash of the approval policy, if there is one. */

@@ -34,9 +34,9 @@ import {
 } from '#src/certificates/csr.js';
 import { loadIdentity } from '#src/certificates/identity.js';
 import { checkOwnCertificate, installCertificate } from '#src/certificates/install.js';
-import { keyFingerprint } from '#src/certificates/issue.js';
 import { makeAuthorityAlone, makeCertificates } from '#src/certificates/trial-ca.js';
 import { type ClusterConfig, loadCluster } from '#src/config/cluster.js';
+import { keyFingerprint } from '#src/network/certificate.js';
 import { closeAll, freePort, HOST, TestNode } from '../network/node.js';
 import {
   derOf,

@@ -1,10 +1,12 @@
 // Tests that a bundle gives a party everything that it needs to run, and that a tampered bundle is refused.
 import assert from 'node:assert/strict';
+import { X509Certificate } from 'node:crypto';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadIdentity } from '#src/certificates/identity.js';
 import { loadCluster } from '#src/config/cluster.js';
+import { keyFingerprint } from '#src/network/certificate.js';
 import { command, type Ended } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { PASSPHRASE, temporaryFolder } from '../support/storage/stored-keys.js';
@@ -64,15 +66,117 @@ test('signs several CSRs together, and each party installs its bundle', async ()
   assert.equal(files[0], files[1]);
   for (const party of PARTIES) {
     const cluster = loadCluster(at(party, 'cluster.json'));
-    assert.ok(cluster.parties.every(({ fingerprint }) => fingerprint !== undefined));
+    assert.ok(cluster.parties.every(({ fingerprint, publicKey }) => publicKey && !fingerprint));
     loadIdentity(cluster, party);
   }
   // Repeating the installation, as after an interruption, replaces nothing.
   const again = ['certs', 'install', 'bob.bundle', '--self', 'bob'];
   assert.match(await says('bob', ...again), /^installed /);
-  // If a user has edited the cluster file, the edited file is kept under another name.
-  writeFileSync(at('bob', 'cluster.json'), files[1]!.replace('127.0.0.1:8002', '127.0.0.1:8003'));
-  assert.match(await says('bob', ...again), /^earlier file kept as cluster-until-\d{8}T\d{6}Z\.json: /);
+});
+
+/** Edits a file of a party, and returns a function that restores it. */
+function edit(party: string, file: string, change: (text: string) => string): () => void {
+  const text = readFileSync(at(party, file), 'utf8');
+  writeFileSync(at(party, file), change(text));
+  return () => writeFileSync(at(party, file), text);
+}
+
+const clusterOf = (party: string) => loadCluster(at(party, 'cluster.json'));
+
+/** Installs the bundle that alice's machine has made for `party`. */
+const installAt = (party: string): Promise<string> =>
+  says(party, 'certs', 'install', at('alice', `${party}.bundle`));
+
+test('a bundle moves a party, but keeps an own address that was edited on its machine', async () => {
+  const move = async (port: number): Promise<string> => {
+    const restore = edit('alice', 'cluster.json', (text) => text.replace(':8002', `:${port}`));
+    await says('alice', 'certs', 'sign', 'bob.csr');
+    restore();
+    return await installAt('bob');
+  };
+  assert.match(await move(8004), /\nchanged the address of bob, from "127.0.0.1:8002" to "127.0.0.1:8004"\n/);
+  await move(8002);
+  const restore = edit('bob', 'cluster.json', (text) => text.replace(':8002', ':8003'));
+  for (const port of [8004, 8002]) {
+    const kept = `^kept this party's own address 127.0.0.1:8003 for listening; its peers dial 127.0.0.1:${port}\n`;
+    assert.match(await move(port), new RegExp(kept));
+    assert.equal(clusterOf('bob').parties[1]!.port, 8003);
+  }
+  restore();
+});
+
+test('names every setting that a bundle changes, and warns of another threshold', async () => {
+  edit('bob', 'cluster.json', (text) => {
+    const { parties, ...file } = JSON.parse(text);
+    const carol = { name: 'carol', address: '127.0.0.1:8005', cert: 'carol.pem', key: 'carol.key' };
+    const policy = { threshold: 3, of: ['alice', 'bob', 'carol'] };
+    const tokens = [{ chain: 1, address: `0x${'ab'.repeat(20)}`, symbol: 'ABC', decimals: 6 }];
+    const alice = { ...parties[0], address: '127.0.0.1:9001' };
+    return JSON.stringify({
+      ...file,
+      parties: [alice, parties[1], carol],
+      policy,
+      curve: 'secp256k1',
+      tokens,
+    });
+  });
+  const { stdout, stderr } = await run('bob', 'certs', 'install', 'bob.bundle');
+  assert.match(stdout, /^earlier file kept as cluster-until-\d{8}T\d{6}Z\.json: /);
+  assert.deepEqual(stdout.match(/(?<=^changed ).*/gm), [
+    'the signing policy (threshold) of new keys, from "3 of alice, bob, carol" to "2 of alice, bob"',
+    'the address of alice, from "127.0.0.1:9001" to "127.0.0.1:8001"',
+    'the parties, by removing carol',
+    'curve, from "secp256k1" to "P-256"',
+    'tokens, which is removed',
+  ]);
+  assert.match(stderr, /^warning: the bundle has changed the signing policy/);
+});
+
+test('a renewal changes no cluster file', async () => {
+  const before = readFileSync(at('bob', 'cluster.json'), 'utf8');
+  const signed = await says('alice', 'certs', 'sign', 'bob.csr', '--days', '900');
+  assert.match(signed, /\nbob keeps its key: install certs\/bob-cert\.pem at bob\n/);
+  assert.equal(JSON.parse(readFileSync(at('alice', 'alice.bundle'), 'utf8')).cluster, before);
+  await says('bob', 'certs', 'install', at('alice', 'certs', 'bob-cert.pem'));
+  assert.ok(loadIdentity(clusterOf('bob'), 'bob').expires.getTime() > Date.now() + 899 * 86_400_000);
+});
+
+test('certificates can be pinned for older versions, and one round of bundles pins the keys again', async () => {
+  await says('alice', 'certs', 'sign', 'bob.csr', '--pin', 'certificate');
+  for (const party of PARTIES) await installAt(party);
+  assert.doesNotMatch(readFileSync(at('bob', 'cluster.json'), 'utf8'), /public_key/);
+  // The peers would refuse the renewed certificate, so it is not installed by itself.
+  await says('alice', 'certs', 'sign', 'bob.csr', '--days', '800');
+  await refuses('bob', ['certs', 'install', at('alice', 'certs', 'bob-cert.pem')], /install the bundles/);
+  assert.match(
+    await installAt('alice'),
+    /^changed the pin of alice, from the certificate .* to the public key /,
+  );
+  const { stderr } = await run('bob', 'certs', 'install', at('alice', 'bob.bundle'));
+  assert.match(stderr, /^warning: a peer that pins the previous certificate refuses bob until/);
+  assert.equal(
+    clusterOf('alice').parties[1]!.publicKey,
+    keyFingerprint(new X509Certificate(loadIdentity(clusterOf('bob'), 'bob').cert).publicKey),
+  );
+});
+
+test("the party on the CA's machine keeps its identity until it installs its new key", async () => {
+  const inUse = (): string => loadIdentity(clusterOf('alice'), 'alice').fingerprint;
+  const before = inUse();
+  await says('alice', 'certs', 'request', '--new-key');
+  const { stdout } = await run('alice', 'certs', 'sign', 'certs/alice.csr');
+  assert.match(
+    stdout,
+    /\nalice has a new key: install the bundles at one peer, then at alice, then at the rest\n/,
+  );
+  assert.equal(inUse(), before);
+  await refuses(
+    'alice',
+    ['certs', 'install', 'certs/alice-cert.pem'],
+    /is not for the public key that cluster\.json/,
+  );
+  for (const party of ['bob', 'alice']) await installAt(party);
+  assert.notEqual(inUse(), before);
 });
 
 test('delivers a renewed certificate in a bundle, and updates the other parties through their bundles', async () => {
@@ -95,7 +199,7 @@ test('issues a new certificate for a changed host, and creates no bundle with --
   const text = readFileSync(file, 'utf8');
   writeFileSync(
     file,
-    text.replace('127.0.0.1:8002', 'bob.example.org:8002').replaceAll(/,\s*"fingerprint": "\w+"/g, ''),
+    text.replace('127.0.0.1:8002', 'bob.example.org:8002').replaceAll(/,\s*"public_key": "\w+"/g, ''),
   );
   assert.match(await says('alice', 'certs', 'sign', 'bob.csr'), made);
   writeFileSync(file, text);
@@ -130,9 +234,9 @@ test('refuses a bundle with which the party could not run, and changes nothing',
   await install({ ca: bundle.certificate }, /is from a different CA/);
   await install({ certificate: '' }, /holds 0 certificates/);
   const unpinned = JSON.parse(bundle.cluster);
-  unpinned.parties[1].fingerprint = '0'.repeat(64);
-  await install({ cluster: JSON.stringify(unpinned) }, /does not have the fingerprint/);
-  delete unpinned.parties[0].fingerprint;
+  unpinned.parties[1].public_key = '0'.repeat(64);
+  await install({ cluster: JSON.stringify(unpinned) }, /is not for the public key/);
+  delete unpinned.parties[0].public_key;
   await install({ cluster: JSON.stringify(unpinned) }, /has no fingerprint of alice/);
 
   mkdirSync(at('other'));

@@ -201,6 +201,16 @@ test('reports missing, mistyped and unsupported values with their field', () => 
     'parties[0].fingerprint "ab:cd" is not a SHA-256 fingerprint',
     /openssl/,
   );
+  refused(
+    withAlice({ public_key: 'ab' }),
+    'parties[0].public_key "ab" is not a SHA-256 fingerprint',
+    /certs request/,
+  );
+  refused(
+    withAlice({ fingerprint: 'ab'.repeat(32), public_key: 'ab'.repeat(32) }),
+    'parties[0] has both fingerprint and public_key',
+    /keep one pin/,
+  );
   refused({ ...valid(), curve: 'p256' }, 'curve is "p256"', /"P-256" or "secp256k1"/);
   refused({ ...valid(), security: 80 }, 'security is 80', /112 or 128/);
   refused({ ...valid(), security: '112' }, 'security is "112"', /112 or 128/);

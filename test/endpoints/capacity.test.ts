@@ -8,7 +8,7 @@ import { createServer, get, request } from 'node:https';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { apiSchema } from '#src/config/endpoint-settings.js';
-import { ServerCertificates } from '#src/endpoints/expiries.js';
+import { consoleCertificateProblems, ServerCertificates } from '#src/endpoints/expiries.js';
 import { freePort, HOST } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
@@ -122,6 +122,19 @@ test('reports the expiry of every certificate, and the earliest expiry for a cha
   assert.equal(await expiry('console:alice'), endOf('issuer.pem'), 'the certificate in use counts');
   await run('reload');
   assert.equal(await expiry('console:alice'), endOf('server.pem'));
+});
+
+test("status and reload warn of the console's web certificate, but not to a released SDK", async () => {
+  const end = 1000 * endOf('server.pem');
+  const date = new Date(end).toISOString().slice(0, 10);
+  const warning = new RegExp(`the console's web certificate expires on ${date}: renew`);
+  assert.match((await run('reload')).warnings[0], warning);
+  assert.match((await daemons.run('alice', 'status')).stdout, warning);
+  assert.equal((await daemons.call('alice', 'status', {})).certificateProblems, undefined);
+  const problemsAt = (now: number) =>
+    consoleCertificateProblems({ 'console:alice': end, 'node:1': end }, now);
+  assert.deepEqual(problemsAt(end - 15 * 86_400_000), []);
+  assert.match(problemsAt(end).join('\n'), /^.* expired on .*, so nobody can approve or freeze there: .*$/);
 });
 
 test("reports a node's certificate expiry under its chain id, also after a second call", async () => {

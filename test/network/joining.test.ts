@@ -1,15 +1,19 @@
 /** Tests parties whose lists of parties differ, and lists that grow while connections are established. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
 import { before, test } from 'node:test';
+import { createServer, type TLSSocket } from 'node:tls';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
+import { APPLICATION_PROTOCOL, keyFingerprint } from '#src/network/certificate.js';
 import { refusalByPeer } from '#src/network/refusal.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { withSession } from '#src/protocol/session/session.js';
 import { SessionRouter } from '#src/protocol/session/session-router.js';
 import { converse, ROUNDS } from '../protocol/session/protocol.js';
-import { closeAll, TestCluster, TestNode } from './node.js';
+import { TcpProxy } from '../support/network/proxy.js';
+import { closeAll, dialRaw, HOST, TestCluster, TestNode, texts } from './node.js';
 
 const TIMEOUT = { timeout: 120_000 };
 
@@ -117,3 +121,114 @@ test(
     await closeAll(second, bob);
   },
 );
+
+test('a pinned key admits a renewed certificate, and no other key', TIMEOUT, async () => {
+  const cluster = await four.moved();
+  const { cert, key } = cluster.credentials('zoe');
+  const { publicKey } = new X509Certificate(cert);
+  const parties = listed(cluster, 'bob', 'zoe');
+  const pinned = (pin: string) =>
+    parties.map((each) => (each.name === 'zoe' ? { ...each, publicKey: pin } : each));
+  const bob = await TestNode.start(cluster, 'bob', { parties: pinned(keyFingerprint(publicKey)) });
+  const zoe = await TestNode.start(cluster, 'zoe', { parties });
+  await bob.ready();
+  const renewed = await cluster.authority.issue(['zoe'], { publicKey });
+  await zoe.transport.renew({ ca: cluster.authority.cert, cert: renewed.cert, key });
+  await zoe.send('bob', 'renewed');
+  await bob.until(() => bob.received.length === 1);
+  await bob.transport.change(pinned('ab'.repeat(32)));
+  assert.ok(!isUp(bob, 'zoe'));
+  await zoe.until(() => zoe.transport.problems.bob === refusalByPeer('fingerprint'));
+  await closeAll(bob, zoe);
+});
+
+const EAGER = { dialBackMillis: 0 };
+
+test('a party that cannot be dialled connects and reconnects, whatever its name', TIMEOUT, async () => {
+  for (const [hidden, open] of [
+    ['aaron', 'bob'],
+    ['bob', 'aaron'],
+  ] as const) {
+    const cluster = await four.moved();
+    const parties = listed(cluster, hidden, open);
+    const [inward, outward] = await Promise.all([
+      TcpProxy.start(cluster.port(hidden)),
+      TcpProxy.start(cluster.port(open)),
+    ]);
+    inward.refusing = true;
+    const limits = { dialBackMillis: 50 };
+    const inside = await TestNode.start(cluster, hidden, { parties, limits, via: { [open]: outward.port } });
+    const outside = await TestNode.start(cluster, open, { parties, limits, via: { [hidden]: inward.port } });
+    for (const [index, text] of texts(3).entries()) {
+      await outside.send(hidden, text);
+      await inside.until(() => inside.received.length > index);
+      outward.cut();
+    }
+    assert.deepEqual([inside.texts(open), inside.lost, outside.lost], [texts(3), [], []]);
+    await closeAll(inside, outside);
+    await Promise.all([inward.close(), outward.close()]);
+  }
+});
+
+test('parties that dial each other at once lose and repeat no message', TIMEOUT, async () => {
+  const cluster = await four.moved();
+  const parties = listed(cluster, 'aaron', 'bob');
+  const proxies = await Promise.all(parties.map(({ port }) => TcpProxy.start(port)));
+  // The delay makes the two handshakes overlap.
+  for (const proxy of proxies) proxy.delayMillis = 10;
+  const aaron = await TestNode.start(cluster, 'aaron', {
+    parties,
+    limits: EAGER,
+    via: { bob: proxies[1]!.port },
+  });
+  const bob = await TestNode.start(cluster, 'bob', { parties, via: { aaron: proxies[0]!.port } });
+  for (const [index, text] of texts(12).entries()) {
+    await Promise.all([aaron.send('bob', text), bob.send('aaron', text)]);
+    await bob.until(() => aaron.received.length > index && bob.received.length > index);
+    for (const proxy of proxies) proxy.cut();
+  }
+  assert.deepEqual([aaron.texts('bob'), bob.texts('aaron')], [texts(12), texts(12)]);
+  assert.deepEqual([aaron.lost, bob.lost], [[], []]);
+  await closeAll(aaron, bob);
+  await Promise.all(proxies.map((proxy) => proxy.close()));
+});
+
+/** Starts `self`, and resolves when it has sent its hello to a stand-in for `peer` that never answers. */
+async function awaitingAnswer(self: PartyName, peer: PartyName) {
+  const cluster = await four.moved();
+  const server = createServer({ ...cluster.credentials(peer), ALPNProtocols: [APPLICATION_PROTOCOL] });
+  await once(server.listen(cluster.port(peer), HOST).unref(), 'listening');
+  const dialled = once(server, 'secureConnection');
+  const limits = { ...EAGER, handshakeMillis: TIMEOUT.timeout };
+  const node = await TestNode.start(cluster, self, { parties: listed(cluster, self, peer), limits });
+  const [socket] = (await dialled) as [TLSSocket];
+  socket.on('error', () => {});
+  await once(socket, 'data');
+  server.close();
+  return { cluster, node, socket };
+}
+
+test('if both sides have sent a hello, both keep the connection from the later name', TIMEOUT, async () => {
+  const later = await awaitingAnswer('bob', 'aaron');
+  const refused = await dialRaw(later.cluster, 'aaron', 'bob');
+  await later.node.until(() => /both parties have dialled/.test(later.node.transport.problems.aaron ?? ''));
+  await refused.closed;
+  assert.deepEqual([refused.received, later.node.links], [[], []]);
+
+  const earlier = await awaitingAnswer('aaron', 'bob');
+  await dialRaw(earlier.cluster, 'bob', 'aaron');
+  await earlier.node.until(() => isUp(earlier.node, 'bob') && earlier.socket.closed);
+  await closeAll(later.node, earlier.node);
+});
+
+test('a late hello from the earlier name does not replace a connection', TIMEOUT, async () => {
+  const cluster = await four.moved();
+  const parties = listed(cluster, 'aaron', 'bob');
+  const aaron = await TestNode.start(cluster, 'aaron', { parties });
+  const bob = await TestNode.start(cluster, 'bob', { parties });
+  await bob.ready();
+  const late = await dialRaw(cluster, 'aaron', 'bob');
+  await late.closed;
+  assert.deepEqual([late.received, bob.lost, bob.links], [[], [], [{ peer: 'aaron', up: true }]]);
+  await closeAll(aaron, bob);
+});

@@ -119,12 +119,11 @@ test('a closed transport stops dialling', TIMEOUT, async ({ mock }) => {
     const bob = await TestNode.start(cluster, 'bob', { via: { alice: proxy.port } });
     if (linked) await bob.ready();
     else await bob.until(() => bob.transport.problems.alice !== 'no connection yet');
-    await closeAll(bob);
-    // Check that the dialling loop has ended.
-    assert.equal(dialling.callCount(), 1);
-    await dialling.calls[0]!.result;
+    await closeAll(bob, alice);
+    // Check that the dialling loops of both sides have ended.
+    assert.equal(dialling.callCount(), 2);
+    await Promise.all(dialling.calls.map(({ result }) => result));
     dialling.resetCalls();
-    await closeAll(alice);
   }
   await proxy.close();
 });

@@ -107,7 +107,8 @@ export class TestNode {
       ca: options.ca ?? cluster.authority.cert,
       ...(options.credentials ?? cluster.credentials(name)),
       logger: node.#logger(),
-      limits: { redialMillis: 10, redialMaxMillis: 200, ...options.limits },
+      // By default only the later name of a pair dials, so that one proxy controls the pair's connections.
+      limits: { redialMillis: 10, redialMaxMillis: 200, dialBackMillis: 3_600_000, ...options.limits },
     });
     started.add(node);
     node.transport.watch((peer, up) => {

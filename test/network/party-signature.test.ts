@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { test } from 'node:test';
 import { gateDigest, problemOfGateRecords } from '#src/approvals/gate-records.js';
+import { keyFingerprint } from '#src/network/certificate.js';
 import {
   type PartySignature,
   partySignatureSchema,
@@ -51,6 +52,16 @@ test('a certificate counts as replaced if it has expired, or if another one is p
     { inUse: ID },
   ])
     assert.equal(statusOf(signature, trust), 'replaced');
+});
+
+test('a signature by the pinned key stays current after a renewal, and one by another key does not', async () => {
+  const signature = await signed('alice');
+  const { publicKey } = new X509Certificate(Buffer.from(signature.certificate, 'base64url'));
+  const pinned = { parties: [{ name: 'alice', publicKey: keyFingerprint(publicKey) }] };
+  assert.equal(statusOf(signature, { ...pinned, inUse: ID, now: daysFromNow(8) }), 'current');
+  assert.equal(statusOf(await signed('alice'), pinned), 'replaced');
+  const { cert } = await TestAuthority.create();
+  assert.equal(statusOf(signature, { ...pinned, authority: new X509Certificate(cert) }), 'invalid');
 });
 
 test('a signature is invalid if its certificate was never valid for the party', async () => {

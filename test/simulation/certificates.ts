@@ -11,7 +11,7 @@ import {
   sign,
   X509Certificate,
 } from 'node:crypto';
-import { fingerprintOf, type KnownParty } from '#src/network/certificate.js';
+import { fingerprintOf, type KnownParty, keyFingerprint } from '#src/network/certificate.js';
 import { type PartyIdentity, partySigner, verifyPartySignature } from '#src/network/party-signature.js';
 
 /** Derives an Ed25519 private key from `name`. The same name always gives the same key. */
@@ -39,6 +39,7 @@ const nameOf = (name: string): Buffer =>
 export interface Credentials {
   readonly certificate: X509Certificate;
   readonly fingerprint: string;
+  readonly publicKey: string;
   readonly sign: PartyIdentity['sign'];
 }
 
@@ -68,8 +69,8 @@ export function credentialsOf({ authority, name, key, serial }: CertificateSpec)
   );
   const signature = der(0x03, '00', sign(null, content, ed25519KeyOf(`ca ${authority}`)));
   const certificate = new X509Certificate(der(0x30, content, ED25519, signature));
-  const fingerprint = fingerprintOf(certificate);
-  issued.set(id, { certificate, fingerprint, sign: partySigner(name, certificate, privateKey) });
+  const [fingerprint, publicKey] = [fingerprintOf(certificate), keyFingerprint(privateKey)];
+  issued.set(id, { certificate, fingerprint, publicKey, sign: partySigner(name, certificate, privateKey) });
   return issued.get(id)!;
 }
 
@@ -77,14 +78,13 @@ export function credentialsOf({ authority, name, key, serial }: CertificateSpec)
 export interface Bundle {
   readonly authority: Credentials;
   readonly own: Credentials;
-  /** The parties in the cluster file, each with its pinned certificate fingerprint. */
+  /** The parties in the cluster file, each with its pinned public key. */
   readonly parties: readonly KnownParty[];
 }
 
 /** Whether a party with the bundle `ours` accepts a connection from a party with the bundle `theirs`. */
 export const accepts = (ours: Bundle, theirs: Bundle): boolean =>
-  ours.authority === theirs.authority &&
-  ours.parties.some((each) => each.fingerprint === theirs.own.fingerprint);
+  ours.authority === theirs.authority && ours.parties.some((each) => each.publicKey === theirs.own.publicKey);
 
 type Status = ReturnType<PartyIdentity['verify']>;
 
@@ -146,7 +146,7 @@ export class Authority {
       own && {
         authority: credentialsOf({ authority, name: 'ca', key: authority, serial: 0 }),
         own,
-        parties: Array.from(all, ([name, { fingerprint }]) => ({ name, fingerprint })),
+        parties: Array.from(all, ([name, { publicKey }]) => ({ name, publicKey })),
       }
     );
   }

@@ -323,8 +323,7 @@ export class Machine {
       return peer;
     };
     const fingerprintOf = (party: PartyName): string =>
-      listener.bundle?.parties.find(({ name }) => name === party)?.fingerprint ??
-      toHex(hash('certificate', [party]));
+      wires.bundleOf(party)?.own.fingerprint ?? toHex(hash('certificate', [party]));
     const router = new SessionRouter(wires.join(self, listener), {
       control: (from, subject, body) => {
         if (!isAlive()) return;

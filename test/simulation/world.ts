@@ -245,8 +245,13 @@ export class Wires {
     }
   }
 
+  /** Returns the bundle that the running daemon of `party` uses. */
+  bundleOf(party: PartyName): Listener['bundle'] {
+    return this.#listeners.get(party)?.bundle;
+  }
+
   #areAdmitted(one: PartyName, other: PartyName): boolean {
-    const [ours, theirs] = [one, other].map((party) => this.#listeners.get(party)?.bundle);
+    const [ours, theirs] = [one, other].map((party) => this.bundleOf(party));
     return ours === undefined || theirs === undefined || (accepts(ours, theirs) && accepts(theirs, ours));
   }
 

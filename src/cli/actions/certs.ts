@@ -11,8 +11,9 @@ import {
   installBundle,
   isBundle,
   makeBundles,
+  type PinType,
 } from '../../certificates/bundle.js';
-import { createCsr, signCsrs } from '../../certificates/csr.js';
+import { createCsr, keepsKey, type SignedCertificate, signCsrs } from '../../certificates/csr.js';
 import { readCertificate } from '../../certificates/files.js';
 import {
   checkOwnCertificate,
@@ -96,10 +97,11 @@ interface CertsSignOptions extends SharedOptions {
   readonly out?: string;
   readonly days?: number;
   readonly publicKey?: string;
+  readonly pin?: PinType;
 }
 
 export async function sign(files: readonly string[], options: CertsSignOptions): Promise<void> {
-  const { out, days, publicKey } = options;
+  const { out, days, publicKey, pin } = options;
   if (files.length > 1 && (out ?? publicKey) !== undefined)
     throw new MpcError('USAGE', `--${out === undefined ? 'public-key' : 'out'} is for a single CSR`, {
       hint: 'sign the CSRs one by one, or leave the option out',
@@ -108,7 +110,11 @@ export async function sign(files: readonly string[], options: CertsSignOptions):
   const signed = await signCsrs(cluster, files, { out, days, publicKey });
   // With --out, create no bundles. A bundle takes its certificates from the paths in the cluster file, so it
   // would miss the certificate at the --out path.
-  const { bundles = [], missing = [], clusterHash = '' } = out === undefined ? makeBundles(cluster) : {};
+  const {
+    bundles = [],
+    missing = [],
+    clusterHash = '',
+  } = out === undefined ? makeBundles(cluster, '.', pin) : {};
   if (options.json) {
     for (const each of signed) printJson({ event: 'certs-sign', ...each });
     if (bundles.length > 0) printJson({ event: 'certs-bundles', bundles, clusterHash });
@@ -122,12 +128,24 @@ export async function sign(files: readonly string[], options: CertsSignOptions):
         `${fingerprintLine('Public key', each.publicKey)}, to be compared with what ${each.party} saw`,
       );
   }
+  if (bundles.length > 0) for (const each of signed) printNextStep(each, pin);
   for (const bundle of bundles) printLine(`made ${displayPath(bundle)}`);
   if (bundles.length > 0) printLine(`${fingerprintLine('Cluster', clusterHash)}, which every party compares`);
   else if (missing.length > 0)
     printLine(
       `no bundles yet, since ${missing.join(', ')} ${missing.length === 1 ? 'has' : 'have'} no certificate here`,
     );
+}
+
+/** Says where a certificate that replaces another one must be installed, and in which order. */
+function printNextStep(signed: SignedCertificate, pin: PinType | undefined): void {
+  const { party, certificate } = signed;
+  const isSameKey = keepsKey(signed);
+  if (isSameKey === undefined) return;
+  const order = `install the bundles at one peer, then at ${party}, then at the rest`;
+  if (!isSameKey) printLine(`${party} has a new key: ${order}`);
+  else if (pin === 'certificate') printLine(`${party} has a new certificate: ${order}`);
+  else printLine(`${party} keeps its key: install ${displayPath(certificate)} at ${party}`);
 }
 
 interface InstallOptions extends SharedOptions {
@@ -160,12 +178,18 @@ function installFile(file: string, options: SharedOptions): PartyName {
     bundle ?? installCertificate(loadCluster(options.config), partyOf(options, `install ${file}`), file);
   if (options.json) printJson({ event: 'certs-install', ...installed });
   else printInstalled(installed, bundle);
+  for (const warning of bundle?.warnings ?? []) process.stderr.write(`warning: ${warning}\n`);
   return installed.party;
 }
 
 function printInstalled(installed: InstalledCertificate, bundle: InstalledBundle | undefined): void {
   for (const kept of installed.kept)
     printLine(`earlier file kept as ${displayPath(kept)}: delete it once the new file works`);
+  for (const change of bundle?.changes ?? []) printLine(`changed ${change}`);
+  if (bundle?.keptAddress !== undefined) {
+    const { listening, dialled } = bundle.keptAddress;
+    printLine(`kept this party's own address ${listening} for listening; its peers dial ${dialled}`);
+  }
   printLine(`installed ${displayPath(installed.certificate)}, ${until(installed.validTo)}`);
   if (bundle !== undefined) {
     printLine(`${fingerprintLine('Cluster', bundle.clusterHash)}, which every party compares`);

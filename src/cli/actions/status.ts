@@ -55,6 +55,7 @@ function statusLines(event: Status): StatusLine[] {
     field('Party', `${party}, version ${version}, up since ${since}`),
     field('Address', event.address),
     field('Certificate', `until ${date(certificateExpires)}`),
+    ...(event.certificateProblems ?? []).map((problem) => field('Console', problem)),
     field('Approval', approval),
     ...policyLines(event),
     ...(event.limitProblems ?? []).map((problem) => field('Limits', problem)),

@@ -1,6 +1,6 @@
 /** Flags and help of `ecdsa-mpc certs`. */
 
-import { Command, InvalidArgumentError } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { MpcError } from '../../core/errors.js';
 import { addExamples } from '../help.js';
 import { daysOption } from '../options.js';
@@ -87,7 +87,7 @@ function requestCommand(): Command {
     Party:       alice
     Public key:  SHA-256 9f86…08, which the holder of the CA's key compares
 
-  Renewing, with another key:
+  Changing the key:
   $ ecdsa-mpc certs request --self alice --new-key
   made certs/alice-key.pem.new
   made certs/alice.csr: have it signed with \`certs sign\` where the CA's key is
@@ -111,7 +111,7 @@ function signCommand(): Command {
         'cluster file; only that name and key go into the certificate. The previous certificate is renamed with ' +
         'a timestamp. Without --days, a certificate for the same key and host is kept until 60 days before it ' +
         'expires. Once all parties have a certificate here, the command writes a bundle for each, containing its ' +
-        'certificate, the CA certificate, and the cluster file with all certificate fingerprints. Bundles are ' +
+        'certificate, the CA certificate, and the cluster file that pins the key of every party. Bundles are ' +
         'not secret. To detect tampering, the operators compare the "Cluster" line over a separate channel when ' +
         'they install them. Without bundles, compare the "Public key" line, or pass it to --public-key.',
     )
@@ -129,6 +129,12 @@ function signCommand(): Command {
       '--public-key <sha256>',
       'expected "Public key" fingerprint, as printed by `certs request`',
       sha256Option,
+    )
+    .addOption(
+      new Option(
+        '--pin <type>',
+        'what the bundles pin (default: key); parties that run 0.4 or earlier need certificate',
+      ).choices(['key', 'certificate']),
     )
     .action(async (files: string[], _options, self: Command) =>
       (await actions()).sign(files, self.optsWithGlobals()),
@@ -151,10 +157,11 @@ function installCommand(): Command {
     .description(
       'Install a bundle or certificate from `certs sign`. The certificate must be issued by the installed CA ' +
         '(if any), be valid now, and name only this party. It must match the current TLS key, or the one from ' +
-        '`certs request --new-key`, which is then installed too. A bundle also installs the cluster file. ' +
+        '`certs request --new-key`, which is then installed too. A bundle also installs the cluster file, ' +
+        "and the command lists what changes in it. This party's own address stays if you have edited it here. " +
         'Replaced files are renamed with a timestamp. A running daemon picks up a bundle on reload, and a single ' +
-        'certificate within a minute. Compare the last line of output with the other operators over a separate ' +
-        'channel. A single certificate requires --self.',
+        'certificate within a minute. For a bundle, compare the "Cluster" line with the other operators over a ' +
+        'separate channel. A renewal with the same key needs only the certificate.',
     )
     .argument('<file>', 'bundle or certificate')
     .option('--cluster <sha256>', 'install the bundle only if it has this "Cluster" fingerprint')

@@ -58,18 +58,30 @@ test('a key with a holder that has left the cluster file does not block the refr
   assert.deepEqual([holdersIn(trace), sharingOf(trace, 'treasury')!.epoch], [['alice', 'bob'], 2]);
 });
 
-test('a party is cut off until its peers have its new certificate', async () => {
-  const trace = await traceOf(
-    at(0, 'carol', {
-      action: 'renew-certificate',
-      hasNewKey: true,
-      pause: 0,
-      interruption: { after: 1, millis: DAY },
-    }),
-    at(30, 'carol', { action: 'sign-text', ...APPROVED, key: 'releases' }),
-  );
-  assert.match(trace.all('answered')[0]!.reason, /^UNREACHABLE/);
-});
+for (const [hasNewKey, what, missing] of [
+  [false, 'a renewal of its certificate', [[]]],
+  [true, 'a change of its key', [['alice'], ['bob'], []]],
+] as const)
+  test(`a party signs after each step of ${what}, with two days between the steps`, async () => {
+    const days = [1, 3, 5, 7].slice(0, missing.length + 1);
+    const trace = await traceOf(
+      at(0, 'carol', { action: 'renew-certificate', hasNewKey, pause: 2 * DAY, interruption: undefined }),
+      ...days.map((day) =>
+        at((day * DAY) / SECOND, 'carol', { action: 'sign-text', ...APPROVED, key: 'releases' }),
+      ),
+    );
+    assert.deepEqual(
+      trace.all('renewing').map((step) => step.missing),
+      missing,
+    );
+    assert.deepEqual(
+      trace
+        .all('answered')
+        .slice(0, days.length)
+        .map(({ end }) => end),
+      days.map(() => 'done'),
+    );
+  });
 
 test("an operator's freeze and suspension are restored after losing both the machine and the CA key", async () => {
   const trace = await traceOf(

@@ -184,11 +184,33 @@ export const removeAndAddApprover = procedure<Step<'readd-approver'>>(
   },
 );
 
-/** docs/deploy/tls.md, "Renewing a certificate". */
+/** docs/deploy/tls.md, "Renewing a certificate" and "Changing a party's key". */
 export const renewCertificate = procedure<Step<'renew-certificate'>>(
-  async (operators, cluster, site, step) => {
-    cluster.authority.certify(site.name, step.hasNewKey);
-    return void (await operators.inTurn(site, (each) => operators.reload(each)));
+  async (operators, cluster, site, { hasNewKey }) => {
+    const { name: party } = site;
+    const checkStatus = async (): Promise<void> => {
+      await cluster.world.sleep(2 * SECOND);
+      const peers = cluster.sites.map(({ name }) => name).filter((name) => name !== party);
+      const missing = peers.filter((peer) => !cluster.wires.isUp(party, peer));
+      cluster.note({ type: 'renewing', party, hasNewKey, missing });
+    };
+    cluster.authority.certify(party, hasNewKey);
+    await operators.pause();
+    if (!hasNewKey) {
+      site.installCertificate();
+      if (site.running) await operators.run(site, () => site.reload());
+      return void (await checkStatus());
+    }
+    const holders = holdersOf(sharingOf(cluster.trace, 'treasury')!.policy);
+    const first = cluster.sites.find((each) => each !== site && holders.includes(each.name));
+    // Iterate over all sites, because a party may join while the operators pause.
+    for (const each of new Set([first ?? site, site, ...cluster.allSites])) {
+      if (!each.isMember) continue;
+      await operators.reload(each);
+      await checkStatus();
+      await operators.pause();
+    }
+    return undefined;
   },
 );
 

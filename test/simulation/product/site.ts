@@ -196,6 +196,17 @@ export class Site {
     this.#deployment.cluster = this.#cluster.configOf(bundle);
   }
 
+  /**
+   * Installs only the party's newest certificate. Does nothing if that is from another CA or for another key,
+   * because `certs install` refuses it then.
+   */
+  installCertificate(): void {
+    const newest = this.#cluster.authority.bundleOf(this.name);
+    const { bundle } = this.#deployment;
+    if (newest?.authority === bundle.authority && newest.own.publicKey === bundle.own.publicKey)
+      this.#deployment.bundle = { ...bundle, own: newest.own };
+  }
+
   /** Reloads the daemon, or restarts it if the new files need that. */
   async reload(): Promise<void> {
     if (!(await this.call(({ reload }) => reload()))) await this.withoutDaemon(async () => {});

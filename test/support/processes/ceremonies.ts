@@ -119,15 +119,17 @@ export interface Lines {
 
 /**
  * Puts a proxy between each pair of parties. In each pair, the party that comes later in the list dials the
- * other through that proxy.
+ * other through that proxy. The other party's own attempts reach a proxy that refuses them.
  */
 export async function proxyLines(
   { cwd, ports }: ClusterFolder,
   parties: readonly PartyName[],
 ): Promise<Lines> {
   const lines: { readonly ends: readonly PartyName[]; readonly proxy: TcpProxy }[] = [];
+  const barriers = await Promise.all(parties.map((_, index) => TcpProxy.start(ports[index]!)));
+  for (const barrier of barriers) barrier.refusing = true;
   for (const [later, dialler] of parties.entries()) {
-    const dialled = [...ports];
+    const dialled = barriers.map(({ port }, index) => (index === later ? ports[index]! : port));
     for (const [earlier, target] of parties.slice(0, later).entries()) {
       const proxy = await TcpProxy.start(ports[earlier]!);
       lines.push({ ends: [dialler, target], proxy });
@@ -141,7 +143,7 @@ export async function proxyLines(
     of: (party) => lines.filter(({ ends }) => ends.includes(party)).map(({ proxy }) => proxy),
     config: (party) => `--config=${party}.json`,
     close: async () => {
-      await Promise.all(proxies.map((proxy) => proxy.close()));
+      await Promise.all([...proxies, ...barriers].map((proxy) => proxy.close()));
     },
   };
 }

@@ -39,6 +39,7 @@ export const CLUSTER: ConsolePage<Chart> = {
     return [
       head('Cluster', [`Seen from ${status.party}, running since `, time(status.since)]),
       limitProblems(status),
+      status.certificateProblems?.map((problem) => notice('caution', problem)),
       status.outboxProblems?.map((problem) => notice('caution', problem)),
       figures(
         figure('Parties online', `${up + 1} of ${links.length + 1}`, up < links.length),

@@ -592,6 +592,23 @@ export const CHECKS = {
   },
 
   /**
+   * If nothing else disturbs the connections, a renewal cuts the party off from no peer. During a change of its
+   * key, the party always reaches a quorum if any one of two or more other holders completes one.
+   */
+  *'G9 certificates'(trace) {
+    for (const step of trace.all('renewing')) {
+      const { party, hasNewKey, missing, n } = step;
+      const harmless = [...UNOBTRUSIVE, 'freeze', 'suspend'];
+      if (trace.actions(n).filter((action) => !harmless.includes(action)).length > 1) continue;
+      const { policy } = sharingOf(trace, 'treasury')!;
+      const peers = holdersOf(policy).filter((holder) => holder !== party);
+      const needsOnePeer = peers.length > 1 && peers.every((peer) => satisfies([party, peer], policy));
+      if (hasNewKey ? needsOnePeer && peers.every((peer) => missing.includes(peer)) : missing.length > 0)
+        yield [step, `the new certificate cuts ${party} off from ${missing.join(', ')}`];
+    }
+  },
+
+  /**
    * After a party has been recovered with a recovery key, it must not back up to an older recovery key that
    * this key has replaced.
    */

@@ -556,6 +556,16 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
   'G2 pruning': {
     'a backup that nothing replaces': (wrong) => [make('pruned', { epoch: 0, isReplaced: !wrong })()],
   },
+  'G9 certificates': {
+    'a renewal that a peer refuses': (wrong) => [
+      step({ action: 'renew-certificate' }),
+      make('renewing', { hasNewKey: false, missing: wrong ? ['bob'] : [] })(),
+    ],
+    'a new key that all peers refuse': (wrong) => [
+      step({ action: 'renew-certificate' }),
+      make('renewing', { hasNewKey: true, missing: wrong ? ['bob', 'carol'] : ['bob'] })(),
+    ],
+  },
   'G9 recovery key': {
     'a backup to the replaced key': (wrong) => [
       lost(),

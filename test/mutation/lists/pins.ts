@@ -1,0 +1,33 @@
+/** The pins of parties. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'a pinned key admits any certificate',
+    file: 'network/certificate',
+    edits: [['publicKey === undefined', 'true']],
+    test: 'network/party-signature',
+    named: 'a signature by the pinned key',
+  },
+  {
+    name: 'a signature is current although another key is pinned',
+    file: 'network/party-signature',
+    edits: [['matchesPin(certificate, signer)', 'true']],
+    test: 'network/party-signature',
+    named: 'a signature by the pinned key',
+  },
+  {
+    name: 'a connection stays open although another key is pinned',
+    file: 'network/certificate',
+    edits: [['publicKey ?? fingerprint', 'fingerprint']],
+    test: 'network/joining',
+    named: 'a pinned key admits a renewed certificate',
+  },
+  {
+    name: 'a party can have two pins',
+    file: 'config/cluster',
+    edits: [['pinnedTwice !== undefined', 'false']],
+    test: 'config/cluster',
+    named: 'reports missing, mistyped and unsupported values with their field',
+  },
+];
