@@ -16,8 +16,17 @@ export interface PublicKeyText {
   readonly fields: object;
 }
 
-/** Encodes a public key in `format`. Throws `USAGE` if the format does not apply to this key. */
-export function publicKeyText(key: CommandResult<'public-key'>, format: PublicFormat): PublicKeyText {
+type PublicKey = CommandResult<'public-key'>;
+
+/**
+ * Encodes a public key in `format`. A key set also gets the keys `others`. Throws `USAGE` if the format does
+ * not apply to a key.
+ */
+export function publicKeyText(
+  key: PublicKey,
+  format: PublicFormat,
+  others: readonly PublicKey[] = [],
+): PublicKeyText {
   if (format === 'pem') return { file: key.pem, fields: {} };
   if (format === 'solana') {
     if (key.solana !== undefined) return { file: `${key.solana}\n`, fields: {} };
@@ -29,17 +38,18 @@ export function publicKeyText(key: CommandResult<'public-key'>, format: PublicFo
       },
     );
   }
-  const point = fromHex(key.publicKey)!;
   if (format !== 'ssh') {
-    const jwk = jwkOf(key.curve as CurveName, point);
-    const value = format === 'jwk' ? jwk : { keys: [jwk] };
+    // Verifiers refuse a set in which two keys match a `kid`, so a repeated key is listed once.
+    const curves = new Map([key, ...others].map(({ publicKey, curve }) => [publicKey, curve as CurveName]));
+    const keys = Array.from(curves, ([publicKey, curve]) => jwkOf(curve, fromHex(publicKey)!));
+    const value = format === 'jwk' ? keys[0] : { keys };
     return { file: `${JSON.stringify(value)}\n`, fields: { [format]: value } };
   }
   if (key.curve !== 'P-256' && key.curve !== 'Ed25519')
     throw new MpcError('USAGE', `SSH knows no keys on ${key.curve}`, {
       hint: 'use a key on P-256 or Ed25519',
     });
-  const short = compressed(point);
+  const short = compressed(fromHex(key.publicKey)!);
   const ssh = `${algorithmOf(short)} ${Buffer.from(keyBlob(short)).toString('base64')} ${key.keyId}`;
   return { file: `${ssh}\n`, fields: { ssh } };
 }

@@ -30,7 +30,9 @@ export function waitingLines({ rules, parties, keyTakenBy, waitsBecause }: Waiti
     return [`Waiting until the request ${shortId(keyTakenBy)} is done with the key`];
   const named = (isWanted: (party: WaitingState['parties'][number]) => boolean): PartyName[] =>
     parties.filter(isWanted).map(({ name }) => name);
-  const down = named(({ up }) => !up);
+  const down = parties
+    .filter(({ up }) => !up)
+    .map(({ name, otherVersion }) => (otherVersion ? `${name} (version ${otherVersion})` : name));
   const connecting = down.length === 0 ? [] : [`Waiting for ${down.join(', ')} to connect`];
   if (rules.length > 0) return [...ruleLines(rules), ...connecting];
   const operators = named(({ up, hasPolicy }) => up && !hasPolicy);

@@ -57,6 +57,10 @@ export const monitorSchema = (folder: string) =>
     )
     .transform(withAddress);
 
+const keyNameField = z
+  .string()
+  .refine(isKeyName, rule('is not the name of a key', 'use a name that `ecdsa-mpc keys` lists'));
+
 export const apiSchema = z
   .strictObject({
     address: listenField('127.0.0.1:8443'),
@@ -70,13 +74,20 @@ export const apiSchema = z
     nodes: nodeList.optional().describe('like the top-level `nodes`, and tried before those'),
     publicJwks: z
       .array(
-        z
-          .string()
-          .refine(isKeyName, rule('is not the name of a key', 'use a name that `ecdsa-mpc keys` lists')),
+        z.union([
+          keyNameField,
+          z.strictObject({
+            name: keyNameField.describe('the name of the key set in its URL'),
+            keys: z
+              .array(keyNameField)
+              .min(1)
+              .describe('the names of its keys, such as the old and the new one'),
+          }),
+        ]),
       )
       .optional()
       .describe(
-        'names of the keys whose JWKS is served without authentication; see docs/integrations/jwt.md',
+        'the key sets (JWKS) that are served without authentication: names of keys, or sets of several keys; see docs/integrations/jwt.md',
       ),
   })
   .refine(({ address, tls }) => tls || isLoopback(address), needsTls('leave out "tls"'))

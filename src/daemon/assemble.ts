@@ -33,7 +33,10 @@ import { Statements } from './statements/statements.js';
 
 /** A party's connections to its peers, and the protocol sessions that run over them. */
 export interface PeerNetwork
-  extends Pick<DaemonContext, 'cluster' | 'compute' | 'isUp' | 'fingerprintOf' | 'identity' | 'during'>,
+  extends Pick<
+      DaemonContext,
+      'cluster' | 'compute' | 'isUp' | 'otherVersionOf' | 'fingerprintOf' | 'identity' | 'during'
+    >,
     Pick<PeerLatencies, 'roundTripTo'> {
   /**
    * Sends a control message, which is a message between daemons outside of a protocol session. The message
@@ -180,6 +183,8 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     earlierRejections: new EarlierRejections(parts.journal),
     compute: peers.compute,
     isUp,
+    otherVersionOf: (party) =>
+      party !== self && isListed(party) ? peers.otherVersionOf?.(party) : undefined,
     fingerprintOf: (party) => (isListed(party) ? peers.fingerprintOf(party) : undefined),
     identity: peers.identity,
     partials,

@@ -38,7 +38,13 @@ export interface DaemonContext extends Recording {
     Partial<
       Pick<
         Settings,
-        'keepMessagesMillis' | 'refreshEveryMillis' | 'audit' | 'approval' | 'approveAlso' | 'consoleSend'
+        | 'keepMessagesMillis'
+        | 'refreshEveryMillis'
+        | 'audit'
+        | 'approval'
+        | 'approveAlso'
+        | 'consoleSend'
+        | 'api'
       >
     >;
   readonly store: Keystore;
@@ -59,6 +65,8 @@ export interface DaemonContext extends Recording {
   readonly compute: Compute;
   /** Whether `peer` is connected. */
   readonly isUp: (peer: PartyName) => boolean;
+  /** The version of ecdsa-mpc that keeps `peer` from connecting, if that is the reason. */
+  readonly otherVersionOf?: ((peer: PartyName) => string | undefined) | undefined;
   /**
    * Returns the SHA-256 hash of a party's certificate. For a peer, this is the certificate that it presented
    * on its current connection.
@@ -100,7 +108,15 @@ export interface DaemonContext extends Recording {
 export interface PublicContext
   extends Pick<
       DaemonContext,
-      keyof Recording | 'self' | 'cluster' | 'settings' | 'disks' | 'isUp' | 'backups' | 'kept'
+      | keyof Recording
+      | 'self'
+      | 'cluster'
+      | 'settings'
+      | 'disks'
+      | 'isUp'
+      | 'otherVersionOf'
+      | 'backups'
+      | 'kept'
     >,
     Pick<
       DaemonContext,

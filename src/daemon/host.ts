@@ -225,6 +225,7 @@ const peersOf = (party: Party): PeerNetwork => ({
   compute: party.compute,
   identity: party.identity,
   isUp: (peer) => party.peerFacts(peer).up,
+  otherVersionOf: (peer) => party.otherVersionOf(peer),
   roundTripTo: (peer) => party.roundTripTo(peer),
   fingerprintOf: (name) => party.fingerprintOf(name),
   send: (to, subject, body) => party.sendControlMessage(to, subject, body),

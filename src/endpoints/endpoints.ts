@@ -3,7 +3,7 @@
  *
  * This folder runs the daemon and contains its interfaces to operators, applications and monitoring:
  *
- * - `serve.ts` starts, reloads and stops the daemon.
+ * - `serve.ts` starts, reloads and stops the daemon. `reserve.ts` first tries out the endpoints.
  * - `control`, `http`, `console`, `pkcs11` and `ssh-agent.ts` (with `ssh`) accept calls and pass them to the
  *   service layer.
  * - `webhooks` and `notifications` report events to applications and chat services.
@@ -190,9 +190,11 @@ export async function* openEndpoints(settings: Settings, context: EndpointContex
  * Throws `CONFIG` if the `next` settings add, remove or change an endpoint, because that requires a restart.
  */
 export function checkSameEndpoints(current: Settings, next: Settings): void {
-  // The nodes in `api.nodes` belong to no endpoint, and can change while the daemon runs.
+  // `api.nodes` and `api.publicJwks` can change while the daemon runs.
   const textOf = (settings: Settings, name: EndpointName): string | undefined =>
-    JSON.stringify(settings[name], (field, value) => (field === 'nodes' ? undefined : value));
+    JSON.stringify(settings[name], (field, value) =>
+      field === 'nodes' || field === 'publicJwks' ? undefined : value,
+    );
   const changed = NAMES.find((name) => textOf(current, name) !== textOf(next, name));
   if (changed !== undefined) throw restartNeededError(`\`${changed}\` of the settings has changed`);
 }

@@ -17,11 +17,13 @@ import { asMpcError, MpcError } from '../core/errors.js';
 import { preload } from '../core/on-demand.js';
 import { legible } from '../core/untrusted.js';
 import { withHint } from '../core/with-hint.js';
+import { acceptedPolicyIn } from '../daemon/approvals/policy-file.js';
 import { recordsForInterruptedRequests } from '../daemon/assemble.js';
 import { Host, type HostOptions, recordedSettings } from '../daemon/host.js';
 import { checkKeys } from '../daemon/keys/check-keys.js';
 import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
 import { SteadyClock } from '../daemon/steady-clock.js';
+import { AutoBackup } from '../party/backups/auto-backup.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { sharesSince } from '../party/share-age.js';
@@ -34,6 +36,7 @@ import type { Status } from '../service/schemas.js';
 import { Service } from '../service/service.js';
 import { AuditLog } from '../storage/audit/log.js';
 import { FORMAT_VERSION } from '../storage/audit/record.js';
+import { folderOnDisk } from '../storage/files/folder.js';
 import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
 import { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
@@ -51,6 +54,7 @@ import { Nodes } from './http/ethereum/nodes.js';
 import type { Metrics, MetricsSnapshot } from './metrics.js';
 import { Notifications } from './notifications/notifications.js';
 import type { ChatWebhook } from './notifications/receiver.js';
+import { reserveEndpoints } from './reserve.js';
 import { postPaymentEnd, startWebhooks } from './webhooks/start-webhooks.js';
 import type { Webhooks } from './webhooks/webhooks.js';
 
@@ -98,7 +102,7 @@ export interface ServiceControl {
  * the settings allow. Throws if the daemon cannot start or cannot continue.
  */
 export async function serve(options: ServeOptions): Promise<void> {
-  const { cluster, store, self, version } = options;
+  const { cluster, store, self } = options;
   checkClusterUnalterable(cluster, self);
   using receiver = await Notifications.receiverOf(options.settings);
   const metrics = options.settings.monitor && (await import('./metrics.js'));
@@ -114,21 +118,17 @@ export async function serve(options: ServeOptions): Promise<void> {
       options.logger.warn({ reason: `${message}: ${hint}` }, 'the journal cannot be compacted'),
   });
   using audit = AuditLog.open(store.folder, self);
-  if (audit.head.n === 0 && store.list().length > 0)
-    options.logger.warn({ reason: 'there are keys, and no audit log: a new one begins' }, 'audit');
-  audit.append({
-    event: 'opened',
-    party: self,
-    version,
-    format: FORMAT_VERSION,
-    ...recordedSettings(options.settings),
-  });
-  for (const ended of recordsForInterruptedRequests(self, audit.unfinished())) audit.append(ended);
-  audit.sync();
+  // A previous version must still start after a failed start of this one. So everything that the operator
+  // configures is checked, and every port is opened, before `recordStart` writes this version's format.
+  acceptedPolicyIn(folderOnDisk(store.folder));
+  if (options.settings.backup) new AutoBackup(options.settings.backup, cluster, self);
+  using ports = await reserveEndpoints(options.settings, store);
   // Aborts all remaining work if a graceful stop takes too long, or if a record, such as an audit record,
   // cannot be written to disk.
   const end = new AbortController();
   await withParty({ ...options, connectTimeoutMillis: 0, signal: end.signal }, async (party) => {
+    ports[Symbol.dispose]();
+    recordStart(options, audit);
     const server = new DaemonServer(options, { audit, journal, party, end, clock }, metrics?.Metrics);
     try {
       await server.run(receiver);
@@ -139,6 +139,20 @@ export async function serve(options: ServeOptions): Promise<void> {
   });
   journal.sync();
   audit.append({ event: 'closed' });
+  audit.sync();
+}
+
+function recordStart({ self, store, version, settings, logger }: ServeOptions, audit: AuditLog): void {
+  if (audit.head.n === 0 && store.list().length > 0)
+    logger.warn({ reason: 'there are keys, and no audit log: a new one begins' }, 'audit');
+  audit.append({
+    event: 'opened',
+    party: self,
+    version,
+    format: FORMAT_VERSION,
+    ...recordedSettings(settings),
+  });
+  for (const ended of recordsForInterruptedRequests(self, audit.unfinished())) audit.append(ended);
   audit.sync();
 }
 

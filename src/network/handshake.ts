@@ -17,12 +17,18 @@ import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { equalBytes } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
-import { MpcError, type PartyName } from '../core/errors.js';
-import { versionsDiffer } from '../protocol/session/hello.js';
+import type { PartyName } from '../core/errors.js';
 import { identifyPeer, type KnownParty, type PresentedCertificate } from './certificate.js';
 import { Connection } from './connection.js';
 import type { Frame } from './frame.js';
-import { decodeHello, encodeHello, type Hello, helloVersion, TRANSPORT_VERSION } from './hello.js';
+import {
+  decodeHello,
+  encodeHello,
+  type Hello,
+  helloVersion,
+  OtherVersionError,
+  TRANSPORT_VERSION,
+} from './hello.js';
 import type { Link } from './link.js';
 import {
   type ConnectionRefusal,
@@ -88,7 +94,7 @@ export async function handshakeAsDialler(
     link.attach(connection, verdict.certificate);
     return connection;
   } catch (error) {
-    if (error instanceof MpcError) link.disagree(error);
+    if (error instanceof OtherVersionError) link.disagree(error);
     refuseConnection(connection, error);
     throw error;
   } finally {
@@ -108,7 +114,7 @@ export async function handshakeAsListener(cluster: HandshakeCluster, socket: TLS
       await exchangeHellos(cluster, link, connection);
       link.attach(connection, certificate);
     } catch (error) {
-      if (!(error instanceof MpcError)) link.note((error as Error).message);
+      if (!(error instanceof OtherVersionError)) link.note((error as Error).message);
       throw error;
     }
   } catch (error) {
@@ -152,7 +158,7 @@ async function receiveHello(cluster: HandshakeCluster, link: Link, connection: C
   try {
     return readHello(link, frame);
   } catch (error) {
-    if (error instanceof MpcError) {
+    if (error instanceof OtherVersionError) {
       // The peer runs an incompatible version. Send a hello anyway, so that the peer can show both version
       // numbers to its operator too.
       sendHello(cluster, connection, link.introduction());
@@ -181,8 +187,7 @@ function readHello(link: Link, frame: Frame): Hello {
   if (frame.kind !== 'hello') throw refused('malformed');
   try {
     const version = helloVersion(frame.body);
-    if (version !== TRANSPORT_VERSION)
-      throw versionsDiffer(link.peer, version, TRANSPORT_VERSION, 'transport');
+    if (version !== TRANSPORT_VERSION) throw new OtherVersionError(link.peer, version);
     const hello = decodeHello(frame.body);
     if (hello.from !== link.peer) throw refused('other-name');
     return hello;

@@ -5,15 +5,34 @@
  */
 import { z } from 'zod';
 import { bytesField, decodeAs, encodeAs } from '../core/codec.js';
-import type { PartyName } from '../core/errors.js';
+import { MpcError, type PartyName } from '../core/errors.js';
 import { MAX_HELLO_BYTES } from './limits.js';
 
 /**
  * The version of the protocol between parties. Daemons with different versions refuse to connect. Increase it
  * after any change to the format or the meaning of what parties send each other: the hello, the frames of
- * `src/network/frame.ts`, or the messages inside them.
+ * `src/network/frame.ts`, or the messages inside them. Then add the previous version to `RELEASES`.
  */
 export const TRANSPORT_VERSION = 4;
+
+/** The releases that speak each earlier version of the transport. A hello says nothing more precise. */
+const RELEASES: Readonly<Record<number, string>> = { 1: '0.1', 2: '0.2', 3: '0.3 or 0.4' };
+
+/** The error for a peer that speaks the version `theirs` of the transport, and so cannot connect. */
+export class OtherVersionError extends MpcError {
+  /** The peer's version of ecdsa-mpc, as far as it can be told. */
+  readonly release: string;
+
+  constructor(peer: PartyName, theirs: number) {
+    const release = RELEASES[theirs] ?? 'later than this one';
+    super(
+      'DISAGREEMENT',
+      `${peer} (version ${release}) speaks version ${theirs} of the transport, this party version ${TRANSPORT_VERSION}`,
+      { hint: `upgrade ecdsa-mpc ${theirs < TRANSPORT_VERSION ? `at ${peer}` : 'here'}` },
+    );
+    this.release = release;
+  }
+}
 
 export const INCARNATION_BYTES = 16;
 

@@ -20,7 +20,7 @@ import { withHint } from '../core/with-hint.js';
 import type { PresentedCertificate } from './certificate.js';
 import type { Connection } from './connection.js';
 import type { Frame } from './frame.js';
-import { type Hello, INCARNATION_BYTES } from './hello.js';
+import { type Hello, INCARNATION_BYTES, type OtherVersionError } from './hello.js';
 import type { TransportLimits } from './limits.js';
 import type { TransportLogger } from './log.js';
 import { Outbox } from './outbox.js';
@@ -81,7 +81,7 @@ export class Link {
   #problem: string | undefined;
   /** The last problem that was logged since the link went down. */
   #logged: string | undefined;
-  #disagreement: MpcError | undefined;
+  #disagreement: OtherVersionError | undefined;
   #heardAt = 0;
   /** The last time at which the peer acknowledged a message, or had none to acknowledge. */
   #acknowledgedAt = 0;
@@ -131,7 +131,7 @@ export class Link {
   }
 
   /** Set while no connection is possible because the peer runs another version. */
-  get disagreement(): MpcError | undefined {
+  get disagreement(): OtherVersionError | undefined {
     return this.#disagreement;
   }
 
@@ -156,7 +156,7 @@ export class Link {
   }
 
   /** Stores a version mismatch, which only an operator can fix. The next successful connection clears it. */
-  disagree(error: MpcError): void {
+  disagree(error: OtherVersionError): void {
     if (this.up) return;
     this.note(withHint(error), 'warn');
     this.#disagreement = error;

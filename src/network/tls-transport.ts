@@ -152,6 +152,11 @@ export class TlsTransport implements Network {
     return this.#link(peer).shortestMillis;
   }
 
+  /** The version of ecdsa-mpc that has kept `peer` from connecting. The next connection clears it. */
+  otherVersionOf(peer: PartyName): string | undefined {
+    return this.#link(peer).disagreement?.release;
+  }
+
   peerFacts(peer: PartyName): PeerConnectionState {
     const { up, problem, roundTripMillis, present } = this.#link(peer);
     return {

@@ -102,6 +102,8 @@ export interface Party {
   setPeerHandler(handler: PeerHandler): void;
   /** Returns the current state of the connection to `peer`. */
   peerFacts(peer: PartyName): PeerConnectionState;
+  /** See {@link TlsTransport.otherVersionOf}. */
+  otherVersionOf(peer: PartyName): string | undefined;
   /** The shortest round trip to `peer` on its last connection, in milliseconds. */
   roundTripTo(peer: PartyName): number | undefined;
   /** When the certificate in use expires. */
@@ -191,6 +193,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
         handler = given;
       },
       peerFacts: (peer) => transport.peerFacts(peer),
+      otherVersionOf: (peer) => transport.otherVersionOf(peer),
       roundTripTo: (peer) => transport.roundTripTo(peer),
       caExpires: new Date(certificate.authority.validTo),
       get certificateExpires() {

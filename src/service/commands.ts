@@ -133,10 +133,10 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
       });
     return { event: 'console', party: self, link: consoleLink(person) };
   },
-  clients: ({ context: { self }, clients }) => ({
+  clients: ({ context: { self, clock }, clients }) => ({
     event: 'clients',
     party: self,
-    clients: clients.describe(),
+    clients: clients.describe(clock.now()),
   }),
   'add-client'({ context: { self, record }, clients }, params) {
     const client = clients.add(params);
@@ -157,6 +157,21 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
       secretAccessKey: secretText(client),
       webhookSecret: webhook ? webhookSecretText(webhook) : undefined,
     };
+  },
+  'rotate-client'({ context: { self, record, clock }, clients }, { name, keepOld, webhook }) {
+    const now = clock.now();
+    const secret = webhook
+      ? { webhookSecret: webhookSecretText(clients.rotateWebhook(name, now, keepOld)) }
+      : { secretAccessKey: secretText(clients.rotate(name, now, keepOld)) };
+    const oldSecretUntil = new Date(now.getTime() + keepOld).toISOString();
+    record({ event: 'client-rotated', client: name, secret: webhook ? 'webhook' : 'access', oldSecretUntil });
+    const { accessKeyId } = clients.named(name);
+    return { event: 'client-rotated', party: self, name, accessKeyId, ...secret, oldSecretUntil };
+  },
+  'finish-rotation'({ context: { self, record }, clients }, { name }) {
+    clients.finishRotation(name);
+    record({ event: 'rotation-finished', client: name });
+    return { event: 'rotation-finished', party: self, name };
   },
   'remove-client'({ context: { self, record }, clients }, { name }) {
     clients.remove(name);

@@ -398,7 +398,7 @@ export function describeStatus({
           peer,
           daemon.clocks.differenceTo(peer),
           party.peerFacts(peer),
-          daemon.exchange.greetingOf(peer)?.version,
+          context.isUp(peer) ? daemon.exchange.greetingOf(peer)?.version : context.otherVersionOf?.(peer),
         ),
       ),
     operations: running.list().map((operation) => ({ ...operation, since: operation.since.toISOString() })),

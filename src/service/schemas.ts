@@ -12,6 +12,7 @@ import { madeBackupField, resultHead, sharingFields } from '../party/operations/
 import { keyField } from '../party/request-fields.js';
 import { APPROVAL_COMMANDS } from './approval-schemas.js';
 import { newClient } from './clients/clients-file.js';
+import { MAX_KEEP_MILLIS } from './clients/rotation.js';
 import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
 import { DURABLE_COMMANDS, requestIdField as id } from './durable-schemas.js';
 import { FREEZE_COMMANDS } from './freeze-schemas.js';
@@ -245,6 +246,9 @@ export const COMMANDS = {
           path: z.array(z.string()).optional(),
           /** The URL of the client's webhook. */
           webhook: z.string().optional(),
+          /** During a rotation: when the last old secret of the client, or of its webhook, expires. */
+          oldSecretUntil: z.iso.datetime().optional(),
+          oldWebhookSecretUntil: z.iso.datetime().optional(),
         }),
       ),
     }),
@@ -261,6 +265,30 @@ export const COMMANDS = {
       /** The secret of the client's webhook. It is also shown only in this result. */
       webhookSecret: z.string().optional(),
     }),
+  },
+  /** Replaces a client's secret access key or, with `webhook`, the secret of its webhook. */
+  'rotate-client': {
+    params: z.strictObject({
+      name: z.string(),
+      /** How long the old secret stays valid, in milliseconds. */
+      keepOld: z.int().min(0).max(MAX_KEEP_MILLIS),
+      webhook: z.boolean().optional(),
+    }),
+    result: z.strictObject({
+      event: z.literal('client-rotated'),
+      party,
+      name: z.string(),
+      accessKeyId: z.string(),
+      /** The new secret is one of these two. It is shown only in this result. */
+      secretAccessKey: z.string().optional(),
+      webhookSecret: z.string().optional(),
+      oldSecretUntil: z.iso.datetime(),
+    }),
+  },
+  /** Revokes all old secrets of a client and its webhook. */
+  'finish-rotation': {
+    params: z.strictObject({ name: z.string() }),
+    result: z.strictObject({ event: z.literal('rotation-finished'), party, name: z.string() }),
   },
   'remove-client': {
     params: z.strictObject({ name: z.string() }),

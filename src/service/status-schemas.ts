@@ -121,7 +121,7 @@ export const status = z.strictObject({
       up: z.boolean(),
       /**
        * The peer's version of ecdsa-mpc, once the peer has reported it. A peer that runs a command without a
-       * daemon reports no version.
+       * daemon reports no version. A peer that is down has one only if that version keeps it from connecting.
        */
       version: z.string().optional(),
       roundTripMillis: z.number().optional(),

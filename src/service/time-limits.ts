@@ -5,11 +5,11 @@ import { formatDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
-import { notDone } from '../daemon/requests/request-errors.js';
+import { disconnectedText, notDone } from '../daemon/requests/request-errors.js';
 import type { limitsSchema } from './durable-schemas.js';
 import type { ServiceParts } from './parts.js';
 
-type TimeLimitContext = Pick<DaemonContext, 'self' | 'clock' | 'isUp'>;
+type TimeLimitContext = Pick<DaemonContext, 'self' | 'clock' | 'isUp' | 'otherVersionOf'>;
 
 export class TimeLimits implements Disposable {
   /** Aborted when the caller's signal is aborted, or when a time limit expires. */
@@ -74,12 +74,16 @@ export class TimeLimits implements Disposable {
 function connectTimeoutError(
   time: string,
   own: OwnRequest | undefined,
-  { isUp }: TimeLimitContext,
+  context: TimeLimitContext,
 ): MpcError | undefined {
-  const missing = own?.peers.filter((name) => !isUp(name)) ?? [];
+  const missing = own?.peers.filter((name) => !context.isUp(name)) ?? [];
   if (missing.length === 0) return undefined;
-  return new MpcError('UNREACHABLE', `no connection to ${missing.join(', ')} within ${time}`, {
-    hint: 'see why: ecdsa-mpc status; or wait longer with --connect-timeout',
-    culprits: missing,
-  });
+  return new MpcError(
+    'UNREACHABLE',
+    `no connection to ${disconnectedText(missing, context)} within ${time}`,
+    {
+      hint: 'see why: ecdsa-mpc status; or wait longer with --connect-timeout',
+      culprits: missing,
+    },
+  );
 }

@@ -36,7 +36,15 @@ export const WAITING_COMMANDS = {
        * The parties that have not decided yet. `hasPolicy` is true if the party has an approval policy. Such
        * a party may be waiting for approvers.
        */
-      parties: z.array(z.strictObject({ name: party, up: z.boolean(), hasPolicy: z.boolean() })),
+      parties: z.array(
+        z.strictObject({
+          name: party,
+          up: z.boolean(),
+          hasPolicy: z.boolean(),
+          /** The version that keeps the party from connecting. Sent only with `limits`. */
+          otherVersion: z.string().optional(),
+        }),
+      ),
       /** The id of another request that has reserved or locked the key. */
       keyTakenBy: z.string().optional(),
       waitsBecause,

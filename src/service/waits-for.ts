@@ -28,6 +28,7 @@ export function waitsFor(
     parties: waitingFor.map((name) => ({
       name,
       up: name === self || isUp(name),
+      otherVersion: limits ? context.otherVersionOf?.(name) : undefined,
       hasPolicy: name === self ? waitsForApprovers : Boolean(daemon.exchange.greetingOf(name)?.policy),
     })),
     keyTakenBy,

@@ -1,5 +1,6 @@
 // Tests a rolling upgrade between two versions of ecdsa-mpc that use the same protocol. The daemons are
-// upgraded one after the other, and keep signing throughout.
+// upgraded one after the other, and keep signing throughout. The short form leaves upgrades to
+// cli/rolling-upgrade.test.ts.
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,10 +8,10 @@ import { test } from 'node:test';
 import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { REPOSITORY } from '../support/processes/command.js';
-import { either } from '../support/torture.js';
+import { TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 
-const PARTIES = ['alice', 'bob', 'charlie', ...either([], ['dave'])];
+const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
 const LATER = '0.99.0';
 const makeFolder = clusterFolders();
 
@@ -33,7 +34,9 @@ function copyOfProgram(folder: string, version: string): string {
   return launcher;
 }
 
-test('daemons are upgraded one by one, while the others sign', async () => {
+test('daemons are upgraded one by one, while the others sign', {
+  skip: !TORTURE && 'only in the long form',
+}, async () => {
   const policy = { threshold: PARTIES.length - 1, of: PARTIES };
   const { cwd } = await makeFolder('upgrade', PARTIES, { multiplication: 'ot', policy });
   const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'auto', presignatures: 0 }));

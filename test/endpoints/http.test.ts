@@ -15,7 +15,7 @@ import { toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { type ApiLimits, serveApplications } from '#src/endpoints/http/server.js';
-import { type Client, secretText } from '#src/service/clients/clients.js';
+import { type Client, Clients, secretText } from '#src/service/clients/clients.js';
 import { isForClients } from '#src/service/clients/permissions.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { COMMANDS, type Status } from '#src/service/schemas.js';
@@ -210,6 +210,63 @@ test('rejects a body with a duplicate field', TIMEOUT, async () => {
   const kms = await call(port, '/', { headers, body });
   assert.deepEqual([kms.status, kms.body.__type], [400, 'ValidationException']);
   assert.ok(String(kms.body.message).startsWith(message));
+});
+
+test('an old secret works in every way of authentication, until its time is over', TIMEOUT, async () => {
+  const port = await serve();
+  const { clients, context } = alice;
+  const client = clients.add({ name: 'rotated', keys: [], may: ['keygen'] });
+  const { accessKeyId } = client;
+  const secrets = [secretText(client)];
+  const HOUR = 3_600_000;
+  /** Rotates the secret as if that had happened `ago` milliseconds earlier. */
+  const rotate = (keep: number, ago = 0) =>
+    secrets.push(secretText(clients.rotate('rotated', new Date(context.clock.now().getTime() - ago), keep)));
+  async function isAccepted(secretAccessKey: string): Promise<boolean> {
+    const signer = new SignatureV4({
+      credentials: { accessKeyId, secretAccessKey },
+      region: 'x',
+      service: 'kms',
+      sha256: Sha256,
+    });
+    const headers = { host: `localhost:${port}` };
+    const signed = await signer.sign({
+      method: 'GET',
+      protocol: 'https:',
+      hostname: 'localhost',
+      path: '/v1/keys',
+      headers,
+    });
+    const answers = await Promise.all([
+      call(port, '/v1/keys', { method: 'GET', headers: signed.headers }),
+      call(port, '/v1/keys', {
+        method: 'GET',
+        headers: { authorization: `Bearer ${accessKeyId}.${secretAccessKey}` },
+      }),
+      call(port, '/v1/ethereum/1', { headers: { authorization: `Basic ${btoa(`x:${secretAccessKey}`)}` } }),
+    ]);
+    const [first, ...others] = answers.map(({ status }) => status !== 401);
+    assert.deepEqual(others, [first, first]);
+    return first!;
+  }
+  const accepted = () => Promise.all(secrets.map(isAccepted));
+
+  // The first secret has expired, and the second rotation, made while it was valid, has not extended it.
+  rotate(HOUR, 2 * HOUR);
+  rotate(3 * HOUR, 1.5 * HOUR);
+  assert.deepEqual(await accepted(), [false, true, true]);
+  rotate(HOUR);
+  assert.deepEqual(await accepted(), [false, true, true, true]);
+  using restarted = new Clients(context.store);
+  assert.equal(restarted.withSecret(secrets[1]!, context.clock.now())?.name, 'rotated');
+  assert.ok(restarted.describe(context.clock.now()).at(-1)!.oldSecretUntil);
+  rotate(0);
+  assert.deepEqual(await accepted(), [false, false, false, false, true]);
+  secrets.splice(0, 4);
+  for (const _ of [1, 2, 3, 4]) rotate(HOUR);
+  assert.throws(() => rotate(HOUR), { code: 'USAGE', hint: /finish-rotation/ });
+  clients.finishRotation('rotated');
+  assert.deepEqual(await accepted(), [false, false, false, false, true]);
 });
 
 test('a signed request is executed only once', TIMEOUT, async () => {

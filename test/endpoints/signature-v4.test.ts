@@ -8,7 +8,7 @@ import { checkSignature } from '#src/endpoints/http/authenticate.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
 import { either } from '../support/torture.js';
 
-const client = { secret: new Uint8Array(32).fill(7) } as Client;
+const client = { secret: new Uint8Array(32).fill(7), oldSecrets: [] } as Partial<Client> as Client;
 const credentials = { accessKeyId: 'A'.repeat(20), secretAccessKey: secretText(client) };
 const signer = new SignatureV4({ credentials, region: 'eu-west-1', service: 'kms', sha256: Sha256 });
 const text = fc.string({ unit: fc.constantFrom(..."aB1-_~!'(*+%=&/ \tü\u00a0"), maxLength: 4 });

@@ -128,6 +128,44 @@ test("a result is posted only once it is on disk, with a signature that only the
   await until(() => daemon.owed() === 0, 'the end of the delivery');
 });
 
+test('the old secret of a webhook signs too, until its time is over', async () => {
+  const { start, time } = newDaemon();
+  const { url, posts, got } = await newReceiver();
+  const first = start();
+  const shop = first.add('shop', url);
+  first.end(shop, 'before');
+  await got(1);
+  await until(() => first.owed() === 0, 'the end of the delivery');
+  const old = shop.webhook!;
+  const secrets = [old, first.clients.rotateWebhook('shop', time.now(), 60_000)].map(webhookSecretText);
+  const signers = ({ body, headers }: Post): boolean[] =>
+    secrets.map((secret) => {
+      const date = new Date(1_000 * Number(headers['webhook-timestamp']));
+      const expected = new Verifier(secret).sign(headers['webhook-id']!, date, body);
+      return headers['webhook-signature']!.split(' ').includes(expected);
+    });
+  first.end(shop, 'during');
+  await got(2);
+  assert.ok(new Verifier(secrets[0]!).verify(posts[1]!.body, posts[1]!.headers));
+  await until(() => first.owed() === 0, 'the end of the delivery');
+  first.kill();
+  const second = start();
+  second.end(shop, 'after a restart');
+  await got(3);
+  await until(() => second.owed() === 0, 'the end of the delivery');
+  time.pass(60_000);
+  second.end(shop, 'later');
+  await got(4);
+  assert.deepEqual(posts.map(signers), [
+    [true, false],
+    [true, true],
+    [true, true],
+    [false, true],
+  ]);
+  first.clients.finishRotation('shop');
+  assert.deepEqual([old.secret.disposed, shop.webhook!.secret.disposed], [true, false]);
+});
+
 test("a payment's end survives a restart, and has the same id when it is reported again", async () => {
   const { start, time } = newDaemon();
   const { url, posts, got } = await newReceiver();

@@ -132,10 +132,10 @@ export class Product implements Disposable {
     return { status: await status, stdout: output.stdout };
   }
 
-  /** Starts ecdsa-mpc with the arguments in `line`. */
-  start(line: string, environment: Readonly<Record<string, string>> = {}): Started {
-    const program = join(this.checkout, this.manifest.bin['ecdsa-mpc']);
-    const isOwnDaemon = this.checkout === REPOSITORY && line.startsWith('serve ');
+  /** Starts the ecdsa-mpc of `checkout` with the arguments in `line`. */
+  start(line: string, environment: Readonly<Record<string, string>> = {}, checkout = this.checkout): Started {
+    const program = join(checkout, this.manifest.bin['ecdsa-mpc']);
+    const isOwnDaemon = checkout === REPOSITORY && line.startsWith('serve ');
     const checks = isOwnDaemon ? ['--import', import.meta.resolve('../support/network/openapi.js')] : [];
     const child = spawn(process.execPath, [...FAST_START, ...checks, program, ...wordsOf(line)], {
       cwd: this.folder,

@@ -8,8 +8,10 @@ import { createHash, createPublicKey, verify } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
+import { get } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import type { ParamsOf } from '#src/party/operations/table.js';
 import { freePort } from '../network/node.js';
@@ -383,6 +385,32 @@ test('jose verifies a JWT with the published JWKS, and other key sets need authe
     coins: JSON.parse(await succeeds(exported('coins', 'jwks'))),
     isShown: false,
   });
+});
+
+test('after a reload, one key set serves two keys, like the exported file', async () => {
+  const file = join(daemons.stateOf('alice'), 'settings.json');
+  const settings = JSON.parse(readFileSync(file, 'utf8'));
+  settings.api.publicJwks = [{ name: 'tokens', keys: ['tokens', 'gone', 'coins', 'tokens'] }];
+  daemons.configure('alice', settings);
+  await daemons.call('alice', 'reload', {});
+  const ca = readFileSync(join(daemons.cwd, 'certs/rootCA.pem'));
+  const [response] = await once(get(`https://localhost:${port}/v1/keys/tokens/jwks`, { ca }), 'response');
+  const both = ['keys', 'export-public', 'tokens', 'coins', 'tokens'];
+  const jwks = JSON.parse(await succeeds(daemons.run('alice', ...both, '--format=jwks')));
+  assert.deepEqual([await json(response), jwks.keys.length], [jwks, 2]);
+  assert.match((await daemons.run('alice', ...both)).stderr, /only a key set can hold several keys/);
+});
+
+test('`clients rotate` prints a new secret, and says how long the old one stays valid', async () => {
+  const rotated = await succeeds(daemons.run('alice', 'clients', 'rotate', 'ci', '--keep-old=7d'));
+  const [, id, secret, end] = /id: +(\S+)\n.*key: +(\S{40})\n.*valid until (\S+)/.exec(rotated)!;
+  assert.deepEqual([id, secret === client.secretAccessKey], [client.accessKeyId, false]);
+  assert.equal(Math.round((Date.parse(end!) - Date.now()) / 86_400_000), 7);
+  assert.ok((await succeeds(daemons.run('alice', 'clients', 'list'))).includes(`old secret until ${end}`));
+  assert.match(
+    (await daemons.run('alice', 'clients', 'rotate', 'ci', '--keep-old=91d')).stderr,
+    /at most 90d/,
+  );
 });
 
 test('the exported SSH key matches what ssh-keygen creates from the PEM', {

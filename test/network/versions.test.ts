@@ -31,7 +31,7 @@ function helloOf(party: keyof typeof RECORDED): Frame {
 
 const disagreementWith = (party: string) => ({
   code: 'DISAGREEMENT',
-  message: `${party} speaks version 1 of the transport, this party version ${TRANSPORT_VERSION}`,
+  message: `${party} (version 0.1) speaks version 1 of the transport, this party version ${TRANSPORT_VERSION}`,
   hint: `upgrade ecdsa-mpc at ${party}`,
 });
 
@@ -49,6 +49,7 @@ for (const [self, peer, why] of [
       const { message, hint, ...rest } = disagreementWith(self);
       await assert.rejects(node.ready(), { ...rest, message, hint });
       assert.equal(node.transport.problems[self], `${message}: ${hint}`);
+      assert.equal(node.transport.otherVersionOf(self), '0.1');
       // Close this side immediately, as an exiting process would. The other side must still have received
       // this side's version.
       await closeAll(node);

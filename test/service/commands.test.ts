@@ -126,7 +126,7 @@ test('approve, reject: require the full request id, since an attacker can craft 
   }
 });
 
-test('add-client, remove-client: write an audit record without the secret to disk before responding', async () => {
+test('add-client, rotate-client, remove-client: write an audit record without the secret to disk before responding', async () => {
   const lastRecord = () => {
     const log = readFileSync(join(daemons.homes.folderOf('alice'), AUDIT_FILE), 'utf8');
     const {
@@ -141,6 +141,13 @@ test('add-client, remove-client: write an audit record without the secret to dis
   const permissions = { keys: [key.keyId], kinds: ['bytes'], may: ['sign'] };
   await carryOut('add-client', { name: 'shop', ...permissions });
   assert.deepEqual(lastRecord(), { event: 'client-added', client: 'shop', ...permissions });
+  await carryOut('rotate-client', { name: 'shop', keepOld: 60_000 });
+  const { oldSecretUntil, ...rotated } = lastRecord();
+  assert.deepEqual(rotated, { event: 'client-rotated', client: 'shop', secret: 'access' });
+  assert.ok(Date.parse(oldSecretUntil) > 0);
+  await assert.rejects(carryOut('rotate-client', { name: 'shop', keepOld: 0, webhook: true }), /no webhook/);
+  await carryOut('finish-rotation', { name: 'shop' });
+  assert.deepEqual(lastRecord(), { event: 'rotation-finished', client: 'shop' });
   await carryOut('remove-client', { name: 'shop' });
   assert.deepEqual(lastRecord(), { event: 'client-removed', client: 'shop' });
 });

@@ -129,6 +129,7 @@ test('the message types of a client in file format 1 restrict all its keys', () 
     made: _made,
     begun: _begun,
     limitsMade: _limitsMade,
+    oldSecrets: _oldSecrets,
     webhook: _webhook,
     path: _path,
     ...old

@@ -74,6 +74,7 @@ test('a client finds only its own keys, by name or full id, even if a key is dam
     made: [],
     begun: [],
     limitsMade: true,
+    oldSecrets: [],
     webhook: null,
     path: null,
   };

@@ -9,6 +9,7 @@ import { earlierRejectionLines } from '../earlier-rejections.js';
 import { findRequest, printEnded } from '../find-request.js';
 import { limitLines } from '../limit-lines.js';
 import type { CommandContext, SharedOptions } from '../options.js';
+import { warnOfOtherVersions } from '../other-versions.js';
 import { printFolded, printJson, printLine } from '../ui.js';
 
 interface SuspendOptions extends SharedOptions {
@@ -48,6 +49,7 @@ export async function showFile(options: SharedOptions, context: CommandContext):
   for (const { name, ignored = [] } of people)
     if (ignored.length > 0) tell(`ignored: suspensions of ${name} by ${ignored.join(', ')}`);
   limitLines(found).forEach(tell);
+  if (found.unreached !== undefined) await warnOfOtherVersions(options, context);
 }
 
 export async function ignoreTotals(
@@ -85,6 +87,7 @@ export async function suspendApprover(
     printLine(
       `warning: not connected to ${unreached.join(', ')}, where ${off ? `${person} may still be suspended` : `the suspension holds once it has arrived`}`,
     );
+  if (unreached !== undefined) await warnOfOtherVersions(options, context);
 }
 
 export async function explainRequest(
@@ -111,4 +114,5 @@ export async function explainRequest(
     printLine(`warning: not connected to ${found.unreached.join(', ')}, where approvers may be suspended`);
   if (found.otherAt.length > 0)
     printLine(`warning: another approval policy, or none, is at ${found.otherAt.join(', ')}`);
+  if (found.unreached !== undefined) await warnOfOtherVersions(options, context);
 }

@@ -35,6 +35,30 @@ export async function add(name: string, options: AddClientOptions, context: Comm
   if (added.webhookSecret !== undefined) printLine(`webhook secret:     ${added.webhookSecret}`);
 }
 
+export async function rotate(
+  name: string,
+  options: SharedOptions & { readonly keepOld: number; readonly webhook?: true },
+  context: CommandContext,
+): Promise<void> {
+  const { keepOld, webhook } = options;
+  const rotated = await askDaemon('rotate-client', { name, keepOld, webhook }, options, context);
+  if (options.json) return printJson(rotated);
+  printLine(`access key id:      ${rotated.accessKeyId}`);
+  if (webhook) printLine(`webhook secret:     ${rotated.webhookSecret}`);
+  else printLine(`secret access key:  ${rotated.secretAccessKey}`);
+  printLine(`old secret:         ${keepOld === 0 ? 'revoked' : `valid until ${rotated.oldSecretUntil}`}`);
+}
+
+export async function finishRotation(
+  name: string,
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<void> {
+  const finished = await askDaemon('finish-rotation', { name }, options, context);
+  if (options.json) printJson(finished);
+  else printLine(`${name} has no old secret any more`);
+}
+
 export async function list(options: SharedOptions, context: CommandContext): Promise<void> {
   const found = await askDaemon('clients', {}, options, context);
   if (options.json) printJson(found);
@@ -56,5 +80,7 @@ const clientLine = ({
   may,
   path,
   webhook,
+  oldSecretUntil,
+  oldWebhookSecretUntil,
 }: CommandResult<'clients'>['clients'][number]) =>
-  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ') || 'none'}${allKindsOfMade ? ', and all kinds of the keys that it makes' : ''}${path ? `; path ${path.join(', ')}` : ''}${webhook ? `; webhook ${webhook}` : ''}`;
+  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ') || 'none'}${allKindsOfMade ? ', and all kinds of the keys that it makes' : ''}${path ? `; path ${path.join(', ')}` : ''}${webhook ? `; webhook ${webhook}` : ''}${oldSecretUntil ? `; old secret until ${oldSecretUntil}` : ''}${oldWebhookSecretUntil ? `; old webhook secret until ${oldWebhookSecretUntil}` : ''}`;

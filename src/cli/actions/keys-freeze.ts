@@ -7,6 +7,7 @@ import { requireDaemon } from '../daemon.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
 import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
+import { warnOfOtherVersions } from '../other-versions.js';
 import { requireSelf } from '../party-command.js';
 import { printJson, printLine } from '../ui.js';
 import { perform } from './operation.js';
@@ -28,6 +29,7 @@ export async function freeze(key: string, options: SharedOptions, context: Comma
       ? `! ${others.join(', ')} can still sign without ${self}: to stop the key, freeze it there, too`
       : '  Nobody can sign with the key: no quorum is left',
   );
+  await warnOfOtherVersions(options, context);
 }
 
 /**
@@ -52,8 +54,11 @@ export async function unfreeze(
           party.run('freeze', { key, on: false }),
         )
       : undefined;
-  if (own !== undefined && (own.lifted || !own.frozen?.people.length))
-    return options.json ? printJson(own) : unfrozenLines(self, own).forEach(printLine);
+  if (own !== undefined && (own.lifted || !own.frozen?.people.length)) {
+    if (options.json) return printJson(own);
+    unfrozenLines(self, own).forEach(printLine);
+    return await warnOfOtherVersions(options, context);
+  }
   await requireDaemon(options, self);
   await perform('unfreeze', { key, id }, "✓ Unfrozen: the approver's freeze is lifted", options, context);
 }

@@ -3,7 +3,7 @@
  */
 
 import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
-import type { PartyName } from '../../core/errors.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
 import { policyWords } from '../../crypto/access/policy-words.js';
 import type { CommandParams, CommandResult, KeyDescription } from '../../service/schemas.js';
 import { displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
@@ -198,16 +198,23 @@ function backupTexts({ backups }: KeyDescription): string[] {
 
 export async function exportPublic(
   name: string | undefined,
+  more: readonly string[],
   options: ExportPublicOptions,
   context: CommandContext,
 ): Promise<void> {
   const { out, json, format, derive: path } = options;
+  if (more.length > 0 && format !== 'jwks')
+    throw new MpcError('USAGE', 'only a key set can hold several keys', {
+      hint: 'name one key, or add --format jwks',
+    });
   const key = await publicKeyOf({ key: name ?? options.key, path }, options, context);
-  const text = publicKeyText(key, format);
+  const others = [];
+  for (const other of more) others.push(await publicKeyOf({ key: other, path }, options, context));
+  const text = publicKeyText(key, format, others);
   if (out !== undefined) writeNewFile(out, text.file, PUBLIC);
   if (json) printJson({ ...key, ...text.fields, out });
   else if (out === undefined) process.stdout.write(text.file);
-  else printLine(`made ${out}: the public key of ${key.keyId}`);
+  else printLine(`made ${out}: the public key of ${[key, ...others].map(({ keyId }) => keyId).join(', ')}`);
 }
 
 async function publicKeyOf(

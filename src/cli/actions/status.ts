@@ -9,6 +9,7 @@ import { backupStatusLines } from '../backup-warnings.js';
 import { findDaemon, noDaemon, withLimits } from '../daemon.js';
 import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
+import { otherVersionLines } from '../other-versions.js';
 import { requireSelf } from '../party-command.js';
 import { briefStatus, field, type StatusLine } from '../status-brief.js';
 import { shareLines } from '../status-shares.js';
@@ -60,6 +61,7 @@ function statusLines(event: Status): StatusLine[] {
     ...policyLines(event),
     ...(event.limitProblems ?? []).map((problem) => field('Limits', problem)),
     ...links.map((link) => field('Link', linkText(link))),
+    ...otherVersionLines(event).map((text) => field('Upgrade', text)),
     ...links.flatMap(({ peer, clockAheadSeconds: ahead }) =>
       ahead
         ? [

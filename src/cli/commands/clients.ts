@@ -1,6 +1,7 @@
 /** Flags and help of `ecdsa-mpc clients`. */
 
 import { Command, InvalidArgumentError, Option } from 'commander';
+import { DAY_MILLIS, MAX_KEEP_DAYS, parsePeriod } from '../../core/duration.js';
 import type { Permission } from '../../service/clients/clients.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption, namesOption, PERMISSIONS } from '../options.js';
@@ -12,6 +13,7 @@ const EXAMPLES = `  $ ecdsa-mpc clients add shop --self alice --keys treasury --
   secret access key:  …
   $ ecdsa-mpc clients list --self alice
   shop      MPCK…  may sign ethereum with treasury
+  $ ecdsa-mpc clients rotate shop --self alice --keep-old 7d
   $ ecdsa-mpc clients remove shop --self alice`;
 
 function permissionsArgument(text: string): Permission[] {
@@ -27,6 +29,12 @@ const pathsArgument = (text: string, earlier: readonly string[] = []): string[] 
   ...earlier,
   ...text.split(',').map((pattern) => pattern.trim().replace(/^m\//, '')),
 ];
+
+function keepArgument(text: string): number {
+  const millis = /^0[smhd]?$/.test(text) ? 0 : parsePeriod(text);
+  if (millis !== undefined && millis <= MAX_KEEP_DAYS * DAY_MILLIS) return millis;
+  throw new InvalidArgumentError(`write a time of at most ${MAX_KEEP_DAYS}d, such as 30m or 7d, or 0`);
+}
 
 export function clientsCommand(context: CommandContext): Command {
   const add = new Command('add')
@@ -69,6 +77,35 @@ export function clientsCommand(context: CommandContext): Command {
     .description("List the API clients of this party's daemon, with their permissions.")
     .action(async (_options, self: Command) => (await actions()).list(self.optsWithGlobals(), context));
 
+  const rotate = new Command('rotate')
+    .summary('give an API client a new secret')
+    .description(
+      'Give an API client a new secret access key, which is shown only once. The old one stays valid for a while, ' +
+        'so that the application can switch without an outage. The client keeps its access key id, permissions ' +
+        'and requests.',
+    )
+    .argument('<name>', 'client name')
+    .addOption(
+      new Option(
+        '--keep-old <duration>',
+        'how long the old secret stays valid, such as 30m or 7d; 0 revokes it at once',
+      )
+        .argParser(keepArgument)
+        .default(DAY_MILLIS, '24h'),
+    )
+    .option('--webhook', "replace the secret of the client's webhook instead")
+    .action(async (name: string, _options, self: Command) =>
+      (await actions()).rotate(name, self.optsWithGlobals(), context),
+    );
+
+  const finish = new Command('finish-rotation')
+    .summary("revoke an API client's old secrets")
+    .description('Revoke the old secrets of an API client and of its webhook before they expire.')
+    .argument('<name>', 'client name')
+    .action(async (name: string, _options, self: Command) =>
+      (await actions()).finishRotation(name, self.optsWithGlobals(), context),
+    );
+
   const remove = new Command('remove')
     .summary('revoke an API client')
     .description('Revoke an API client and cancel its open requests.')
@@ -85,6 +122,8 @@ export function clientsCommand(context: CommandContext): Command {
     )
     .addCommand(add)
     .addCommand(list)
+    .addCommand(rotate)
+    .addCommand(finish)
     .addCommand(remove);
   return addExamples(command, EXAMPLES);
 }

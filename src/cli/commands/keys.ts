@@ -54,6 +54,7 @@ function exportCommand(context: CommandContext): Command {
         'reads, or in another format. Works with and without a running daemon.',
     )
     .argument('[key]', 'key name or id prefix; optional if there is only one key')
+    .argument('[more...]', 'further keys for the same key set, with --format jwks')
     .addOption(
       new Option(
         '--format <format>',
@@ -63,8 +64,8 @@ function exportCommand(context: CommandContext): Command {
         .default('pem'),
     )
     .option('--out <file>', 'write the public key to this new file instead of standard output')
-    .action(async (key: string | undefined, _options, self: Command) =>
-      (await actions()).exportPublic(key, self.optsWithGlobals(), context),
+    .action(async (key: string | undefined, more: string[], _options, self: Command) =>
+      (await actions()).exportPublic(key, more, self.optsWithGlobals(), context),
     );
   return addExamples(command, EXPORT_EXAMPLES);
 }

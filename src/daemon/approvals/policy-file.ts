@@ -45,6 +45,18 @@ export interface PolicyFileContext extends Pick<Recording, 'audit' | 'record' | 
   readonly emit: EventSink;
 }
 
+function policyTextIn(folder: Pick<SecretFolder, 'read'>): string | undefined {
+  // The file may be saved as UTF-16 with CRLF line endings, so one character can take up to four bytes.
+  const bytes = folder.read(APPROVALS_FILE, 4 * MAX_POLICY_BYTES, 'see docs/approvals/approvers.md');
+  return bytes && savedText(bytes);
+}
+
+/** Reads the policy that was in force, if any. Throws `CONFIG` or `FILE` if its file cannot be used. */
+export function acceptedPolicyIn(folder: Pick<SecretFolder, 'read'>): ApprovalPolicy | undefined {
+  const text = policyTextIn(folder);
+  return text === undefined ? undefined : parseAcceptedPolicy(text, APPROVALS_FILE);
+}
+
 export class PolicyFile {
   readonly #context: PolicyFileContext;
   readonly #folder: Pick<SecretFolder, 'read' | 'replace'>;
@@ -67,9 +79,9 @@ export class PolicyFile {
     this.#context = context;
     this.#folder = folder;
     this.#recordedHash = context.audit.approvalPolicy;
-    const text = this.#readText();
-    if (text === undefined) return;
-    const policy = this.#finishChange(parseAcceptedPolicy(text, APPROVALS_FILE));
+    const accepted = acceptedPolicyIn(folder);
+    if (accepted === undefined) return;
+    const policy = this.#finishChange(accepted);
     const request = policy.hash === this.#recordedHash ? context.audit.policyRequest : undefined;
     this.#record(policy);
     this.#use(policy, request);
@@ -101,7 +113,7 @@ export class PolicyFile {
    * returns whether the policy has changed.
    */
   reread(): () => boolean {
-    const [before, text] = [this.#policy, this.#readText()];
+    const [before, text] = [this.#policy, policyTextIn(this.#folder)];
     // If the file was deleted, the current policy stays in force until the daemon stops.
     const policy =
       text === undefined || text === before?.text ? undefined : readApprovalPolicy(text, APPROVALS_FILE);
@@ -274,12 +286,6 @@ export class PolicyFile {
       if (this.#policy !== undefined) this.#record(this.#policy);
       throw error;
     }
-  }
-
-  #readText(): string | undefined {
-    // The file may be saved as UTF-16 with CRLF line endings, so one character can take up to four bytes.
-    const bytes = this.#folder.read(APPROVALS_FILE, 4 * MAX_POLICY_BYTES, 'see docs/approvals/approvers.md');
-    return bytes && savedText(bytes);
   }
 
   #use(policy: ApprovalPolicy, request?: string): void {

@@ -9,6 +9,21 @@ import type { AuditEvent } from '../../storage/audit/record.js';
 import { MAX_REASON } from '../control-messages.js';
 import type { EndReason, EndState } from './states.js';
 
+interface Connections {
+  readonly self: PartyName;
+  readonly isUp: (peer: PartyName) => boolean;
+  readonly otherVersionOf?: ((peer: PartyName) => string | undefined) | undefined;
+}
+
+/** Lists disconnected `peers`, each with its version if that keeps it from connecting. */
+export const disconnectedText = (peers: readonly PartyName[], { otherVersionOf }: Connections): string =>
+  peers
+    .map((peer) => {
+      const version = otherVersionOf?.(peer);
+      return version === undefined ? peer : `${peer} (version ${version})`;
+    })
+    .join(', ');
+
 /**
  * Returns the error for a request that timed out before the parties in `missing` approved it. `hint` is used
  * only if all of these parties are connected. Otherwise the error's hint is about the lost connection.
@@ -16,13 +31,16 @@ import type { EndReason, EndState } from './states.js';
 export function timedOut(
   what: string,
   missing: readonly PartyName[],
-  { self, isUp }: { readonly self: PartyName; readonly isUp: (peer: PartyName) => boolean },
+  context: Connections,
   hint: string,
 ): MpcError {
+  const { self, isUp } = context;
   const disconnected = missing.filter((name) => name !== self && !isUp(name));
   const connectedWithoutApproval = missing.filter((name) => !disconnected.includes(name));
   const reasons = [
-    ...(disconnected.length === 0 ? [] : [`there is no connection to ${disconnected.join(', ')}`]),
+    ...(disconnected.length === 0
+      ? []
+      : [`there is no connection to ${disconnectedText(disconnected, context)}`]),
     ...(connectedWithoutApproval.length === 0
       ? []
       : [`${connectedWithoutApproval.join(', ')} did not approve the request`]),

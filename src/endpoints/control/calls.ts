@@ -25,6 +25,7 @@ import { notUnderstoodError } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
 import type { CommandName, OperationResult, RequestDescription } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
+import type { ControlConnection } from './server.js';
 
 type CallParams = Readonly<Record<string, unknown>>;
 
@@ -44,7 +45,7 @@ export const isEmergency = (line: unknown): boolean =>
  * Executes a command of the form `{ do: NAME, ...params }`. Throws `USAGE` if the command is unknown or
  * invalid. Errors of the command itself are passed on.
  */
-export async function handleCall(service: Service, line: unknown, user: User): Promise<object> {
+export async function handleCall(service: Service, line: unknown, user: ControlConnection): Promise<object> {
   const { do: name, ...params } = fieldsOf(line);
   if (name === 'sign' && params.message !== undefined && params.items === undefined)
     return await signMessage(service, params, user);
@@ -71,8 +72,20 @@ async function operate<N extends OperationName>(
   return await asked.outcome;
 }
 
-async function run(service: Service, name: CommandName, params: CallParams, user: User): Promise<object> {
+async function run(
+  service: Service,
+  name: CommandName,
+  params: CallParams,
+  user: ControlConnection,
+): Promise<object> {
   if (name === 'reject') return { ...(await service.run(name, params, user)), id: params.id };
+  if (name === 'request-state') {
+    const result = await service.run(name, params, user);
+    // The SDK of 0.3 skips a line with `transaction`, and that of 0.4 needs the field. The daemon cannot tell
+    // them apart, but each keeps the last line that it can parse.
+    if (result.transaction !== undefined) user.emit({ ...result, transaction: undefined });
+    return result;
+  }
   if (name !== 'requests' && name !== 'request') return await service.run(name, params, user);
   // Collect the open requests first, because `withMessages` needs them. `service.run` waits for the disk
   // before it returns. A request in its result may end during that time, and could not be found afterwards.

@@ -13,6 +13,7 @@ import { displayPath } from '../../storage/files/files.js';
 import { unanswered } from '../poll.js';
 import { LineSplitter } from './lines.js';
 import { classifyConnectError, isListening, MAX_REQUEST_BYTES, socketOf } from './socket.js';
+import { parseKnownFields } from './unknown-fields.js';
 
 /** The maximum size of one event from the daemon. */
 const MAX_EVENT_BYTES = 64 * 1024 * 1024;
@@ -56,7 +57,7 @@ export async function runCommand<N extends CommandName>(
 
 /**
  * Sends `request` to the daemon, which responds with a series of events. Returns the last event that matches
- * the schema `result`. Throws the same errors as {@link runCommand}.
+ * the schema `result`, without any unknown fields. Throws the same errors as {@link runCommand}.
  */
 export async function ask<T>(
   { socket: path, emit = () => {}, signal }: ControlClientOptions,
@@ -79,7 +80,7 @@ export async function ask<T>(
       line,
       (event) => {
         // An event that matches the schema is the result. All other events report progress.
-        const { data } = result.safeParse(event);
+        const data = parseKnownFields(result, event);
         if (data === undefined) emit(event);
         else last = data;
       },
@@ -156,7 +157,7 @@ const errorSchema = z.strictObject({
 function parseEvent(line: string): PartyEvent | { readonly event: 'end' } {
   const event = parseObject(line);
   if (event.event !== 'error') return event;
-  const { data } = errorSchema.safeParse(event);
+  const data = parseKnownFields(errorSchema, event);
   if (data === undefined) throw unexpectedResponse();
   throw errorOf(data);
 }

@@ -5,6 +5,7 @@ import type { OperationName } from '../../party/operations/table.js';
 import type { CommandResult, OperationResult } from '../../service/schemas.js';
 import { MAX_UNREACHABLE_MILLIS, type PollOptions, pollUntilEnded } from '../poll.js';
 import { type ControlClientOptions, errorOf, runCommand, unexpectedResponse } from './client.js';
+import { parseKnownFields } from './unknown-fields.js';
 
 export type RequestStateResult = CommandResult<'request-state'>;
 
@@ -40,15 +41,16 @@ export function waitForEnd(options: WaitForEndOptions, id: string): Promise<Requ
 
 /** Returns the result of a request that has ended. If the request failed, throws its error. */
 export async function resultOfEnded<N extends OperationName>({
+  operation,
   result,
   error,
 }: RequestStateResult): Promise<OperationResult<N>> {
   if (error !== undefined) throw errorOf(error);
-  const signed = signResult.safeParse(result);
-  if (signed.success) return signed.data as OperationResult<N>;
   // Import the other result schemas only when needed, because they load all protocol modules.
-  const { operationResult } = await import('../../service/operation-result.js');
-  const parsed = operationResult.safeParse(result);
-  if (!parsed.success) throw unexpectedResponse(parsed.error);
-  return parsed.data as OperationResult<N>;
+  const parsed =
+    operation === 'sign'
+      ? parseKnownFields(signResult, result)
+      : parseKnownFields((await import('../../service/operation-result.js')).operationResult, result);
+  if (parsed === undefined) throw unexpectedResponse();
+  return parsed as OperationResult<N>;
 }

@@ -12,6 +12,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { equalBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { type Client, type Clients, secretText } from '../../service/clients/clients.js';
+import { validSecrets } from '../../service/clients/rotation.js';
 import { bearerToken } from './token.js';
 
 /** The maximum difference between a signature's timestamp and the daemon's clock. */
@@ -55,7 +56,12 @@ export const isBearer = (headers: IncomingHttpHeaders): boolean => bearerToken(h
  * {@link checkSignature}. `isSecure` says whether a secret may be sent, which normally requires TLS. Throws
  * {@link AuthenticationError}.
  */
-export function clientOf(headers: IncomingHttpHeaders, clients: Clients, isSecure: boolean): Client {
+export function clientOf(
+  headers: IncomingHttpHeaders,
+  clients: Clients,
+  isSecure: boolean,
+  now: Date,
+): Client {
   const { authorization = '' } = headers;
   const [, id] = /^(?:Bearer +|AWS4-HMAC-SHA256 +Credential=)([^./, ]+)/i.exec(authorization) ?? [];
   if (id === undefined)
@@ -71,7 +77,8 @@ export function clientOf(headers: IncomingHttpHeaders, clients: Clients, isSecur
       'use https, or sign the request as clients of AWS do',
     );
   const client = clients.withId(id);
-  if (client === undefined || (isBearer(headers) && !isSecretOf(client, authorization))) throw unrecognised();
+  if (client === undefined || (isBearer(headers) && !isSecretOf(client, authorization, now)))
+    throw unrecognised();
   return client;
 }
 
@@ -81,7 +88,12 @@ export function clientOf(headers: IncomingHttpHeaders, clients: Clients, isSecur
  * name is taken as the secret. The client may send `SECRET` or `ACCESS_KEY_ID.SECRET`. Throws
  * {@link AuthenticationError}.
  */
-export function clientBySecret(headers: IncomingHttpHeaders, clients: Clients, isSecure: boolean): Client {
+export function clientBySecret(
+  headers: IncomingHttpHeaders,
+  clients: Clients,
+  isSecure: boolean,
+  now: Date,
+): Client {
   const basic = /^basic +(.*)$/i.exec(headers.authorization ?? '')?.[1];
   const [user = '', ...rest] = Buffer.from(basic ?? '', 'base64')
     .toString()
@@ -100,17 +112,21 @@ export function clientBySecret(headers: IncomingHttpHeaders, clients: Clients, i
       'remove "tls": false from `api` in the settings, and use https',
     );
   const dotIndex = token.indexOf('.');
-  const client = clients.withSecret(token.slice(dotIndex + 1));
+  const client = clients.withSecret(token.slice(dotIndex + 1), now);
   if (client === undefined || (dotIndex >= 0 && token.slice(0, dotIndex) !== client.accessKeyId))
     throw unrecognised();
   return client;
 }
 
-/** Whether a bearer token ends with the client's secret. */
-function isSecretOf(client: Client, token: string): boolean {
+const secretTexts = (client: Client, now: Date): string[] =>
+  validSecrets(client, now).map((secret) => secretText({ secret }));
+
+/** Whether a bearer token ends with a valid secret of the client. */
+function isSecretOf(client: Client, token: string, now: Date): boolean {
   // Compare hashes, which always have the same length, so that the timing reveals nothing about the secret.
   const sha256 = (text: string) => createHash('sha256').update(text).digest();
-  return equalBytes(sha256(token.slice(token.indexOf('.') + 1)), sha256(secretText(client)));
+  const given = sha256(token.slice(token.indexOf('.') + 1));
+  return secretTexts(client, now).some((secret) => equalBytes(given, sha256(secret)));
 }
 
 const unrecognised = (): AuthenticationError =>
@@ -192,11 +208,14 @@ export async function checkSignature(
     scope.join('/'),
     createHash('sha256').update(canonical).digest('hex'),
   ];
-  const expected = [...scope, text.join('\n')].reduce(
-    (key, part) => createHmac('sha256', key).update(part).digest(),
-    Buffer.from(`AWS4${secretText(client)}`),
+  const signatureWith = (secret: string): Buffer =>
+    [...scope, text.join('\n')].reduce(
+      (key, part) => createHmac('sha256', key).update(part).digest(),
+      Buffer.from(`AWS4${secret}`),
+    );
+  const isSame = secretTexts(client, now).some((secret) =>
+    equalBytes(signatureWith(secret), Buffer.from(signature, 'hex')),
   );
-  const isSame = equalBytes(expected, Buffer.from(signature, 'hex'));
   if (isSame && scope[0] === date && signedHeaderNames.join(';') === names)
     return { signature, time: signingDate };
   throw invalid(

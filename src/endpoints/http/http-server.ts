@@ -5,8 +5,8 @@ import type { AddressInfo, Socket } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
 import type { BlankSchema, Env } from 'hono/types';
-import { MpcError } from '../../core/errors.js';
 import type { UnauthenticatedConnections } from '../../network/unauthenticated.js';
+import { type EndpointAddress, listenAt } from './listen.js';
 
 const MAX_CONNECTIONS = 2_560;
 
@@ -17,7 +17,7 @@ export interface TlsIdentity {
 }
 
 export interface HttpOptions<E extends Env> {
-  readonly address: { readonly host: string; readonly port: number; readonly address: string };
+  readonly address: EndpointAddress;
   /** The server's TLS certificate and key. Without them, the server speaks plain HTTP. */
   readonly identity?: TlsIdentity | undefined;
   readonly app: Hono<E, BlankSchema>;
@@ -73,20 +73,7 @@ export class HttpServer {
     // Disconnect clients that do not read their response. The timeout must exceed one minute, because the
     // daemon may wait that long for a result before it responds.
     server.timeout = 90_000;
-    try {
-      await new Promise<void>((resolve, reject) => {
-        server.once('error', reject);
-        server.listen({ host: address.host, port: address.port, exclusive: true }, resolve);
-      });
-    } catch (cause) {
-      const { code } = cause as NodeJS.ErrnoException;
-      throw new MpcError('PORT', `this daemon cannot listen on ${address.address} (${code})`, {
-        hint: `end the process that listens there, or change \`${setting}\` in the settings`,
-        cause,
-      });
-    }
-    server.removeAllListeners('error');
-    server.on('error', () => {});
+    await listenAt(server, address, setting);
     return http;
   }
 

@@ -1,8 +1,9 @@
 /**
- * Implements `GET /v1/keys/NAME/jwks`, which returns a public key as a JSON Web Key Set (RFC 7517 §5) for
+ * Implements `GET /v1/keys/NAME/jwks`, which returns public keys as a JSON Web Key Set (RFC 7517 §5) for
  * applications that verify JWTs.
  */
-import { type Jwk, jwkOf } from '../../content/jwk.js';
+import type { ApiAddress } from '../../config/settings.js';
+import { ALGORITHMS, type Jwk, jwkOf } from '../../content/jwk.js';
 import { fromHex } from '../../core/bytes.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
 import { inForce, isPending } from '../../party/sharings.js';
@@ -20,21 +21,27 @@ export function jwksOf(answer: object): Jwks {
 }
 
 /**
- * Returns the key set of the key `name`, for a caller that is not authenticated. `published` is the setting
- * `api.publicJwks`, which names the keys that anybody may fetch. Returns undefined in these cases:
- *
- * - `name` is not in `published`.
- * - No key has this name.
- * - Not all holders have confirmed their shares of the key yet.
+ * Returns the key set `name`, for a caller that is not authenticated. `published` is the setting
+ * `api.publicJwks`, and all its entries with that name count. A key that does not exist or cannot sign JWTs
+ * is left out, so that the set goes on serving the others. Returns undefined if no key is left.
  */
 export function publishedJwks(
   store: PublicStore,
-  published: readonly string[],
+  published: ApiAddress['publicJwks'],
   name: string,
 ): Jwks | undefined {
-  const listed =
-    published.includes(name) && store.find(name).find(({ terms: attributes }) => attributes.name === name);
-  const used = listed ? inForce(store.key(listed.keyId)!) : undefined;
+  const names = (published ?? [])
+    .map((set) => (typeof set === 'string' ? { name: set, keys: [set] } : set))
+    .flatMap((set) => (set.name === name ? set.keys : []));
+  const keys = [...new Set(names)].flatMap((key) => storedJwk(store, key) ?? []);
+  return keys.length === 0 ? undefined : { keys };
+}
+
+/** A key has no JWK until all holders have confirmed their shares. */
+function storedJwk(store: PublicStore, name: string): Jwk | undefined {
+  const listed = store.find(name).find(({ terms: attributes }) => attributes.name === name);
+  const used = listed && inForce(store.key(listed.keyId)!);
   if (used === undefined || isPending(used)) return undefined;
-  return { keys: [jwkOf(used.sharing.curve.name, used.sharing.publicKey.toUncompressed())] };
+  const { curve, publicKey } = used.sharing;
+  return ALGORITHMS[curve.name].length === 0 ? undefined : jwkOf(curve.name, publicKey.toUncompressed());
 }

@@ -194,8 +194,9 @@ function appOf(
   app.get(JWKS, (call, next) => {
     // The keys in the setting `publicJwks` are served without authentication, but keys derived from them are
     // not. So a request with a derivation `path` continues to the authenticated route below.
-    const published = queryValue(call, 'path') === undefined ? (address.publicJwks ?? []) : [];
-    const jwks = publishedJwks(store, published, call.req.param('key'));
+    const published =
+      queryValue(call, 'path') === undefined ? context.service.context.settings.api : undefined;
+    const jwks = publishedJwks(store, published?.publicJwks, call.req.param('key'));
     return jwks === undefined ? next() : call.json(jwks);
   });
   app.use(async (call, next) => {
@@ -203,7 +204,7 @@ function appOf(
     const { url = '', headers } = incoming;
     // Identify the client before reading the body, so that unknown senders cannot fill the memory.
     const isEthereum = call.req.path.startsWith(ETHEREUM);
-    const client = (isEthereum ? clientBySecret : clientOf)(headers, clients, isSecure);
+    const client = (isEthereum ? clientBySecret : clientOf)(headers, clients, isSecure, clock.now());
     // Count a request against the client's quota only after it is authenticated. Otherwise anyone could use
     // up the quota just by naming the client. A secret was already verified above, but an AWS signature can
     // be verified only after the body is read.

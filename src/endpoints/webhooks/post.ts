@@ -6,6 +6,7 @@ import { createHmac } from 'node:crypto';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import type { Clock } from '../../core/clock.js';
+import { validSecrets } from '../../service/clients/rotation.js';
 import type { Webhook } from '../../service/clients/webhook.js';
 
 /** The time limit of one attempt, from the DNS lookup to the end of the response. */
@@ -26,21 +27,28 @@ export interface WebhookMessage {
  * This text never contains any part of the URL.
  */
 export function post(
-  { url, secret, ca }: Omit<Webhook, 'secret'> & Partial<Webhook>,
+  { url, secret, oldSecrets = [], ca }: Pick<Webhook, 'url' | 'ca'> & Partial<Webhook>,
   { id, body }: WebhookMessage,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<number | string> {
   const timestamp = Math.floor(clock.now().getTime() / 1000);
+  // During a rotation each valid secret signs, so the receiver can switch at any time.
   const signature =
-    secret && createHmac('sha256', secret.bytes).update(`${id}.${timestamp}.${body}`).digest('base64');
+    secret &&
+    validSecrets({ secret, oldSecrets }, clock.now())
+      .map(
+        ({ bytes }) =>
+          `v1,${createHmac('sha256', bytes).update(`${id}.${timestamp}.${body}`).digest('base64')}`,
+      )
+      .join(' ');
   const headers = {
     'content-type': 'application/json',
     'content-length': Buffer.byteLength(body),
     'user-agent': 'ecdsa-mpc',
     'webhook-id': id,
     'webhook-timestamp': timestamp,
-    ...(signature && { 'webhook-signature': `v1,${signature}` }),
+    ...(signature && { 'webhook-signature': signature }),
   };
   return new Promise((resolve) => {
     let outcome: number | string | undefined;

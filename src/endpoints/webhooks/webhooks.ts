@@ -15,7 +15,6 @@ import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Client, Clients } from '../../service/clients/clients.js';
-import type { Webhook } from '../../service/clients/webhook.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { RetrySchedule } from './backlog.js';
 
@@ -60,7 +59,6 @@ export interface WebhooksOptions {
 
 interface WebhookLane {
   readonly client: Client;
-  readonly webhook: Webhook;
   readonly backlog: RetrySchedule;
   /** Aborted when the client is removed or the daemon stops. */
   readonly ending: CombinedSignal;
@@ -123,7 +121,6 @@ export class Webhooks {
     if (known !== undefined) return known;
     const lane: WebhookLane = {
       client,
-      webhook: client.webhook,
       backlog: new RetrySchedule(),
       ending: anyOf(context.signal, clients.removalOf(client)),
       running: 0,
@@ -188,7 +185,7 @@ export class Webhooks {
     await context.synced();
     signal.throwIfAborted();
     const ended = this.#undelivered.getIfIntact(keyOf(lane.client.accessKeyId, id)) ?? find(id);
-    const outcome = ended && (await post(lane.webhook, { id, body: ended.body }, clock, signal));
+    const outcome = ended && (await post(lane.client.webhook!, { id, body: ended.body }, clock, signal));
     signal.throwIfAborted();
     const isAccepted = typeof outcome === 'number' && outcome >= 200 && outcome < 300;
     if (ended === undefined || isAccepted || outcome === GONE) {

@@ -13,16 +13,15 @@ import { type HeldSharing, ofPeer, type PeerMap, peerMap } from './run.js';
 const SHOWN_DIFFERENCES = 5;
 const HINT = 'start every party with the same version, configuration, key and message';
 
-/** The error for a peer that runs another version of the protocol, or of the transport below it. */
-export const versionsDiffer = (
-  peer: PartyName,
-  theirs: number,
-  own = PROTOCOL_VERSION,
-  what: 'protocol' | 'transport' = 'protocol',
-): MpcError =>
-  new MpcError('DISAGREEMENT', `${peer} speaks version ${theirs} of the ${what}, this party version ${own}`, {
-    hint: `upgrade ecdsa-mpc ${theirs < own ? `at ${peer}` : 'here'}`,
-  });
+/** The error for a peer that runs another version of the protocol. */
+export const versionsDiffer = (peer: PartyName, theirs: number): MpcError =>
+  new MpcError(
+    'DISAGREEMENT',
+    `${peer} speaks version ${theirs} of the protocol, this party version ${PROTOCOL_VERSION}`,
+    {
+      hint: `upgrade ecdsa-mpc ${theirs < PROTOCOL_VERSION ? `at ${peer}` : 'here'}`,
+    },
+  );
 
 /**
  * Throws `DISAGREEMENT` when the descriptor of `peer` differs. The message shows each field with both values.

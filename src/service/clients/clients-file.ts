@@ -11,6 +11,7 @@ import { MpcError } from '../../core/errors.js';
 import { clientNameField, kindsField } from '../../party/request-fields.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
+import { oldSecretsField } from './rotation.js';
 import { webhookFields, webhookSchema } from './webhook.js';
 
 /** The permissions that can be granted to a client. A client needs no permission to list its own keys. */
@@ -64,6 +65,7 @@ const clientSchema = clientOfFormat1.extend({
   begun: keyIds.max(MAX_CREATED_KEYS),
   /** Whether `kinds` also restricts the keys that the client has created (`made`). */
   limitsMade: z.boolean(),
+  oldSecrets: oldSecretsField(bytesField(SECRET_BYTES)).default([]),
   webhook: webhookSchema.nullable().default(null),
   /**
    * Patterns of derivation paths, such as `7/*`. With each of its keys, the client may use only the paths
@@ -74,12 +76,13 @@ const clientSchema = clientOfFormat1.extend({
 export type Client = z.output<typeof clientSchema>;
 
 export const clientsSchema = z.strictObject({
-  version: z.literal(2),
+  version: z.literal(3),
   clients: z.array(clientSchema).max(MAX_CLIENTS),
 });
 
 const anyFormat = z.discriminatedUnion('version', [
-  clientsSchema,
+  // Version 2 has no `oldSecrets`, which get their default.
+  clientsSchema.extend({ version: z.literal([2, 3]) }),
   z.strictObject({ version: z.literal(1), clients: z.array(clientOfFormat1).max(MAX_CLIENTS) }),
 ]);
 
@@ -93,6 +96,7 @@ export function readClients(store: Keystore): readonly Client[] {
     made: [],
     begun: [],
     limitsMade: true,
+    oldSecrets: [],
     webhook: null,
     path: null,
     ...client,
@@ -101,7 +105,7 @@ export function readClients(store: Keystore): readonly Client[] {
 
 /** Throws `USAGE`, and writes nothing, when the file would be too large to be read again. */
 export function writeClients(store: Keystore, clients: readonly Client[]): void {
-  using content = Secret.own(encodeAs(clientsSchema, { version: 2, clients: [...clients] }));
+  using content = Secret.own(encodeAs(clientsSchema, { version: 3, clients: [...clients] }));
   if (content.bytes.length > CONTENT_MAX_BYTES)
     throw new MpcError('USAGE', 'the clients of this daemon have too many keys together', {
       hint: 'remove a client that is not used: ecdsa-mpc clients remove NAME',

@@ -4,7 +4,7 @@
  *
  * This folder stores the clients, enforces their permissions, and runs their calls:
  *
- * - This file and `clients-file.ts` store the clients.
+ * - This file and `clients-file.ts` store the clients. `rotation.ts` says which of their secrets are valid.
  * - `session.ts` has the actions that the API endpoints perform for an authenticated client.
  * - `permissions.ts` and `paths.ts` check permissions, and `view.ts` limits what a client can see.
  * - `requests.ts` recognises a call that a client sends again, so that it creates no second request.
@@ -35,12 +35,14 @@ import {
   SECRET_BYTES,
   writeClients,
 } from './clients-file.js';
-import { newWebhook } from './webhook.js';
+import { afterRotation, oldSecretsEnd, validSecrets } from './rotation.js';
+import { newWebhook, newWebhookSecret, secretsOf, type Webhook } from './webhook.js';
 
 export { type Client, clientsSchema, PERMISSIONS, type Permission, SSH_AGENT } from './clients-file.js';
 
 /** Returns the secret in the form that the client uses: 40 characters of base64url. */
-export const secretText = ({ secret }: Client): string => Buffer.from(secret).toString('base64url');
+export const secretText = ({ secret }: Pick<Client, 'secret'>): string =>
+  Buffer.from(secret).toString('base64url');
 
 /**
  * The default message types of a client that is granted no keys. Such a client creates its own keys, so it
@@ -63,17 +65,21 @@ export class Clients implements Disposable {
   }
 
   /** Describes all clients, without their secrets. */
-  describe() {
-    return this.#clients.map(({ name, accessKeyId, keys, made, kinds, limitsMade, may, path, webhook }) => ({
-      name,
-      accessKeyId,
-      keys: [...keys, ...made].map((keyId) => this.#store.list([keyId])[0]?.terms.name ?? printId(keyId)),
-      kinds,
-      allKindsOfMade: !limitsMade && may.includes('keygen') ? (true as const) : undefined,
-      may,
-      path: path ?? undefined,
-      webhook: webhook?.url,
-    }));
+  describe(now = new Date()) {
+    return this.#clients.map(
+      ({ name, accessKeyId, keys, made, kinds, limitsMade, may, path, webhook, ...secrets }) => ({
+        name,
+        accessKeyId,
+        keys: [...keys, ...made].map((keyId) => this.#store.list([keyId])[0]?.terms.name ?? printId(keyId)),
+        kinds,
+        allKindsOfMade: !limitsMade && may.includes('keygen') ? (true as const) : undefined,
+        may,
+        path: path ?? undefined,
+        webhook: webhook?.url,
+        oldSecretUntil: oldSecretsEnd(secrets, now),
+        oldWebhookSecretUntil: webhook ? oldSecretsEnd(webhook, now) : undefined,
+      }),
+    );
   }
 
   get all(): readonly Client[] {
@@ -89,13 +95,15 @@ export class Clients implements Disposable {
   }
 
   /**
-   * Returns the client whose secret is `text`. All secrets are compared in constant time, so the timing
-   * reveals nothing about them.
+   * Returns the client for which `text` is a valid secret. All secrets are compared in constant time, so the
+   * timing reveals nothing about them.
    */
-  withSecret(text: string): Client | undefined {
+  withSecret(text: string, now: Date): Client | undefined {
     const secret = Buffer.from(text, 'base64url');
     if (secret.toString('base64url') !== text) return undefined;
-    return this.#clients.filter((client) => equalBytes(client.secret, secret))[0];
+    return this.#clients.filter((client) =>
+      validSecrets(client, now).some((own) => equalBytes(own, secret)),
+    )[0];
   }
 
   /**
@@ -142,6 +150,7 @@ export class Clients implements Disposable {
       name,
       accessKeyId: newAccessKeyId(),
       secret: randomBytes(SECRET_BYTES),
+      oldSecrets: [],
       keys: chosen.map(({ keyId }) => keyId),
       kinds: [...(kinds ?? (keys.length === 0 ? DEFAULT_KINDS : signed))],
       may: [...may],
@@ -154,14 +163,14 @@ export class Clients implements Disposable {
     try {
       this.#write([...this.#clients, client]);
     } catch (error) {
-      client.webhook?.secret.dispose();
+      wipeWebhook(client);
       throw error;
     }
     return client;
   }
 
   /** Throws `USAGE` when there is no client of that name. */
-  remove(name: string): void {
+  named(name: string): Client {
     const client = this.#clients.find((each) => each.name === name);
     if (client === undefined)
       throw new MpcError('USAGE', `there is no client ${name}`, {
@@ -170,10 +179,49 @@ export class Clients implements Disposable {
           this.#clients.map((each) => each.name),
         )}see \`ecdsa-mpc clients list\``,
       });
+    return client;
+  }
+
+  /**
+   * Gives the client a new secret access key. Its access key id stays, and with it its requests and
+   * idempotency keys. Throws `USAGE` if the client is unknown, or has too many old secrets.
+   */
+  rotate(name: string, now: Date, keepMillis: number): Client {
+    const client = this.named(name);
+    const oldSecrets = afterRotation(client, now, keepMillis);
+    this.#change(client, { secret: randomBytes(SECRET_BYTES), oldSecrets });
+    return client;
+  }
+
+  /** Like {@link rotate}, for the secret of the client's webhook. Throws `USAGE` if it has no webhook. */
+  rotateWebhook(name: string, now: Date, keepMillis: number): Webhook {
+    const client = this.named(name);
+    if (client.webhook === null)
+      throw new MpcError('USAGE', `the client ${name} has no webhook`, {
+        hint: 'leave out --webhook to replace its secret access key',
+      });
+    const oldSecrets = afterRotation(client.webhook, now, keepMillis);
+    const webhook = { ...client.webhook, secret: newWebhookSecret(), oldSecrets };
+    this.#change(client, { webhook });
+    return webhook;
+  }
+
+  /** Revokes all old secrets of the client and its webhook. Throws `USAGE` if the client is unknown. */
+  finishRotation(name: string): void {
+    const client = this.named(name);
+    this.#change(client, {
+      oldSecrets: [],
+      webhook: client.webhook && { ...client.webhook, oldSecrets: [] },
+    });
+  }
+
+  /** Throws `USAGE` when there is no client of that name. */
+  remove(name: string): void {
+    const client = this.named(name);
     this.#write(this.#clients.filter((each) => each !== client));
     this.#removals.get(client.accessKeyId)?.abort(removed(client));
     this.#removals.delete(client.accessKeyId);
-    client.webhook?.secret.dispose();
+    wipeWebhook(client);
     this.onRemoved(client.accessKeyId);
   }
 
@@ -218,15 +266,22 @@ export class Clients implements Disposable {
   }
 
   /**
-   * Stores the new key lists of `client`. Also updates the `client` object in place, because existing
-   * `ClientSession` objects refer to it. If the client has been removed, its lists are not stored.
+   * Stores new fields of `client`, and wipes webhook secrets that are not used any more. Also updates the
+   * `client` object in place, because existing `ClientSession` objects refer to it. If the client has been
+   * removed, the fields are not stored.
    */
-  #change(client: Client, keys: Pick<Client, 'made' | 'begun'>): void {
-    writeClients(
-      this.#store,
-      this.#clients.map((each) => (each === client ? { ...client, ...keys } : each)),
-    );
-    Object.assign(client, keys);
+  #change(client: Client, fields: Partial<Client>): void {
+    const changed = { ...client, ...fields };
+    const secrets = [client, changed].flatMap(({ webhook }) => secretsOf(webhook));
+    try {
+      writeClients(
+        this.#store,
+        this.#clients.map((each) => (each === client ? changed : each)),
+      );
+      Object.assign(client, fields);
+    } finally {
+      for (const secret of secrets) if (!secretsOf(client.webhook).includes(secret)) secret.dispose();
+    }
   }
 
   #write(clients: readonly Client[]): void {
@@ -236,8 +291,12 @@ export class Clients implements Disposable {
 
   /** Wipes the secrets of the webhooks. */
   [Symbol.dispose](): void {
-    for (const { webhook } of this.#clients) webhook?.secret.dispose();
+    this.#clients.forEach(wipeWebhook);
   }
+}
+
+function wipeWebhook({ webhook }: Client): void {
+  for (const secret of secretsOf(webhook)) secret.dispose();
 }
 
 const removed = ({ name }: Client): MpcError => new MpcError('FORBIDDEN', `the client ${name} was removed`);

@@ -118,6 +118,8 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> |
   nodes: NEVER,
   reload: NEVER,
   'remove-client': NEVER,
+  'rotate-client': NEVER,
+  'finish-rotation': NEVER,
   request: NEVER,
   'request-id': NEVER,
   'request-ids': NEVER,

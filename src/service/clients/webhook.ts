@@ -7,16 +7,22 @@ import { z } from 'zod';
 import { Secret } from '../../core/bytes.js';
 import { bytesField } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
+import { oldSecretsField } from './rotation.js';
 
 const SECRET_BYTES = 32;
+
+const secretField = z.codec(bytesField(SECRET_BYTES), z.custom<Secret>(), {
+  decode: (bytes) => Secret.own(bytes),
+  encode: ({ bytes }) => bytes,
+});
+
+export const newWebhookSecret = (): Secret => Secret.random(SECRET_BYTES);
 
 export const webhookSchema = z.strictObject({
   url: z.string(),
   /** The key with which the daemon signs its webhook messages. */
-  secret: z.codec(bytesField(SECRET_BYTES), z.custom<Secret>(), {
-    decode: (bytes) => Secret.own(bytes),
-    encode: ({ bytes }) => bytes,
-  }),
+  secret: secretField,
+  oldSecrets: oldSecretsField(secretField).default([]),
   /**
    * The CA certificates, in PEM, that are trusted for the TLS connection to `url`. They replace the default
    * CAs of Node.js. If null, those default CAs are trusted.
@@ -24,6 +30,10 @@ export const webhookSchema = z.strictObject({
   ca: z.string().nullable(),
 });
 export type Webhook = z.output<typeof webhookSchema>;
+
+/** Returns all secrets that a webhook has in memory, including expired ones. */
+export const secretsOf = (webhook: Webhook | null): Secret[] =>
+  webhook === null ? [] : [webhook.secret, ...webhook.oldSecrets.map(({ secret }) => secret)];
 
 /** The fields of a new client that give it a webhook. */
 export const webhookFields = {
@@ -50,7 +60,8 @@ export function newWebhook(text: string | undefined, ca: string | undefined): We
   return {
     url: url.href,
     ca: ca === undefined ? null : certificatesIn(ca),
-    secret: Secret.random(SECRET_BYTES),
+    secret: newWebhookSecret(),
+    oldSecrets: [],
   };
 }
 

@@ -166,7 +166,8 @@ export class AuditLog implements Disposable {
     this.#file.cut(this.#file.length - bytes);
     // Do not record the repair in an empty log, because the first record must be the start of a daemon.
     if (this.#head.n === 0) return;
-    this.append({ event: 'repaired', bytes });
+    // Stay in this file even if it is full. A new file would have a format that a previous version refuses.
+    this.#write({ event: 'repaired', bytes });
     this.sync();
   }
 
@@ -240,6 +241,10 @@ export class AuditLog implements Disposable {
       beforeWriting?.();
       this.#rotate();
     }
+    this.#write(event);
+  }
+
+  #write(event: AuditEvent): void {
     const { record, line, head } = recordLine(event, this.#head, this.clock.now());
     this.#file.append(line);
     this.#file.append(NEWLINE);

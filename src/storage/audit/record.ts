@@ -71,7 +71,7 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
  *   requests, final states, settings, decoded fields, the attributes and holders of keys, and clients.
  * - Format 5 added `committed`, the rule and the approvers that finally allowed a request, commands without a
  *   daemon, the field `predecessors`, and sent transactions.
- * - Format 6 added `totals-ignored`, payments, and idempotency keys.
+ * - Format 6 added `totals-ignored`, rotations of secrets, payments, and idempotency keys.
  */
 export const FORMAT_VERSION = 6;
 
@@ -354,6 +354,14 @@ export const recordSchema = z.discriminatedUnion('event', [
   /** The operator has added a client with these keys and permissions. */
   record('client-added', { client, keys: z.array(key), kinds: words, may: words, path: paths.optional() }),
   record('client-removed', { client }),
+  /** The operator has replaced the secret access key of a client, or the secret of its webhook. */
+  record('client-rotated', {
+    client,
+    secret: z.enum(['access', 'webhook']),
+    oldSecretUntil: z.iso.datetime(),
+  }),
+  /** The operator has revoked all old secrets of a client. */
+  record('rotation-finished', { client }),
   /** This party is about to back up its share to the recovery key with this fingerprint. */
   record('backup', { key, epoch, recipient: digest }),
   /** This party is about to erase a share of a key, and still has another share of that key. */

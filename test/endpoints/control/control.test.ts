@@ -411,6 +411,12 @@ test('rejects a response that is malformed or comes from another version', async
     answer('{"event":"error","party":"a","code":"TOMORROW","message":"m","culprits":[],"exit":9}\n'),
     { code: 'BUG', message: 'm' },
   );
+  await assert.rejects(
+    answer('{"event":"error","party":"a","code":"USAGE","message":"m","culprits":[],"exit":2,"later":1}\n'),
+    { code: 'USAGE', message: 'm' },
+  );
+  const later = JSON.stringify({ ...resultOf('x'), later: 1 });
+  assert.deepEqual(await answer(`${later}\n{"event":"end"}\n`), resultOf('x'));
   await assert.rejects(answer(''), { code: 'UNREACHABLE' });
   await assert.rejects(answer('{"event":"end"}'), { code: 'UNREACHABLE' });
   // Lines after the `end` event are ignored.

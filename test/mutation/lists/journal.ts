@@ -105,7 +105,7 @@ export const mutants: readonly Mutant[] = [
   posted(
     'the secret of a removed client stays in memory',
     'service/clients/clients',
-    ['client.webhook?.secret.dispose();\n        this.onRemoved', 'this.onRemoved'],
+    ['wipeWebhook(client);\n        this.onRemoved', 'this.onRemoved'],
     "a webhook's secret is reloaded from the store, and wiped when its client is removed or",
   ),
   posted(

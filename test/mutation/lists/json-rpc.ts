@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   call(
     'any secret authenticates a client',
     'service/clients/clients',
-    ['equalBytes(client.secret, secret)', 'true'],
+    ['equalBytes(own, secret)', 'true'],
     'a client authenticates with Bearer or Basic, and only over TLS',
   ),
   call(

@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
     name: 'anybody gets every JWKS',
     ...ofJobs,
     file: 'endpoints/http/jwks',
-    edits: [['published.includes(name)', 'true']],
+    edits: [['set.name === name ? set.keys : []', '[name]']],
     named: 'jose verifies a JWT with the published JWKS, and other key sets need authentication',
   },
   {

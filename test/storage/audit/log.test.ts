@@ -303,6 +303,14 @@ test('keeps the latest rejections by approvers with their proofs, also across fi
   assert.equal(auditFiles(folder).length, 2);
 });
 
+test('the repair of a full file starts no new file, whose format a previous version would refuse', () => {
+  const folder = newFolder();
+  writeLog(folder, 'alice', [opened('alice')]);
+  writeFileSync(join(folder, AUDIT_FILE), '{"n":', { flag: 'a' });
+  using log = AuditLog.open(folder, 'alice', 1);
+  assert.deepEqual([log.newest.at(-1)?.event, auditFiles(folder).length], ['repaired', 1]);
+});
+
 test('the longest record fits into a line', () => {
   const folder = newFolder();
   const names = Array.from({ length: 64 }, (_, index) => `n${index}-`.padEnd(32, 'x'));

@@ -1,13 +1,13 @@
 /**
  * Drives a cluster through its public interfaces only. An earlier commit runs the cluster to record
  * test/fixtures/cluster-COMMIT. The current version then starts from that fixture, in
- * test/cli/upgraded-cluster.test.ts or upgraded-busy-cluster.test.ts.
+ * test/cli/upgraded-cluster.test.ts or upgraded-busy-cluster.test.ts. rolling-upgrade.test.ts runs both versions.
  */
 import assert from 'node:assert/strict';
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeFunctionData, erc20Abi, type Hex, hexToBytes, parseEther, serializeTransaction } from 'viem';
-import { type Answer, freePort, Product, type Started } from '../../interface/product.js';
+import { type Answer, freePort, Product, type Reply, type Started } from '../../interface/product.js';
 import { type Authenticator, CONSOLES, PAYEE, type SavedPasskey } from '../approvals/approvals.js';
 import { until } from '../until.js';
 import { FIXTURES } from './released-formats.js';
@@ -16,7 +16,7 @@ import { goBackTo } from './then.js';
 
 export const OLD_CLUSTER = join(FIXTURES, 'cluster-674ad75');
 export const PARTIES = ['alice', 'bob', 'charlie'] as const;
-type Party = (typeof PARTIES)[number];
+export type Party = (typeof PARTIES)[number];
 
 /**
  * The fixture's file outside.json: the data that approvers and applications have kept outside the state
@@ -67,7 +67,7 @@ export const signing = (key: string, message: Buffer | string, quorum = ['alice'
 /** Runs the daemons of a built checkout. */
 export class OldCluster implements Disposable {
   readonly product: Product;
-  readonly #daemons: Started[] = [];
+  readonly #daemons = new Map<Party, Started>();
 
   constructor(checkout: string) {
     this.product = new Product(checkout);
@@ -85,10 +85,13 @@ export class OldCluster implements Disposable {
   }
 
   /**
-   * Creates and starts a 2-of-3 cluster with an approval policy. `more` adds fields to cluster.json and to
-   * each party's settings.
+   * Creates and starts a 2-of-3 cluster with an approval policy. `more` adds fields to cluster.json, to
+   * each party's settings, and to alice's `api`.
    */
-  async install(policy: object, more: Partial<Record<Party | 'cluster', object>> = {}): Promise<void> {
+  async install(
+    policy: object,
+    more: Partial<Record<Party | 'cluster' | 'api', object>> = {},
+  ): Promise<void> {
     const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
     const parties = [];
     for (const name of PARTIES)
@@ -101,8 +104,8 @@ export class OldCluster implements Disposable {
     });
     await this.run('certs');
     for (const self of PARTIES) {
-      await this.run(`init --self ${self}`);
-      const api = self === 'alice' ? { address: await address() } : undefined;
+      if (!existsSync(this.stateOf(self))) await this.run(`init --self ${self}`);
+      const api = self === 'alice' ? { address: await address(), ...more.api } : undefined;
       this.product.write(`state/${self}/settings.json`, {
         approval: 'policy',
         presignatures: 0,
@@ -148,13 +151,24 @@ export class OldCluster implements Disposable {
   }
 
   async start(): Promise<void> {
-    for (const self of PARTIES)
-      this.#daemons.push(this.product.start(`serve --self ${self} --json --timeout 10m`));
-    for (const { child, output } of this.#daemons) {
-      await until(() => child.exitCode !== null || output.stdout.includes('"serving"'), 'a daemon', 300);
-      assert.equal(child.exitCode, null, output.stdout + output.stderr);
-    }
+    await Promise.all(PARTIES.map((self) => this.startOne(self)));
     await this.untilAll('status', ({ links }) => links.every(({ up }: Answer) => up));
+  }
+
+  /** Starts the daemon of `self`, by default from this cluster's checkout, and waits until it serves. */
+  async startOne(self: Party, checkout?: string): Promise<void> {
+    const started = this.product.start(`serve --self ${self} --json --timeout 10m`, {}, checkout);
+    this.#daemons.set(self, started);
+    const { child, output } = started;
+    await until(() => child.exitCode !== null || output.stdout.includes('"serving"'), 'a daemon', 300);
+    assert.equal(child.exitCode, null, output.stdout + output.stderr);
+  }
+
+  async stopOne(self: Party): Promise<void> {
+    const { child, status } = this.#daemons.get(self)!;
+    this.#daemons.delete(self);
+    child.kill('SIGTERM');
+    assert.equal(await status, 0);
   }
 
   async stop(): Promise<void> {
@@ -164,10 +178,7 @@ export class OldCluster implements Disposable {
 
   /** Stops the daemons as systemd does, without waiting for open requests. */
   async interrupt(): Promise<void> {
-    for (const { child, status } of this.#daemons.splice(0)) {
-      child.kill('SIGTERM');
-      assert.equal(await status, 0);
-    }
+    for (const self of this.#daemons.keys()) await this.stopOne(self);
   }
 
   /** Makes a call on the control socket of `self`, and returns the result or the error. */
@@ -191,17 +202,21 @@ export class OldCluster implements Disposable {
     return this.untilAll('requests', ({ requests }) => requests.length === 0);
   }
 
+  get apiPort(): number {
+    return Number(JSON.parse(this.product.read('state/alice/settings.json')).api.address.split(':')[1]);
+  }
+
+  /** Calls alice's API as a client. Without a `body`, the method is GET. */
+  fetchAsClient(token: string, path: string, body?: object): Promise<Reply> {
+    const options = { headers: { authorization: `Bearer ${token}` }, ca: this.product.read('certs/ca.pem') };
+    return this.product.fetch(this.apiPort, path, { ...options, body });
+  }
+
   /** Requests a signature from alice over HTTPS as a client, and returns the response. */
   async askAsClient(token: string, body: object, waits = true): Promise<Answer> {
-    const port = Number(JSON.parse(this.product.read('state/alice/settings.json')).api.address.split(':')[1]);
-    const options = { headers: { authorization: `Bearer ${token}` }, ca: this.product.read('certs/ca.pem') };
-    let reply = await this.product.fetch(port, '/v1/sign', { ...options, body });
+    let reply = await this.fetchAsClient(token, '/v1/sign', body);
     while (waits && reply.status === 202)
-      reply = await this.product.fetch(
-        port,
-        `/v1/requests/${JSON.parse(reply.text).request}?wait=30s`,
-        options,
-      );
+      reply = await this.fetchAsClient(token, `/v1/requests/${JSON.parse(reply.text).request}?wait=30s`);
     return JSON.parse(reply.text);
   }
 

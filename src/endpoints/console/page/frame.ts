@@ -1,8 +1,9 @@
 /** The layout around every page: the party's name, the navigation, and the name of the signed-in approver. */
-import { button, icon } from './components.js';
+import { button, icon, notice } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { PAGES } from './pages.js';
+import { list } from './words.js';
 
 /** The value of the `data-do` attribute that identifies the sign-out button. */
 export const SIGN_OUT = 'sign-out';
@@ -48,8 +49,22 @@ export const frame = (
         ),
       ),
     ),
-    element('main', { id: `page-${shown.name}` }, content),
+    element('main', { id: `page-${shown.name}` }, otherVersions(state.status), content),
   );
+
+/** Every page names the parties that an upgrade has cut off, because nothing done here reaches them. */
+function otherVersions({ links }: PageContext['state']['status']): DomContent {
+  const others = links.flatMap(({ peer, up, version }) =>
+    up || version === undefined ? [] : `${peer} (version ${version})`,
+  );
+  return others.length === 0
+    ? undefined
+    : notice(
+        'caution',
+        element('strong', {}, 'Upgrade in progress. '),
+        `Not reached because of their version: ${list(others)}. Until all parties run one version, limits count apart, and a freeze or suspension must be repeated there.`,
+      );
+}
 
 export const brand = (name: string): HTMLElement =>
   element(

@@ -84,6 +84,10 @@ function sentence(record: AuditRecord, words: OperationWords): string {
       return `the key ${record.name ?? record.key.slice(0, 8)} has new attributes, and is ${record.state}`;
     case 'client-added':
       return `the client ${record.client} was added`;
+    case 'client-rotated':
+      return `the client ${record.client} has a new ${record.secret === 'webhook' ? 'webhook ' : ''}secret`;
+    case 'rotation-finished':
+      return `the old secrets of the client ${record.client} were revoked`;
     case 'client-removed':
       return `the client ${record.client} was removed`;
     case 'backup':

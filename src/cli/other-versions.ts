@@ -1,0 +1,25 @@
+/** Tells the operator which parties a daemon cannot reach during an upgrade, because of their version. */
+import { terminalSafe } from '../core/untrusted.js';
+import type { Status } from '../service/schemas.js';
+import { askDaemon } from './daemon.js';
+import type { CommandContext, SharedOptions } from './options.js';
+
+/** Returns one line, or none if no party is cut off by its version. */
+export function otherVersionLines({ links, version: own }: Pick<Status, 'links' | 'version'>): string[] {
+  // A daemon of 0.4 also reports the version of a peer that has only just disconnected.
+  const others = links.flatMap(({ peer, up, version }) =>
+    up || version === undefined || version === own ? [] : `${peer} (version ${version})`,
+  );
+  return others.length === 0
+    ? []
+    : [
+        `not reached because of their version: ${others.join(', ')}. Until all parties run one version, limits count apart, and a freeze or suspension must be repeated there`,
+      ];
+}
+
+/** Warns on standard error. It never fails, because the command itself has succeeded. */
+export async function warnOfOtherVersions(options: SharedOptions, context: CommandContext): Promise<void> {
+  const status = await askDaemon('status', {}, options, context).catch(() => undefined);
+  for (const line of status ? otherVersionLines(status) : [])
+    process.stderr.write(`warning: ${terminalSafe(line)}\n`);
+}

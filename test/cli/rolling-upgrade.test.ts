@@ -1,0 +1,310 @@
+// Upgrades real daemons of commit 2a68cda1 (0.4.0) one at a time, as docs/operate/upgrading.md says. All the
+// while, applications sign through the SDKs of 0.3.0 and 0.4.0. The tests build on each other.
+import assert from 'node:assert/strict';
+import { verify } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { after, before, describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { type Hex, keccak256, parseEther, recoverTransactionAddress, toHex } from 'viem';
+import { z } from 'zod';
+import { signResult } from '#src/party/operations/sign-schemas.js';
+import { COMMANDS } from '#src/service/schemas.js';
+import { type Answer, linesOf } from '../interface/product.js';
+import { PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
+import { REPOSITORY } from '../support/processes/command.js';
+import { buildRelease, LACKS_RELEASES } from '../support/released/checkout.js';
+import { ether, OldCluster, PARTIES, type Party, signing } from '../support/released/old-cluster.js';
+import { openKeystore } from '../support/storage/stored-keys.js';
+import { either } from '../support/torture.js';
+import { until } from '../support/until.js';
+
+const transfers = {
+  operation: 'sign',
+  chain: 1,
+  asset: 'ETH',
+  function: 'transfer',
+  to: '@payees',
+  fee: '0.01',
+};
+const POLICY = {
+  ...policyFile(),
+  rules: [
+    { name: 'payments', ...transfers, perDay: '1', feesPerDay: '1', approvals: 2, consoles: 2 },
+    { name: 'texts', operation: 'sign', kind: 'text', approvals: 0 },
+    { name: 'changes', operation: 'approvals', approvals: 2 },
+    { name: 'keygen', operation: 'keygen', approvals: 0 },
+  ],
+};
+const OLD = '0.3 or 0.4';
+
+/** The number of texts that each application has to sign whenever a daemon stops. */
+const BURST = either(3, 100);
+const RETRY_MILLIS = 250;
+
+const load = (checkout: string, file: string): Promise<Answer> =>
+  import(pathToFileURL(join(checkout, 'dist', file)).href);
+
+/** Signs one text after the other, and repeats a call with its idempotency key while the daemon is away. */
+class Application {
+  signed = 0;
+  isAbandoned = false;
+  #queue: Promise<void> = Promise.resolve();
+
+  constructor(
+    readonly name: string,
+    readonly key: Answer,
+  ) {}
+
+  /** Queues `count` texts, and resolves when the first of them is signed. */
+  sign(count: number): Promise<void> {
+    const turns = Array.from({ length: count }, () => {
+      this.#queue = this.#queue.then(() => this.#signNext());
+      // A failure reaches whoever waits for a later text.
+      this.#queue.catch(() => {});
+      return this.#queue;
+    });
+    return turns[0]!;
+  }
+
+  /** Waits until all queued texts are signed, and a further one. */
+  signsAgain(): Promise<void> {
+    return this.sign(1);
+  }
+
+  async #signNext(): Promise<void> {
+    const message = `${this.name} ${this.signed}`;
+    for (; ; await sleep(RETRY_MILLIS)) {
+      const result = await this.key
+        .sign({ kind: 'text', message }, { idempotencyKey: message })
+        .catch((error: Answer) => {
+          if (error.code !== 'UNREACHABLE' || this.isAbandoned) throw error;
+        });
+      if (result === undefined) continue;
+      assert.ok(verify(null, Buffer.from(message), this.key.publicKey, result.compact));
+      this.signed += 1;
+      return;
+    }
+  }
+}
+
+/** Lists the fields and the enum values of a schema, each with its path. */
+function membersOf(schema: Answer): string[] {
+  const within = (node: Answer, path: string): string[] => [
+    ...(node.enum ?? []).map((value: string) => `${path}=${value}`),
+    ...Object.entries(node.properties ?? {}).flatMap(([name, field]) => [
+      `${path}.${name}`,
+      ...within(field, `${path}.${name}`),
+    ]),
+    ...[node.items ?? [], node.anyOf ?? [], node.oneOf ?? []].flat().flatMap((each) => within(each, path)),
+  ];
+  return within(z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }), '');
+}
+
+describe('an upgrade from 0.4.0, one party at a time', { skip: LACKS_RELEASES, timeout: 1_200_000 }, () => {
+  let [v3, v4] = ['', ''];
+  let cluster: OldCluster;
+  let applications: Record<'alice' | 'charlie', Application>;
+  /** The id of the request of an `eth_sendTransaction` call, and its sender. */
+  let payment: { readonly id: string; readonly from: string };
+  const sent = new Set<Hex>();
+  const node = createServer(async (request, response) => {
+    const { id, method, params } = (await json(request)) as Answer;
+    const answers: Record<string, string> = {
+      eth_chainId: '0x1',
+      eth_getTransactionCount: '0x0',
+      eth_blockNumber: '0x1',
+    };
+    if (method === 'eth_sendRawTransaction') sent.add(params[0]);
+    const result = method === 'eth_sendRawTransaction' ? keccak256(params[0]) : (answers[method] ?? null);
+    response
+      .setHeader('content-type', 'application/json')
+      .end(JSON.stringify({ jsonrpc: '2.0', id, result }));
+  });
+
+  const sdkAt = async (checkout: string, self: Party): Promise<Answer> =>
+    await (await load(checkout, 'library/connect.js')).connect({
+      socket: join(cluster.stateOf(self), 'control.sock'),
+    });
+
+  /** Runs a command of this version, and returns all that it prints. */
+  async function run(line: string, expected = 0): Promise<string> {
+    const { output, status } = cluster.product.start(line, {}, REPOSITORY);
+    assert.equal(await status, expected, output.stdout + output.stderr);
+    return output.stdout + output.stderr;
+  }
+
+  async function stopUnderLoad(self: Party): Promise<void> {
+    const first = Object.values(applications).map((application) => application.sign(BURST));
+    await Promise.race(first);
+    await cluster.stopOne(self);
+  }
+
+  async function upgrade(self: Party): Promise<void> {
+    await stopUnderLoad(self);
+    await cluster.startOne(self, REPOSITORY);
+  }
+
+  /** Waits until the status of `self` shows these versions of its peers. */
+  async function shows(self: Party, ...versions: string[]): Promise<void> {
+    const shown = async () =>
+      (await cluster.call(self, 'status')).links.map(({ version }: Answer) => version);
+    await until(async () => (await shown()).join() === versions.join(), `${self} shows ${versions}`, 300);
+  }
+
+  const suspendedIn = ({ people }: Answer): string =>
+    people.flatMap(({ name, suspended }: Answer) => (suspended ? name : [])).join();
+  const freezesIn = ({ keys }: Answer): string | undefined =>
+    keys
+      .find(({ name }: Answer) => name === 'cold')
+      .frozen?.operators.toSorted()
+      .join();
+
+  before(async () => {
+    [v3, v4] = [buildRelease('0.3.0', 'sdk'), buildRelease('0.4.0', 'program')];
+    await once(node.listen(0, '127.0.0.1'), 'listening');
+    cluster = new OldCluster(v4);
+    // These keystores have a cheap key derivation, which each start would otherwise spend a second on.
+    for (const party of either(PARTIES.slice(), []))
+      (await openKeystore(cluster.stateOf(party), { party }))[Symbol.dispose]();
+    const nodes = [{ chain: 1, url: `http://127.0.0.1:${(node.address() as AddressInfo).port}` }];
+    await cluster.install(POLICY, { cluster: { multiplication: 'ot' }, api: { nodes } });
+    await cluster.call('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
+    for (const name of ['notes', 'cold'])
+      await cluster.call('alice', 'keygen', { name, curve: 'Ed25519', kinds: ['text'] });
+    await cluster.atRest();
+    await cluster.call('bob', 'freeze', { key: 'cold' });
+    await cluster.call('charlie', 'suspend', { person: 'cleo', on: true });
+
+    const { ethereum: from } = await cluster.call('alice', 'public-key', { key: 'treasury' });
+    const fees = { gas: '0x5208', maxFeePerGas: '0x64', maxPriorityFeePerGas: '0x1' };
+    const params = [{ from, to: PAYEE, value: toHex(parseEther('0.7')), nonce: '0x0', ...fees }];
+    const call = { jsonrpc: '2.0', id: 1, method: 'eth_sendTransaction', params };
+    // The call is cut off when alice stops.
+    cluster.fetchAsClient(await cluster.addClient('shop'), '/v1/ethereum/1', call).catch(() => {});
+    const { id, decision } = await cluster.approve('alice', 'ann', PEOPLE.ann);
+    assert.equal(decision, 'waiting');
+    payment = { id, from };
+
+    applications = {
+      alice: new Application('the SDK of 0.3 at alice', await (await sdkAt(v3, 'alice')).key('notes')),
+      charlie: new Application('the SDK of 0.4 at charlie', await (await sdkAt(v4, 'charlie')).key('notes')),
+    };
+  });
+
+  after(() => {
+    for (const application of Object.values(applications ?? {})) application.isAbandoned = true;
+    cluster?.[Symbol.dispose]();
+    node.close().closeAllConnections();
+  });
+
+  test('0.4.0 still starts after a failed start of this version', async () => {
+    await stopUnderLoad('alice');
+    const squatter = createServer().listen(cluster.apiPort, '127.0.0.1');
+    await once(squatter, 'listening');
+    assert.match(await run('serve --self alice', 2).finally(() => squatter.close()), /EADDRINUSE/);
+    await cluster.startOne('alice');
+    await applications.alice.signsAgain();
+  });
+
+  test('the old quorum signs while alice is alone, and her commands name the parties that they miss', async () => {
+    await upgrade('alice');
+    await applications.charlie.signsAgain();
+    await shows('alice', OLD, OLD);
+    const named = `bob (version ${OLD}), charlie (version ${OLD})`;
+    for (const command of [
+      'status',
+      'keys freeze cold',
+      ...either([], ['approvals suspend cleo', 'approvals show']),
+    ])
+      assert.ok(
+        (await run(`${command} --self alice`)).includes(`because of their version: ${named}`),
+        command,
+      );
+    for (const limit of ['timeout', 'connectTimeout']) {
+      const { message } = await cluster.try('alice', 'sign', { ...signing('notes', limit), [limit]: 300 });
+      assert.ok(message.includes(`bob (version ${OLD})`), message);
+    }
+    const { parties } = await cluster.call('alice', 'waits-for', { id: payment.id, limits: true });
+    assert.ok(parties.some(({ otherVersion }: Answer) => otherVersion === OLD));
+  });
+
+  test("the new quorum signs once bob is upgraded, and the payment needs only bea's approval", async () => {
+    await upgrade('bob');
+    await applications.alice.signsAgain();
+    await shows('bob', (await cluster.call('alice', 'status')).version, OLD);
+    assert.equal((await cluster.approve('bob', 'cleo', PEOPLE.cleo, payment.id)).decision, 'waiting');
+    assert.equal(sent.size, 0);
+    assert.equal((await cluster.approve('bob', 'bea', PEOPLE.bea, payment.id)).decision, 'approved');
+    const serializedTransaction = (await until(
+      () => [...sent][0],
+      'the node gets the payment',
+      300,
+    )) as `0x02${string}`;
+    assert.equal(await recoverTransactionAddress({ serializedTransaction }), payment.from);
+  });
+
+  test('all parties have the freezes and suspensions from before and during the upgrade', async () => {
+    await cluster.call('charlie', 'suspend', { person: 'bea', on: true });
+    await upgrade('charlie');
+    await applications.charlie.signsAgain();
+    await applications.alice.signsAgain();
+    const { version } = await cluster.call('alice', 'status');
+    for (const self of PARTIES) await shows(self, version, version);
+    await cluster.untilAll('approval-policy', (policy) => suspendedIn(policy) === 'bea,cleo');
+    await cluster.untilAll('keys', (keys) => freezesIn(keys) === 'alice,bob');
+    assert.match(
+      (await cluster.try('charlie', 'sign', signing('cold', 'hello', ['bob', 'charlie']))).message,
+      /frozen/,
+    );
+  });
+
+  test('the payment counts for the limit at a party that has missed it', async () => {
+    const excessive = signing('treasury', ether('0.31', { nonce: 1 }), ['bob', 'charlie']);
+    assert.match((await cluster.try('charlie', 'sign', excessive)).message, /24 hours|per day|daily/);
+  });
+
+  test('the SDKs of 0.3 and 0.4 read the request of a transaction, and that of 0.4 gets its hash', async () => {
+    for (const [checkout, hash] of [
+      [v3, undefined],
+      [v4, keccak256([...sent][0]!)],
+    ] as const) {
+      const service = await sdkAt(checkout, 'alice');
+      const { state, transaction } = await service.request(payment.id);
+      assert.deepEqual([state, transaction?.hash], ['done', hash]);
+      assert.equal((await service.wait(payment.id)).length, 1);
+      assert.equal((await service.requests({ key: 'treasury' })).length, 1);
+      await assert.rejects(service.cancel(payment.id), { code: 'USAGE' });
+    }
+  });
+
+  test('the answers that those SDKs parse have no field or value that they would refuse', async () => {
+    for (const checkout of [v3, v4]) {
+      const old = await load(checkout, 'service/schemas.js');
+      for (const name of ['public-key', 'keys', 'request-state', 'lasting-requests', 'cancel'] as const) {
+        const known = membersOf(old.COMMANDS[name].result);
+        const added = membersOf(COMMANDS[name].result).filter((member) => !known.includes(member));
+        // The previous test shows how 0.3 gets along with `transaction`.
+        assert.deepEqual(
+          added.filter((member) => checkout === v4 || !member.includes('.transaction')),
+          [],
+          name,
+        );
+      }
+    }
+    const old = await load(v4, 'party/operations/sign-schemas.js');
+    assert.deepEqual(membersOf(signResult), membersOf(old.signResult));
+  });
+
+  test('the audit logs verify across the upgrade, with one signature for each request', async () => {
+    await cluster.stop();
+    const logs = PARTIES.map((self) => `state/${self}/audit.log`).join(' ');
+    const { signatures } = linesOf(await run(`audit verify ${logs} --self alice --json`)).at(-1);
+    const made = applications.alice.signed + applications.charlie.signed + 1;
+    assert.deepEqual([signatures, sent.size], [{ made, confirmed: made, undecided: [] }, 1]);
+  });
+});
