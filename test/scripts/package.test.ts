@@ -118,7 +118,8 @@ if (TORTURE)
     ${asUser(`${documented('ecdsa-mpc init').trimEnd()} --console-listen 127.0.0.1:9443`)}
     ${asUser('ecdsa-mpc certs')}
     export SYSTEMD_OFFLINE=1
-    ${documented('sudo bash')}
+    cp /var/lib/ecdsa-mpc/passphrase /root/copy
+    ${documented('sudo bash').trimEnd()} --copy /root/copy
     [ ! -e /var/lib/ecdsa-mpc/passphrase ]
     systemd-analyze verify /etc/systemd/system/multi-user.target.wants/ecdsa-mpc@alice.service
 
