@@ -72,7 +72,7 @@ groups:
       - alert: NotificationsFailing
         expr: ecdsa_mpc_notifications_failing > 0
         for: 15m
-      # The disk of the state folder confirms no writes. Peers sign without this party if they can.
+      # The disk of the state folder is slow, or confirms no writes. Peers sign without this party if they can.
       - alert: DiskStalled
         expr: ecdsa_mpc_disk_stalled > 0
         for: 1m

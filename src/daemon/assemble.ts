@@ -167,11 +167,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     keys: new KeyRing(store, log, (keyId) => daemon.keyChanged(keyId)),
     locks: new KeyLocks({ self, clock, maxMillis: 2 * parts.operationMillis }),
     pool: new PresignaturePool(clock),
-    disks: new DiskWatch(
-      self,
-      clock,
-      (party, isStalled) => signal.aborted || daemon.diskChanged(party, isStalled),
-    ),
+    disks: new DiskWatch(self, clock, (...change) => signal.aborted || daemon.diskChanged(...change)),
     pipelineDepth: new PipelineDepth(self, peers),
     running: new RunningOperations(clock, parts.took),
     backups: new Backups(settings.backup, peers.cluster, self, recorder),

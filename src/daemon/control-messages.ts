@@ -44,6 +44,7 @@ import { refusalSchema } from './approvals/refusal.js';
 import { SURVEY_SCHEMAS } from './batch-operations/survey-messages.js';
 import { BusyError } from './busy-error.js';
 import { CLAIM_SCHEMAS } from './claims/claim-messages.js';
+import { DISK_CONDITIONS } from './disk-watch.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
 import { LIMIT_SCHEMAS } from './limits/limit-messages.js';
 import { END_STATES } from './requests/states.js';
@@ -349,8 +350,8 @@ export const CONTROL_SCHEMAS = {
   ...LIMIT_SCHEMAS,
   ...CLAIM_SCHEMAS,
   ...SURVEY_SCHEMAS,
-  /** The sender's disk hangs, or works again. */
-  disk: z.strictObject({ stalled: z.boolean() }),
+  /** The sender's disk is slow, hangs, or works again. */
+  disk: z.strictObject({ condition: z.enum(DISK_CONDITIONS) }),
   /** Asks the receiver to help create presignatures now. Only the sender will use them. */
   presign: z.strictObject({
     id,

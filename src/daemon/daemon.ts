@@ -42,6 +42,7 @@ import {
   type ControlSubject,
   decodeControl,
 } from './control-messages.js';
+import { type DiskCondition, diskProblem } from './disk-watch.js';
 import { AttributeDifferences } from './keys/attribute-differences.js';
 import { BackupCoverage } from './keys/backup-coverage.js';
 import { BackupKeeper, type BackupKeeperOptions } from './keys/backup-keeper.js';
@@ -218,13 +219,16 @@ export class Daemon implements Disposable {
     this.reviews.keyChanged(toHex(keyId));
   }
 
-  /** Called when the disk of `party` starts to hang or works again. `party` may be this party. */
-  diskChanged(party: PartyName, stalled: boolean): void {
+  /** Called when the disk of `party` is in another condition. `party` may be this party. */
+  diskChanged(party: PartyName, condition: DiskCondition, before: DiskCondition): void {
     const { self, cluster, post } = this.#options.context;
-    if (stalled)
-      this.#options.logger.warn({ reason: `the disk of ${party} does not confirm writes` }, 'disk stalled');
-    if (party !== self) void this.#runOrShutDown(() => this.initiator.answers.diskChanged(party));
-    else for (const peer of partiesOf(cluster)) if (peer !== self) post(peer, 'disk', { stalled });
+    if (condition !== 'ok')
+      this.#options.logger.warn({ reason: diskProblem(party, condition) }, `disk ${condition}`);
+    if (party === self) {
+      for (const peer of partiesOf(cluster)) if (peer !== self) post(peer, 'disk', { condition });
+    } else if (condition === 'stalled' || before === 'stalled')
+      // Open requests keep a peer that is merely slow, because it does finish them.
+      void this.#runOrShutDown(() => this.initiator.answers.diskChanged(party));
   }
 
   /**
@@ -242,7 +246,8 @@ export class Daemon implements Disposable {
     // this party's freezes, and might sign with a frozen key.
     void this.#runOrShutDown(() => {
       const { self, disks, post } = this.#options.context;
-      if (disks.isStalled(self)) post(peer, 'disk', { stalled: true });
+      const condition = disks.conditionOf(self);
+      if (condition !== 'ok') post(peer, 'disk', { condition });
       this.clocks.report(peer);
       // Send the statements before `exchange` announces this party's approval policy. Otherwise the peer
       // might first apply a policy change that removes an approver, and could then not verify that approver's
@@ -270,7 +275,7 @@ export class Daemon implements Disposable {
    */
   lost(peer: PartyName, error: MpcError): void {
     void this.#runOrShutDown(() => {
-      this.#options.context.disks.receiveReport(peer, false);
+      this.#options.context.disks.receiveReport(peer, 'ok');
       this.clocks.lost(peer);
       this.exchange.lost(peer);
       this.#options.context.statements.reports.lost(peer);
@@ -420,7 +425,7 @@ export class Daemon implements Disposable {
       await this.#refiller.help(from, body);
       this.#refiller.refillIfDue();
     },
-    disk: (from, body) => this.#options.context.disks.receiveReport(from, body.stalled),
+    disk: (from, body) => this.#options.context.disks.receiveReport(from, body.condition),
     discard: (from, body) => this.#refiller.discard(from, body.presignatures),
   };
 

@@ -199,8 +199,11 @@ export class Metrics implements Disposable {
     gauge('key_attribute_differences', 'Keys with other attributes at a peer', [], (status, set) =>
       set(status.differentAttributes?.length ?? 0, {}),
     );
-    gauge('disk_stalled', 'Whether the disk of the state folder hangs', [], ({ isDiskStalled }, set) =>
-      set(Number(isDiskStalled), {}),
+    gauge(
+      'disk_stalled',
+      'Whether the disk of the state folder is slow or hangs',
+      [],
+      ({ isDiskStalled }, set) => set(Number(isDiskStalled), {}),
     );
     gauge('outbox_problems', 'Ethereum accounts with a nonce gap or a stuck transaction', [], (status, set) =>
       set(status.outboxProblems?.length ?? 0, {}),

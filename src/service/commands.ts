@@ -90,7 +90,8 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
   async status({ daemon, status }, { limits }) {
     await daemon.backups.checkFolder();
     const whole = await status();
-    return limits ? whole : { ...whole, limitProblems: undefined, certificateProblems: undefined };
+    if (limits) return whole;
+    return { ...whole, limitProblems: undefined, certificateProblems: undefined, diskProblems: undefined };
   },
   requests: ({ context, daemon }, { from, limits }) => ({
     event: 'requests',

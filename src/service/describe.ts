@@ -377,6 +377,7 @@ export function describeStatus({
   const stuck = [...transactionsOf(context).problems.values()];
   const recovery = daemon.recovery.problems();
   const limitProblems = context.limits.problems();
+  const diskProblems = context.disks.problems();
   return {
     event: 'status',
     party: self,
@@ -418,6 +419,7 @@ export function describeStatus({
     moreStaleShares: stale.length > MAX_LISTED_PROBLEMS ? stale.length - MAX_LISTED_PROBLEMS : undefined,
     recovery: recovery.length > 0 ? recovery : undefined,
     outboxProblems: stuck.length > 0 ? stuck.slice(0, MAX_LISTED_PROBLEMS) : undefined,
+    diskProblems: diskProblems.length > 0 ? diskProblems : undefined,
     limitProblems: limitProblems.length > 0 ? limitProblems : undefined,
     refresh: schedule?.status(),
     backups: describeBackupStatus({ context, daemon }, listed),

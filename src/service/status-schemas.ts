@@ -166,6 +166,11 @@ export const status = z.strictObject({
    */
   limitProblems: z.array(z.string()).optional(),
   /**
+   * Messages that name the parties whose disks are slow or hang. Missing if there are none. Sent only with
+   * `limits`, and never to clients.
+   */
+  diskProblems: z.array(z.string()).optional(),
+  /**
    * The state of chat notifications. Missing if no chat webhook is configured, and never shown to clients. If
    * the last post to the webhook failed, `problem` says why.
    */

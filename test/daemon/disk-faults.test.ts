@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, mock, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { describeError, MpcError } from '#src/core/errors.js';
-import { DiskWatch, RECOVERY_MILLIS, STALL_MILLIS } from '#src/daemon/disk-watch.js';
+import { DiskWatch, RECOVERY_MILLIS, SLOW_SYNCS, STALL_MILLIS } from '#src/daemon/disk-watch.js';
 import { describeHttpError } from '#src/endpoints/http/answers.js';
 import { validManifest } from '#src/party/backups/manifests.js';
 import { exists, isTransient } from '#src/storage/files/files.js';
@@ -112,9 +112,29 @@ test('a suspended process does not report its disk as stalled, and a flapping pe
   const sync = disks.watch();
   clock.pass(10 * STALL_MILLIS);
   sync[Symbol.dispose]();
-  for (const isStalled of [true, false, true, false, true]) disks.receiveReport('bob', isStalled);
+  for (const condition of ['stalled', 'ok', 'stalled', 'slow', 'stalled'] as const)
+    disks.receiveReport('bob', condition);
   clock.pass(STALL_MILLIS + RECOVERY_MILLIS);
-  assert.deepEqual(changes, ['bob,true']);
+  assert.deepEqual(changes, ['bob,stalled,ok']);
+});
+
+test('a disk is slow from its third slow sync until these are two minutes old, and a busy process is not', () => {
+  const clock = new TestClock();
+  const disks = new DiskWatch('alice', clock, () => {});
+  const sync = (turns: number, millisPerTurn: number): string => {
+    using _watch = disks.watch();
+    for (let turn = 0; turn < turns; turn += 1) clock.pass(millisPerTurn);
+    return disks.conditionOf('alice');
+  };
+  for (const _ of [1, 2, 3]) assert.deepEqual([sync(4, 2_000), sync(9, 100)], ['ok', 'ok']);
+  assert.deepEqual(
+    [10, 0, 10, 0, 10, 0].map((turns) => sync(turns, 100)),
+    ['ok', 'ok', 'ok', 'ok', 'slow', 'slow'],
+  );
+  assert.match(disks.problems().join(), /^the disk of alice takes more than a second/);
+  assert.deepEqual([sync(30, 1_000), disks.conditionOf('alice')], ['stalled', 'slow']);
+  clock.pass(SLOW_SYNCS.windowMillis);
+  assert.deepEqual(disks.problems(), []);
 });
 
 test('a request can be cancelled, and stays readable, when no file descriptor is free', async () => {

@@ -177,6 +177,8 @@ export class Machine {
   diskFault: DiskFault | undefined;
   /** No background sync returns before this time. */
   stalledUntil = 0;
+  /** If set, the disk is slow instead: until then, each wait for it takes this long. */
+  slowMillis: number | undefined;
   /** A hook with which a dishonest party changes its sessions. */
   distort = (honest: WithSession): WithSession => honest;
   /**
@@ -258,7 +260,7 @@ export class Machine {
     const later = (): Promise<void> =>
       new Promise((resolve, reject) => {
         const stopListening = whenAborted(end.signal, reject);
-        const stall = Math.max(0, this.stalledUntil - world.time);
+        const stall = Math.min(Math.max(0, this.stalledUntil - world.time), this.slowMillis ?? Infinity);
         clock.after(stall + world.dice.below(this.#options.syncMillis ?? SYNC_MILLIS), () => {
           stopListening();
           resolve();

@@ -62,6 +62,7 @@ function statusLines(event: Status): StatusLine[] {
     ...(event.limitProblems ?? []).map((problem) => field('Limits', problem)),
     ...links.map((link) => field('Link', linkText(link))),
     ...otherVersionLines(event).map((text) => field('Upgrade', text)),
+    ...(event.diskProblems ?? []).map((problem) => field('Disk', problem)),
     ...links.flatMap(({ peer, clockAheadSeconds: ahead }) =>
       ahead
         ? [

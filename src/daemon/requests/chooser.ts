@@ -32,6 +32,9 @@ const PROPOSED_MILLIS = 1_000;
  */
 const LAST_CHOICE_PENALTY = 1_000_000;
 
+/** A peer with a slow disk is chosen after the healthy peers, but before those that cannot sign. */
+const DISK_PENALTIES = { ok: 0, slow: 1_000, stalled: LAST_CHOICE_PENALTY } as const;
+
 /**
  * A peer that keeps answering that it is busy is replaced after this many attempts. These attempts take about
  * half a minute in total.
@@ -75,7 +78,7 @@ export class Chooser {
   failuresOf(peer: PartyName): number {
     return (
       (this.#failures.get(peer) ?? 0) +
-      (this.#isStale(peer) || this.#context.disks.isStalled(peer) ? LAST_CHOICE_PENALTY : 0)
+      (this.#isStale(peer) ? LAST_CHOICE_PENALTY : DISK_PENALTIES[this.#context.disks.conditionOf(peer)])
     );
   }
 

@@ -202,10 +202,12 @@ export class Scheduler {
         // If a peer of this attempt has dropped out (`withheld`), for example by refusing, retry. Another
         // party may take its place.
         if (own.peers.some((peer) => own.quorumTracker.withheld.has(peer))) continue;
-        // A durable request keeps retrying while a disk hangs, even if it is this party's own disk.
-        const isStalled = [own.self, ...own.peers].some((name) => this.#context.disks.isStalled(name));
+        // A durable request keeps retrying while a disk is slow or hangs, even this party's own disk.
+        const isDelayed = [own.self, ...own.peers].some(
+          (name) => this.#context.disks.conditionOf(name) !== 'ok',
+        );
         if (
-          isStalled &&
+          isDelayed &&
           own.isDurable &&
           own.commitState === 'uncommitted' &&
           ['TIMEOUT', 'PEER_ABORTED'].includes(asMpcError(error).code)

@@ -309,6 +309,7 @@ export class Actions {
       await this.#during(step);
     },
     'stall-disk': (step, { machine }) => {
+      machine.slowMillis = step.slowMillis;
       machine.stalledUntil = this.#cluster.world.time + step.millis;
       this.#cluster.noteSlow(step.party, step.millis);
       return this.#during(step);

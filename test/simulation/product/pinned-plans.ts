@@ -149,6 +149,15 @@ export const TWO_OF_THREE = {
   refreshesAllKeys: true,
 } as const;
 
+/** A plan in which bob's disk is slow during three payments, and has long been quick again at the fourth. */
+export const SLOW_DISK: Plan = {
+  ...TWO_OF_THREE,
+  steps: [
+    at(0, 'bob', { action: 'stall-disk', millis: 100 * SECOND, slowMillis: SECOND }),
+    ...[1, 50, 70, 300].map((seconds) => pay('alice', seconds * SECOND, { amount: 1 })),
+  ],
+};
+
 /**
  * A plan with one JSON-RPC payment, during which disk reads fail briefly after `successes` successful reads.
  */

@@ -53,6 +53,8 @@ export interface Setup {
   readonly refreshesAllKeys: boolean;
   /** Whether every party makes payments with ids. No party then serves JSON-RPC. */
   readonly paysInvoices?: true | undefined;
+  /** Whether disks become slow instead of hanging. */
+  readonly hasSlowDisks?: true | undefined;
   readonly presignatures: number;
   readonly hasRealSessions: boolean;
   /** The delay of every message, in milliseconds. If undefined, each message gets a random delay. */
@@ -277,7 +279,11 @@ const DRAWS = {
     access: dice.pick(['read', 'write'] as const),
     successes: dice.below(dice.pick([2, 4, 12])),
   }),
-  'stall-disk': (dice) => ({ millis: dice.pick([10 * SECOND, 5 * MINUTE]) }),
+  /** The disk hangs. With `slowMillis` it works, but each wait for it takes that long. */
+  'stall-disk': (dice, { hasSlowDisks }): { millis: number; slowMillis?: number | undefined } => ({
+    millis: dice.pick([10 * SECOND, 5 * MINUTE]),
+    slowMillis: hasSlowDisks && dice.pick([500, SECOND]),
+  }),
   'jump-clock': (dice) => ({ ...duration(dice), days: dice.pick([-30, -1, 0.01, 2, 30, 30]) }),
   lie: (dice) => ({ claims: distinct(dice, 3, Object.keys(CLAIMS) as Claim[]) }),
   /**
@@ -460,7 +466,7 @@ export function planOf(seed: number): Plan {
   const dice = new Dice(seed);
   const paysInvoices = seed >= FIRST_INVOICE_SEED || undefined;
   const actions = paysInvoices ? invoiceActionsOf(dice) : actionsOf(dice);
-  const setup = { ...setupOf(dice, actions), paysInvoices };
+  const setup = { ...setupOf(dice, actions), paysInvoices, hasSlowDisks: seed % 5 === 3 || undefined };
   let at = 0;
   const founders = foundersOf(setup);
   let party = dice.pick(founders);

@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
+import { DiskWatch } from '#src/daemon/disk-watch.js';
 import { Recovery } from '#src/daemon/keys/recovery.js';
 import { DurableRequests } from '#src/daemon/requests/durable/durable-requests.js';
 import { Prohibitions } from '#src/daemon/statements/prohibitions.js';
@@ -14,7 +15,7 @@ import { assertNothingNew, findingsOf } from './findings.js';
 import { simulate } from './history.js';
 import { KNOWN_VIOLATIONS } from './known-violations.js';
 import type { Violation } from './model/guarantees.js';
-import { HANGING_DISKS } from './pinned-plans.js';
+import { HANGING_DISKS, SLOW_DISK } from './pinned-plans.js';
 import { type Action, planOf } from './plan.js';
 
 const LAST = either(15, 2_000);
@@ -25,6 +26,20 @@ test(`the seeds up to ${LAST} show only known violations`, async () => {
 
 test('durable requests survive a hanging disk at a peer or at their initiator', async () => {
   for (const plan of HANGING_DISKS) assert.deepEqual(findingsOf(await simulate(plan)), []);
+});
+
+test('a peer with a slow disk is passed over, and signs again when its disk is quick', async (t) => {
+  const cosigners = async (): Promise<string[]> => {
+    const history = await simulate(SLOW_DISK);
+    assert.deepEqual(findingsOf(history), []);
+    return history.trace
+      .all('signing', { party: 'alice' })
+      .slice(0, 4)
+      .map(({ quorum }) => quorum[1]!);
+  };
+  assert.deepEqual(await cosigners(), ['bob', 'carol', 'carol', 'bob']);
+  t.mock.method(DiskWatch.prototype, 'receiveReport', () => {});
+  assert.deepEqual(await cosigners(), ['bob', 'bob', 'bob', 'bob']);
 });
 
 describe('the recorded seed still reproduces the known violation', () => {

@@ -231,7 +231,7 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   'statements-wanted': {},
   suspended: { byReceiver: ['ann'], byOthers: ['bea'] },
   presign: { id, key: common.key, quorum: ['alice', 'bob'], count: 8 },
-  disk: { stalled: true },
+  disk: { condition: 'stalled' },
   discard: { presignatures: [id] },
 };
 

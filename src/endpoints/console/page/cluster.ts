@@ -40,6 +40,7 @@ export const CLUSTER: ConsolePage<Chart> = {
       head('Cluster', [`Seen from ${status.party}, running since `, time(status.since)]),
       limitProblems(status),
       status.certificateProblems?.map((problem) => notice('caution', problem)),
+      status.diskProblems?.map((problem) => notice('caution', capital(problem))),
       status.outboxProblems?.map((problem) => notice('caution', problem)),
       figures(
         figure('Parties online', `${up + 1} of ${links.length + 1}`, up < links.length),
