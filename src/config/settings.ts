@@ -27,6 +27,7 @@ import { type FileErrorTexts, parseFields, parseJson, rule, withFileName } from 
 import { nodeList } from './node-list.js';
 import { eventsField, notificationsSchema, refuseInlineUrl } from './notification-settings.js';
 import { APPROVE_ALSO_VALUES } from './operations.js';
+import { checkProxyCredentials, proxySchema } from './proxy-settings.js';
 import {
   durationField,
   millisField,
@@ -234,6 +235,12 @@ export const settingsSchema = (folder: string) =>
       .describe(
         "the Ethereum nodes for payments and JSON-RPC. A chain's nodes are tried in turn. `nodes add` writes this setting; see docs/operate/nodes.md",
       ),
+    proxy: z
+      .preprocess((value) => (typeof value === 'string' ? { url: value } : value), proxySchema(folder))
+      .optional()
+      .describe(
+        'the HTTP proxy for calls to nodes, webhooks and the chat; `"http://proxy:3128"` is short for `{"url": "http://proxy:3128"}`; see docs/deploy/services.md',
+      ),
     api: apiSchema.optional().describe('where applications are served; see docs/develop/rest-api.md'),
     console: consoleSchema(folder)
       .optional()
@@ -333,7 +340,7 @@ const minuteWarnings = (json: Record<string, unknown>): string[] =>
  * Loads a single setting, for a command that needs no other settings. This works even if other settings are
  * invalid, or name executables that are missing.
  */
-export const loadSetting = <F extends 'control' | 'backup' | 'approval' | 'notifications'>(
+export const loadSetting = <F extends 'control' | 'backup' | 'approval' | 'notifications' | 'proxy'>(
   source: SettingsSource,
   field: F,
 ): Settings[F] => loadSettings(source, field)[field];
@@ -357,6 +364,7 @@ function checkRecoveryKey(path: string): void {
 function settingsOf(json: unknown, path: string, stateFolder: string) {
   const [shown, folder] = [displayPath(path), dirname(path)];
   refuseInlineUrl(json, shown);
+  checkProxyCredentials(json, shown);
   const plain = settingsSchema(folder);
   const schema = hasApprovalHook(json) ? plain.extend({ approval: commandSchema(folder) }) : plain;
   const words: FileErrorTexts = {

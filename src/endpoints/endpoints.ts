@@ -7,6 +7,7 @@
  * - `control`, `http`, `console`, `pkcs11` and `ssh-agent.ts` (with `ssh`) accept calls and pass them to the
  *   service layer.
  * - `webhooks` and `notifications` report events to applications and chat services.
+ * - `configured-proxy.ts` reads the proxy for calls to nodes, webhooks and chat services.
  * - `metrics.ts`, `capacity.ts` and `expiries.ts` produce the metrics.
  * - `poll.ts` lets a client wait for a request across daemon restarts.
  */

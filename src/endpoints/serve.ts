@@ -23,6 +23,7 @@ import { Host, type HostOptions, recordedSettings } from '../daemon/host.js';
 import { checkKeys } from '../daemon/keys/check-keys.js';
 import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
 import { SteadyClock } from '../daemon/steady-clock.js';
+import type { HttpProxy } from '../network/http-proxy.js';
 import { AutoBackup } from '../party/backups/auto-backup.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
@@ -41,6 +42,7 @@ import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
 import { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { capacityOf } from './capacity.js';
+import { readProxy } from './configured-proxy.js';
 import { consoleLink } from './console/invitations.js';
 import { ConsoleSessions } from './console/sessions.js';
 import { checkSameEndpoints, type Endpoint, type EndpointContext, openEndpoints } from './endpoints.js';
@@ -105,6 +107,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   const { cluster, store, self } = options;
   checkClusterUnalterable(cluster, self);
   using receiver = await Notifications.receiverOf(options.settings);
+  using proxy = readProxy(options.settings.proxy);
   const metrics = options.settings.monitor && (await import('./metrics.js'));
   await preload('always');
   await preloadFor(store.list());
@@ -131,7 +134,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     recordStart(options, audit);
     const server = new DaemonServer(options, { audit, journal, party, end, clock }, metrics?.Metrics);
     try {
-      await server.run(receiver);
+      await server.run(receiver, proxy);
     } finally {
       end.abort(new MpcError('INTERRUPTED', `the daemon of ${self} has stopped`));
       await server.close();
@@ -166,6 +169,7 @@ class DaemonServer implements ServiceControl {
   readonly #metrics: Metrics | undefined;
   readonly #since = systemClock.now();
   readonly #serverCertificates = new ServerCertificates();
+  #proxy: HttpProxy | undefined;
   #webhooks: Webhooks | undefined;
   #notifications: Notifications | undefined;
   #clients: Clients | undefined;
@@ -195,8 +199,11 @@ class DaemonServer implements ServiceControl {
         for (const endpoint of this.#endpoints) endpoint.renew?.();
       },
     });
-    this.#nodes = new Nodes(nodesOf(options.settings), this.#host.context, (reason) =>
-      options.logger.warn({ reason }, 'nodes'),
+    const { clock, signal } = this.#host.context;
+    this.#nodes = new Nodes(
+      nodesOf(options.settings),
+      { clock, signal, proxy: () => this.#proxy },
+      (reason) => options.logger.warn({ reason }, 'nodes'),
     );
   }
 
@@ -208,12 +215,13 @@ class DaemonServer implements ServiceControl {
    * Serves until the operator stops the daemon. Then waits until all running operations have finished or the
    * stop timeout has passed.
    */
-  async run(receiver: ChatWebhook | undefined): Promise<void> {
+  async run(receiver: ChatWebhook | undefined, proxy: HttpProxy | undefined): Promise<void> {
     const { self, settings, version, logger, signal, becomeService } = this.#options;
     const { daemon, context } = this.#host;
-    this.#notifications = new Notifications(this.#host, logger, receiver);
+    this.#proxy = proxy;
+    this.#notifications = new Notifications(this.#host, logger, receiver, () => this.#proxy);
     const endpointContext = this.#endpointContext();
-    this.#webhooks = startWebhooks(endpointContext.service, logger);
+    this.#webhooks = startWebhooks(endpointContext.service, logger, () => this.#proxy);
     endpointContext.payments.onEnd((payment, owner) => {
       if (owner !== undefined) postPaymentEnd(this.#webhooks!, context, payment, owner);
       this.#notifications?.onPaymentEnd(payment);
@@ -288,6 +296,7 @@ class DaemonServer implements ServiceControl {
     await this.#host.history.close();
     this.#clients?.[Symbol.dispose]();
     this.#notifications?.[Symbol.dispose]();
+    this.#proxy?.[Symbol.dispose]();
     this.#serverCertificates[Symbol.dispose]();
     this.#metrics?.[Symbol.dispose]();
     this.#host[Symbol.dispose]();
@@ -344,11 +353,17 @@ class DaemonServer implements ServiceControl {
     checkClusterUnalterable(cluster, this.#options.self);
     checkSameEndpoints(this.#host.settings, settings);
     const changes = this.#endpoints.map((endpoint) => endpoint.reread?.());
-    const receiver = await Notifications.receiverOf(settings);
-    await this.#host.reload(cluster, settings).catch((error: unknown) => {
-      receiver?.[Symbol.dispose]();
+    const proxy = readProxy(settings.proxy);
+    let receiver: ChatWebhook | undefined;
+    try {
+      receiver = await Notifications.receiverOf(settings);
+      await this.#host.reload(cluster, settings);
+    } catch (error) {
+      for (const unused of [proxy, receiver]) unused?.[Symbol.dispose]();
       throw error;
-    });
+    }
+    this.#proxy?.[Symbol.dispose]();
+    this.#proxy = proxy;
     this.#notifications?.use(receiver);
     this.#nodes.use(nodesOf(settings));
     for (const apply of changes) apply?.();
@@ -417,7 +432,7 @@ class DaemonServer implements ServiceControl {
       webhooksPending: this.#webhooks?.pending,
       capacity: await capacityOf({ ...this.#host, clients: this.#clients! }),
       frozen,
-      isDiskStalled: this.#host.context.disks.isStalled(store.party),
+      isDiskStalled: this.#host.context.disks.conditionOf(store.party) !== 'ok',
     };
   }
 }

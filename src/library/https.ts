@@ -3,7 +3,12 @@
  * so a response does not necessarily come from the daemon.
  */
 
-import { type IncomingHttpHeaders, type IncomingMessage, request as plainRequest } from 'node:http';
+import {
+  type Agent,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  request as plainRequest,
+} from 'node:http';
 import { type RequestOptions, request } from 'node:https';
 import { z } from 'zod';
 import { CollectedBytes } from '../core/collected-bytes.js';
@@ -140,9 +145,16 @@ export class HttpsEndpoint implements Endpoint {
   readonly base: string;
   readonly #authorization: string;
   readonly #ca: string | undefined;
+  readonly #agentFor: ((url: URL, signal: AbortSignal | undefined) => Agent) | undefined;
 
-  /** Throws `USAGE` if the address is invalid. */
-  constructor(address: HttpsAddress | ApiAddress) {
+  /**
+   * Throws `USAGE` if the address is invalid. `agentFor` returns the agent for one call, in place of the
+   * global agent of Node.js.
+   */
+  constructor(
+    address: HttpsAddress | ApiAddress,
+    agentFor?: (url: URL, signal: AbortSignal | undefined) => Agent,
+  ) {
     const { url, ca } = address;
     const parsed = URL.canParse(url) ? new URL(url) : undefined;
     const isLocal = hasSecret(address) && parsed?.protocol === 'http:' && parsed.hostname === '127.0.0.1';
@@ -156,6 +168,7 @@ export class HttpsEndpoint implements Endpoint {
     this.base = parsed.origin + (path === '/v1' ? '' : path);
     this.#authorization = `Bearer ${tokenOf(address)}`;
     this.#ca = ca;
+    this.#agentFor = agentFor;
   }
 
   publicKey(
@@ -263,7 +276,15 @@ export class HttpsEndpoint implements Endpoint {
       authorization: this.#authorization,
       ...(body && { 'content-type': 'application/json' }),
     };
-    const options = { method, headers, ca: this.#ca || undefined, signal, timeout: IDLE_TIMEOUT_MILLIS };
+    const agent = this.#agentFor?.(new URL(this.base), signal);
+    const options = {
+      method,
+      headers,
+      agent,
+      ca: this.#ca || undefined,
+      signal,
+      timeout: IDLE_TIMEOUT_MILLIS,
+    };
     const reply = await exchange(this.base + path, options, body && JSON.stringify(body), maxBytes).catch(
       (cause) => {
         signal?.throwIfAborted();

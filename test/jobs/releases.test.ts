@@ -18,6 +18,8 @@ import { freePort } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { IN_TOTO, PROVENANCE, pae, statement } from '../support/input/attestations.js';
 import { lacks } from '../support/input/content.js';
+import { TestAuthority } from '../support/network/certs.js';
+import { MockProxy } from '../support/network/http-proxy.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { type Ended, LAUNCHER, REPOSITORY, start } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
@@ -127,13 +129,15 @@ before(async () => {
   symlinkSync(join(REPOSITORY, 'scripts/sigstore-kms-mpc.js'), join(bin, 'sigstore-kms-mpc'));
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   const HTTPS_PROXY = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  common = { PATH: `${bin}:${process.env.PATH}`, HOME: cwd, HTTPS_PROXY, HTTP_PROXY: HTTPS_PROXY };
+  const proxies = { HTTPS_PROXY, HTTP_PROXY: HTTPS_PROXY, https_proxy: '', no_proxy: '', NO_PROXY: '' };
+  common = { PATH: `${bin}:${process.env.PATH}`, HOME: cwd, ...proxies };
   socket = { ECDSA_MPC_SOCKET: daemons.socketOf('alice') };
   https = {
     ECDSA_MPC_URL: `https://localhost:${port}`,
     ECDSA_MPC_ACCESS_KEY_ID: client.accessKeyId,
     ECDSA_MPC_SECRET_ACCESS_KEY: client.secretAccessKey,
     ECDSA_MPC_CA_FILE: 'certs/rootCA.pem',
+    no_proxy: 'localhost',
   };
   write('shop.tar', LARGE);
   write('notes.txt', 'Release 1.4 of the shop\n');
@@ -224,6 +228,16 @@ test('cosign signs and attests an image', { skip: skip || lacks('docker-registry
     assert.ok(shown.includes(`sha256:${sha256(body)}`), shown);
     await cosign(...verifying, `--key=${key}.pub`, image);
   }
+});
+
+test('the plug-in reaches the daemon through HTTPS_PROXY, also if that proxy uses TLS', async () => {
+  const authority = await TestAuthority.create();
+  write('proxy-ca.pem', authority.cert);
+  using mocked = await MockProxy.start(await authority.issue(['proxy.test'], { ips: ['127.0.0.1'] }));
+  const HTTPS_PROXY = `https://ci:hush@${mocked.address}`;
+  const env = { ...https, HTTPS_PROXY, no_proxy: '', NODE_EXTRA_CA_CERTS: 'proxy-ca.pem' };
+  assert.match(await succeeds(plugIn('release', 'publicKey', {}, '', env)), /publicKeyPEM/);
+  assert.deepEqual(mocked.tunnels, [{ to: `localhost:${port}`, credentials: 'ci:hush' }]);
 });
 
 test('cosign signs a raw digest through the KMS endpoint', { skip }, async () => {

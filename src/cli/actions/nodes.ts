@@ -9,13 +9,20 @@ import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { loadCluster } from '../../config/cluster.js';
 import { type NodeAddress, nodesOf } from '../../config/node-list.js';
-import { loadSettings, SETTINGS_FILE, type Settings, type SettingsSource } from '../../config/settings.js';
+import {
+  loadSetting,
+  loadSettings,
+  SETTINGS_FILE,
+  type Settings,
+  type SettingsSource,
+} from '../../config/settings.js';
 import type { Catalog } from '../../content/catalog.js';
 import { chainText, coinOf, payableCoinOf, unlistedChainHint } from '../../content/ethereum/assets.js';
 import { systemClock } from '../../core/clock.js';
 import { CollectedBytes } from '../../core/collected-bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
+import { readProxy } from '../../endpoints/configured-proxy.js';
 import { runCommand } from '../../endpoints/control/client.js';
 import { shownUrl } from '../../endpoints/http/ethereum/node.js';
 import { findChain, Nodes } from '../../endpoints/http/ethereum/nodes.js';
@@ -38,10 +45,11 @@ export async function list(options: SharedOptions, { signal }: CommandContext): 
   const source = settingsSource(options, self);
   const settings = loadSettings(source);
   const socket = await findDaemonOf(source);
+  using proxy = socket ? undefined : readProxy(settings.proxy);
   // Prefer the daemon's view, because it may have another firewall and other CAs than this command.
   const nodes = socket
     ? (await runCommand({ socket, signal }, 'nodes', {})).nodes
-    : await new Nodes(nodesOf(settings), { clock: systemClock, signal }).health();
+    : await new Nodes(nodesOf(settings), { clock: systemClock, signal, proxy: () => proxy }).health();
   if (!areSame(nodes, settings))
     warn("the settings file lists other nodes: run `ecdsa-mpc reload`, or name the daemon's with --settings");
   if (options.json) return printJson({ event: 'nodes', party: self, nodes });
@@ -60,7 +68,12 @@ export async function add(
 ): Promise<void> {
   const self = requireSelf(options);
   const source = settingsSource(options, self);
-  const node = await findChain(await urlFrom(given ?? '-', signal), { clock: systemClock, signal });
+  using proxy = readProxy(loadSetting(source, 'proxy'));
+  const node = await findChain(await urlFrom(given ?? '-', signal), {
+    clock: systemClock,
+    signal,
+    proxy: () => proxy,
+  });
   const { chain, url } = node;
   const settings = loadSettings(source);
   const [path, listed] = [pathOf(settings, source), nodesOf(settings)];

@@ -6,9 +6,10 @@ import { randomUUID } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { setAt } from '../../approvals/json-edits.js';
 import { looksLikeUrl, type NotificationSettings } from '../../config/notification-settings.js';
-import { loadSetting, loadSettings, SETTINGS_FILE } from '../../config/settings.js';
+import { loadSetting, loadSettings, SETTINGS_FILE, type SettingsSource } from '../../config/settings.js';
 import { systemClock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
+import { readProxy } from '../../endpoints/configured-proxy.js';
 import { isDaemonRunning, runCommand } from '../../endpoints/control/client.js';
 import { bodyOf } from '../../endpoints/notifications/message.js';
 import { ChatWebhook } from '../../endpoints/notifications/receiver.js';
@@ -65,13 +66,19 @@ export function saveWebhook(
   return resolve(dirname(path), setting.urlFile);
 }
 
-async function postTest(webhook: ChatWebhook, party: PartyName, signal: AbortSignal): Promise<void> {
+async function postTest(
+  webhook: ChatWebhook,
+  party: PartyName,
+  source: SettingsSource,
+  signal: AbortSignal,
+): Promise<void> {
+  using proxy = readProxy(loadSetting(source, 'proxy'));
   const body = bodyOf({ event: 'test', party, time: systemClock.now().toISOString() });
-  const failure = await webhook.post({ id: randomUUID(), body }, systemClock, signal);
+  const failure = await webhook.post({ id: randomUUID(), body }, systemClock, signal, proxy);
   throwIfAborted(signal);
   if (failure !== undefined)
     throw new MpcError('CONFIG', `the webhook did not accept the test message: ${failure}`, {
-      hint: 'check the URL and the firewall; for a private CA, run `ecdsa-mpc notifications setup --ca FILE`',
+      hint: 'check the URL, the firewall and the setting `proxy`; for a private CA, run `ecdsa-mpc notifications setup --ca FILE`',
     });
 }
 
@@ -84,7 +91,7 @@ export async function setup(
   const source = settingsSource(options, self);
   const { path = resolve(source.stateFolder, SETTINGS_FILE), control, notifications } = loadSettings(source);
   using webhook = await askForWebhook(file ?? '-', signal, options.ca);
-  await postTest(webhook, self, signal);
+  await postTest(webhook, self, source, signal);
   saveWebhook(webhook, path, self, notifications?.events);
   const reloaded = await isDaemonRunning(control);
   try {
@@ -109,11 +116,12 @@ export async function setup(
 
 export async function test(options: SharedOptions, { signal }: CommandContext): Promise<void> {
   const self = requireSelf(options);
-  const settings = loadSetting(settingsSource(options, self), 'notifications');
+  const source = settingsSource(options, self);
+  const settings = loadSetting(source, 'notifications');
   if (settings === undefined)
     throw new MpcError('CONFIG', `${self} has no webhook`, { hint: 'run: ecdsa-mpc notifications setup' });
   using webhook = ChatWebhook.read(settings);
-  await postTest(webhook, self, signal);
+  await postTest(webhook, self, source, signal);
   if (options.json) printJson({ event: 'result', party: self, command: 'notifications test' });
   else printLine('✓ Test message delivered');
 }

@@ -7,14 +7,15 @@ import { savedText } from '../../core/saved-text.js';
 import type { Endpoint } from '../../library/endpoint.js';
 import { HttpsEndpoint } from '../../library/https.js';
 import { socketEndpoint } from '../../library/socket.js';
+import { agentFor } from '../../network/http-proxy.js';
 import { readBytes } from '../../storage/files/files.js';
-
-export type Environment = Readonly<Record<string, string | undefined>>;
+import { type Environment, proxyFor } from './proxy.js';
 
 /**
  * Returns the connection to the daemon. The environment must configure either the daemon's local control
  * socket, or an HTTPS URL with a client's credentials. Throws `USAGE` if it configures neither or both, or if
- * the credentials are missing. Throws `FILE` if the CA certificate cannot be read.
+ * the credentials are missing or the proxy cannot be used. Throws `FILE` if the CA certificate cannot be
+ * read.
  */
 export function endpointOf(environment: Environment): Endpoint {
   const { ECDSA_MPC_SOCKET: socket, ECDSA_MPC_URL: url, ECDSA_MPC_CA_FILE: caFile } = environment;
@@ -29,7 +30,10 @@ export function endpointOf(environment: Environment): Endpoint {
       hint: 'set ECDSA_MPC_ACCESS_KEY_ID and ECDSA_MPC_SECRET_ACCESS_KEY as `ecdsa-mpc clients add` has shown them',
     });
   const ca = caFile ? savedText(readBytes(caFile, { hint: 'correct ECDSA_MPC_CA_FILE' })) : undefined;
-  return new HttpsEndpoint({ url, accessKeyId, secretAccessKey, ca });
+  const proxy = URL.canParse(url) ? proxyFor(new URL(url), environment) : undefined;
+  return new HttpsEndpoint({ url, accessKeyId, secretAccessKey, ca }, (base, signal) =>
+    agentFor(base, proxy, signal),
+  );
 }
 
 /** Returns the message types that the key with this id may sign. */

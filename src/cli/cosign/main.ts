@@ -4,7 +4,7 @@
  * written to standard output as JSON.
  *
  * This folder implements a sigstore KMS plug-in, which lets cosign sign with a key of ecdsa-mpc. The other
- * files parse the call, connect to the daemon, and implement the methods.
+ * files parse the call, choose a proxy, connect to the daemon, and implement the methods.
  */
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { asciiJson, terminalSafe } from '../../core/untrusted.js';
@@ -15,7 +15,8 @@ const HELP = `sigstore-kms-mpc lets cosign sign with a key of ecdsa-mpc. cosign 
 
   ECDSA_MPC_SOCKET=state/alice/control.sock cosign sign-blob --key mpc://NAME ...
 
-Over HTTPS, set ECDSA_MPC_URL, ECDSA_MPC_ACCESS_KEY_ID and ECDSA_MPC_SECRET_ACCESS_KEY. See docs/integrations/releases.md.`;
+Over HTTPS, set ECDSA_MPC_URL, ECDSA_MPC_ACCESS_KEY_ID and ECDSA_MPC_SECRET_ACCESS_KEY.
+HTTPS_PROXY and NO_PROXY work as in curl. See docs/integrations/releases.md.`;
 
 /**
  * cosign kills the plug-in at its deadline. The plug-in gives up this many milliseconds earlier, so that it

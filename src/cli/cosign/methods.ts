@@ -14,7 +14,8 @@ import { publicKeyFromPem } from '../../crypto/curve/pem.js';
 import { Key, type Message } from '../../library/connect.js';
 import type { Endpoint } from '../../library/endpoint.js';
 import type { CosignCall } from './call.js';
-import { type Environment, endpointOf, kindsOf } from './daemon.js';
+import { endpointOf, kindsOf } from './daemon.js';
+import type { Environment } from './proxy.js';
 
 const ALGORITHM = 'ecdsa-p256-sha256';
 const MAX_MESSAGE_BYTES = 1024 * 1024;

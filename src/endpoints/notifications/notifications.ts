@@ -15,6 +15,7 @@ import { asMpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import { Notifier } from '../../daemon/approvals/notify.js';
+import type { CurrentProxy } from '../../network/http-proxy.js';
 import type { TransportLogger } from '../../network/log.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
@@ -62,12 +63,19 @@ export class Notifications implements Disposable {
   readonly #queues = new Map<NotificationEvent, NotificationQueue>();
   readonly #scripts = new Map<NotificationEvent, Notifier>();
   readonly #rejected = new Set<string>();
+  readonly #proxy: CurrentProxy | undefined;
   #receiver: ChatWebhook | undefined;
 
-  constructor(source: NotificationSource, logger: TransportLogger, receiver: ChatWebhook | undefined) {
+  constructor(
+    source: NotificationSource,
+    logger: TransportLogger,
+    receiver: ChatWebhook | undefined,
+    proxy?: CurrentProxy,
+  ) {
     const { journal, clock, signal, statements } = source.context;
     this.#source = source;
     this.#logger = logger;
+    this.#proxy = proxy;
     this.#stored = journal.table('notifications', storedNotification);
     for (const event of EVENTS) {
       const failed = (reason: string): void => logger.warn({ reason }, 'the program of `notify`');
@@ -228,7 +236,7 @@ export class Notifications implements Disposable {
     const { clock, signal } = this.#source.context;
     const receiver = this.#receiver;
     const attempt = async (): Promise<string | undefined> =>
-      await receiver?.post({ id, body: body() }, clock, signal);
+      await receiver?.post({ id, body: body() }, clock, signal, this.#proxy?.());
     // Report only the code of an unexpected error, because its message could contain the secret URL.
     const failure = await attempt().catch((error: unknown) => `error ${asMpcError(error).code}`);
     if (signal.aborted || receiver !== this.#receiver) return failure === undefined;

@@ -6,6 +6,7 @@ import type { NotificationSettings } from '../../config/notification-settings.js
 import { Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
+import type { HttpProxy } from '../../network/http-proxy.js';
 import { certificatesIn, checkedUrl } from '../../service/clients/webhook.js';
 import { displayPath, readPem, readText } from '../../storage/files/files.js';
 import { checkPrivateFile } from '../../storage/files/private.js';
@@ -39,9 +40,14 @@ export class ChatWebhook implements Disposable {
   }
 
   /** Posts a message. Resolves to undefined on success, and otherwise to the reason for the failure. */
-  async post(message: WebhookMessage, clock: Clock, signal: AbortSignal): Promise<string | undefined> {
+  async post(
+    message: WebhookMessage,
+    clock: Clock,
+    signal: AbortSignal,
+    proxy?: HttpProxy,
+  ): Promise<string | undefined> {
     const url = new TextDecoder().decode(this.url.bytes);
-    const outcome = await post({ url, ca: this.ca }, message, clock, signal);
+    const outcome = await post({ url, ca: this.ca }, message, clock, signal, proxy);
     if (typeof outcome === 'string') return outcome;
     return outcome >= 200 && outcome < 300 ? undefined : `status ${outcome}`;
   }

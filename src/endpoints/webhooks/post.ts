@@ -6,6 +6,7 @@ import { createHmac } from 'node:crypto';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import type { Clock } from '../../core/clock.js';
+import { agentFor, type HttpProxy } from '../../network/http-proxy.js';
 import { validSecrets } from '../../service/clients/rotation.js';
 import type { Webhook } from '../../service/clients/webhook.js';
 
@@ -31,6 +32,7 @@ export function post(
   { id, body }: WebhookMessage,
   clock: Clock,
   signal: AbortSignal,
+  proxy?: HttpProxy,
 ): Promise<number | string> {
   const timestamp = Math.floor(clock.now().getTime() / 1000);
   // During a rotation each valid secret signs, so the receiver can switch at any time.
@@ -56,7 +58,7 @@ export function post(
       method: 'POST',
       headers,
       signal,
-      agent: false,
+      agent: agentFor(new URL(url), proxy, signal),
       ca: ca ?? undefined,
       // Always verify the certificate, even if `NODE_TLS_REJECT_UNAUTHORIZED` is set to 0.
       rejectUnauthorized: true,

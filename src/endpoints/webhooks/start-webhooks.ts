@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Payment } from '../../core/payment.js';
 import { asciiJson } from '../../core/untrusted.js';
 import type { PublicContext } from '../../daemon/context.js';
+import type { CurrentProxy } from '../../network/http-proxy.js';
 import type { TransportLogger } from '../../network/log.js';
 import { describeDurable } from '../../service/durable.js';
 import type { PublicParts } from '../../service/parts.js';
@@ -16,10 +17,12 @@ import { Webhooks } from './webhooks.js';
 export function startWebhooks(
   { context, daemon: { durable }, clients }: PublicParts,
   logger: TransportLogger,
+  proxy?: CurrentProxy,
 ): Webhooks {
   const webhooks = new Webhooks({
     context,
     clients,
+    proxy,
     find(id) {
       const request = durable.find(id);
       if (request?.end === undefined) return undefined;

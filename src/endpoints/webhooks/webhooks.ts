@@ -14,6 +14,7 @@ import { anyOf, type CombinedSignal, whenAborted } from '../../core/abort-signal
 import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
+import type { CurrentProxy } from '../../network/http-proxy.js';
 import type { Client, Clients } from '../../service/clients/clients.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { RetrySchedule } from './backlog.js';
@@ -55,6 +56,7 @@ export interface WebhooksOptions {
   /** Returns the result of the request `id`, or undefined if the result has expired. */
   readonly find: (id: string) => WebhookResult | undefined;
   readonly warn: (client: string, reason: string) => void;
+  readonly proxy?: CurrentProxy | undefined;
 }
 
 interface WebhookLane {
@@ -185,7 +187,9 @@ export class Webhooks {
     await context.synced();
     signal.throwIfAborted();
     const ended = this.#undelivered.getIfIntact(keyOf(lane.client.accessKeyId, id)) ?? find(id);
-    const outcome = ended && (await post(lane.client.webhook!, { id, body: ended.body }, clock, signal));
+    const outcome =
+      ended &&
+      (await post(lane.client.webhook!, { id, body: ended.body }, clock, signal, this.#options.proxy?.()));
     signal.throwIfAborted();
     const isAccepted = typeof outcome === 'number' && outcome >= 200 && outcome < 300;
     if (ended === undefined || isAccepted || outcome === GONE) {

@@ -8,16 +8,21 @@
 import { Condition } from '../../../core/condition.js';
 import { MpcError } from '../../../core/errors.js';
 import { valueIn } from '../../../core/json-parts.js';
-import type { PublicContext } from '../../../daemon/context.js';
 import { type ChainNode, NodeRefusal, type SharedNode } from '../../../service/ethereum/chain-node.js';
 import { isDefinite } from '../../../service/ethereum/chain-queries.js';
-import { CHECK_NODES, type ForwardingClient, HttpNode, mayBeNodesFault, NodeFailure, SEND } from './node.js';
+import {
+  CHECK_NODES,
+  type ForwardingClient,
+  HttpNode,
+  mayBeNodesFault,
+  type NodeContext,
+  NodeFailure,
+  SEND,
+} from './node.js';
 import { PollTurns } from './rate-limit.js';
 
 /** How long a call waits for a node before it also asks the next one. */
 export const SLOW_MILLIS = 3_000;
-
-export type NodeContext = Pick<PublicContext, 'clock' | 'signal'>;
 
 export interface Member {
   /** The node's number in the settings. Messages use it, because the URL may be secret. */

@@ -4,8 +4,8 @@
  * The node is not trusted. Its chain id is verified, its responses are limited in size and time, and
  * redirects are not followed. Its URL may contain an API key, so errors never include any part of the URL.
  */
-import { Agent as HttpAgent, request as requestHttp } from 'node:http';
-import { Agent as HttpsAgent, request as requestHttps } from 'node:https';
+import { type Agent, request as requestHttp } from 'node:http';
+import { request as requestHttps } from 'node:https';
 import type { NodeAddress } from '../../../config/node-list.js';
 import { anyOf, type CombinedSignal } from '../../../core/abort-signal.js';
 import type { Clock } from '../../../core/clock.js';
@@ -16,6 +16,7 @@ import { jsonOf } from '../../../core/json.js';
 import { fieldsIn, valueIn } from '../../../core/json-parts.js';
 import { printable } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
+import { agentFor, type CurrentProxy, type HttpProxy } from '../../../network/http-proxy.js';
 import type { QuotaSlot } from '../../../service/clients/quota.js';
 import { type ChainNode, NodeRefusal } from '../../../service/ethereum/chain-node.js';
 import { NodeRateLimit } from './rate-limit.js';
@@ -49,6 +50,17 @@ export const CHECK_NODES = 'check the nodes with `ecdsa-mpc nodes`';
  * not redacted.
  */
 const MIN_SECRET_LENGTH = 8;
+
+export interface NodeContext extends Pick<PublicContext, 'clock' | 'signal'> {
+  readonly proxy?: CurrentProxy | undefined;
+}
+
+/** Two separate connection pools, so that the daemon's own calls never wait behind the calls of clients. */
+interface Pools {
+  readonly proxy: HttpProxy | undefined;
+  readonly own: Agent;
+  readonly clients: Agent;
+}
 
 /** A client whose call is forwarded to the node. */
 export interface ForwardingClient {
@@ -98,28 +110,22 @@ export class HttpNode implements ChainNode {
   readonly #url: URL;
   readonly #secrets: readonly string[];
   readonly #clock: Clock;
-  /** Two separate connection pools, so that the daemon's own calls never wait behind the calls of clients. */
-  readonly #agents: { readonly own: HttpAgent; readonly clients: HttpAgent };
+  readonly #proxy: CurrentProxy | undefined;
+  #pools: Pools | undefined;
   /** Aborted when the daemon stops. */
   readonly #signal: AbortSignal;
   readonly #limit: NodeRateLimit;
   #checked: { readonly until: number; readonly done: Promise<void> } | undefined;
 
   /** `resumed` is notified when a pause for the node's rate limit ends. */
-  constructor(
-    { chain, url }: NodeAddress,
-    { clock, signal }: Pick<PublicContext, 'clock' | 'signal'>,
-    resumed?: Condition,
-  ) {
+  constructor({ chain, url }: NodeAddress, { clock, signal, proxy }: NodeContext, resumed?: Condition) {
     this.chain = chain;
     this.#url = new URL(url);
     this.#secrets = secretsOf(this.#url);
     this.#clock = clock;
     this.#signal = signal;
     this.#limit = new NodeRateLimit(clock, resumed);
-    const Agent = this.#url.protocol === 'https:' ? HttpsAgent : HttpAgent;
-    const options = { keepAlive: true, maxSockets: MAX_CONNECTIONS };
-    this.#agents = { own: new Agent(options), clients: new Agent(options) };
+    this.#proxy = proxy;
   }
 
   get isPaused(): boolean {
@@ -240,6 +246,20 @@ export class HttpNode implements ChainNode {
     return result;
   }
 
+  /** After a change of the proxy, calls that are under way finish on their connections, which then close. */
+  #currentPools(): Pools {
+    const [proxy, old] = [this.#proxy?.(), this.#pools];
+    if (old !== undefined && old.proxy === proxy) return old;
+    for (const agent of old ? [old.own, old.clients] : []) {
+      agent.maxFreeSockets = 0;
+      for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
+    }
+    const pool = (): Agent =>
+      agentFor(this.#url, proxy, this.#signal, { keepAlive: true, maxSockets: MAX_CONNECTIONS });
+    this.#pools = { proxy, own: pool(), clients: pool() };
+    return this.#pools;
+  }
+
   #post(
     call: string,
     { signal, abort }: CombinedSignal,
@@ -252,7 +272,7 @@ export class HttpNode implements ChainNode {
         const request = (this.#url.protocol === 'https:' ? requestHttps : requestHttp)(this.#url, {
           method: 'POST',
           headers: { 'content-type': 'application/json', 'user-agent': 'ecdsa-mpc' },
-          agent: client === undefined ? this.#agents.own : this.#agents.clients,
+          agent: this.#currentPools()[client === undefined ? 'own' : 'clients'],
           signal,
           // Always verify the certificate, even if `NODE_TLS_REJECT_UNAUTHORIZED` is set to 0.
           rejectUnauthorized: true,

@@ -3,8 +3,8 @@ import { isNodeUrl, type NodeAddress } from '../../../config/node-list.js';
 import { MpcError } from '../../../core/errors.js';
 import type { ChainNodes } from '../../../service/payments/payments.js';
 import type { NodeHealth } from '../../../service/setup-schemas.js';
-import { type Attempt, HttpNode, NodeFailure, shownUrl } from './node.js';
-import { type NodeContext, NodeGroup } from './node-group.js';
+import { type Attempt, HttpNode, type NodeContext, NodeFailure, shownUrl } from './node.js';
+import { NodeGroup } from './node-group.js';
 
 /** How long a check waits for a node. It is shorter than for other calls, because an operator waits. */
 export const CHECK_MILLIS = 10_000;
@@ -63,7 +63,7 @@ export async function findChain(url: string, context: NodeContext): Promise<Node
   const chain = await check(context, (attempt) => new HttpNode({ chain: 0, url }, context).askChain(attempt));
   if (typeof chain === 'number') return { chain, url };
   throw new MpcError('UNREACHABLE', `the node at ${shownUrl(url)} ${chain}`, {
-    hint: 'check the URL and its API key, and that the node runs; for a private CA, set NODE_EXTRA_CA_CERTS',
+    hint: 'check the URL and its API key, and that the node runs; for a private CA, set NODE_EXTRA_CA_CERTS; behind a proxy, check the setting `proxy`',
   });
 }
 
