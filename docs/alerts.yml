@@ -85,7 +85,7 @@ groups:
       - alert: LimitProblems
         expr: ecdsa_mpc_limit_problems > 0
         for: 5m
-      # A share of some party, not only of this one, has no verified backup.
+      # A share of some party, not only of this one, has no backup.
       - alert: SharesWithoutBackup
         expr: sum without (state) (ecdsa_mpc_keys) > ecdsa_mpc_keys_backed_up
         for: 1d

@@ -22,6 +22,7 @@ import { displayPath, exists, MAX_FILE_BYTES, PUBLIC, putInPlace, readText } fro
 import { type ClusterFile, clusterChanges, clusterJsonOf, policyChange } from './cluster-changes.js';
 import { asidePath, certificateIn, readCertificate } from './files.js';
 import { type InstalledCertificate, install } from './install.js';
+import { unmarkRestored } from './restored.js';
 
 /** The schema of a `NAME.bundle` file. */
 export const bundleSchema = z.strictObject({
@@ -188,6 +189,7 @@ export function installBundle(
   const differsBeyondPins = withoutPins(old.text) !== withoutPins(next.text);
   const aside = differsBeyondPins ? asidePath(cluster.path, now) : undefined;
   if (old.text !== next.text) putInPlace(cluster.path, next.text, PUBLIC, aside);
+  unmarkRestored(cluster.path);
   // Write this file last. Otherwise, after an interruption, the old address would look like a local edit.
   putInPlace(addressPath(cluster, bundle.party), `${address}\n`, PUBLIC);
   const listening = clusterParty(next.config, bundle.party).address;

@@ -9,6 +9,9 @@ import type { Point } from '../crypto/curve/curve.js';
 import { privateKeyPem } from '../crypto/curve/pem.js';
 import { reducedScalar } from '../crypto/schnorr/seed.js';
 import type { Backup } from '../protocol/backup/backup-file.js';
+import { wifLine } from './wif-key.js';
+
+export type KeyFormat = 'pem' | 'hex' | 'wif' | 'xprv';
 
 export interface KeyFileForm {
   /** Returns the file content for the private key `x`. The caller must dispose the result. */
@@ -26,21 +29,30 @@ const NO_CHAIN_CODE_NOTE =
   'The file does not cover derived keys, such as the addresses of a wallet: use --xprv for that';
 
 /**
- * Chooses the file format for a key. `isExtended` asks for a BIP-32 extended private key (`--xprv`). Throws
- * `USAGE` if the key cannot be written in that form.
+ * Chooses the file format for a key. The default is PEM, or hex for Ed25519. Throws `USAGE` if the key cannot
+ * be written in that form.
  */
 export async function formOf(
   { curve, publicKey, history }: Backup['subject'],
-  isExtended: boolean,
+  format: KeyFormat | undefined,
 ): Promise<KeyFileForm> {
   const isForWallets = curve.name === 'secp256k1' || curve.name === 'BIP-340';
   const notes = curve.name === 'BIP-340' ? [TAPROOT_NOTE] : [];
-  if (!isExtended) {
+  const hint = format === 'xprv' ? 'leave out --xprv' : 'leave out --format';
+  if (curve.name === 'Ed25519' && format === 'pem')
+    throw new MpcError('USAGE', 'a key on Ed25519 has no seed, which PEM needs', { hint });
+  if (format === 'wif' && !isForWallets)
+    throw new MpcError('USAGE', `WIF is for Bitcoin, which has no keys on ${curve.name}`, { hint });
+  if (format !== 'xprv') {
     if (curve.name === 'Ed25519') return { write: (x) => scalarFile(x, publicKey), note: SCALAR_NOTE };
     if (isForWallets && history !== undefined) notes.push(NO_CHAIN_CODE_NOTE);
-    return { write: (x) => privateKeyPem(curve, x), note: notes.join('. ') || undefined };
+    const write = {
+      pem: (x: Secret) => privateKeyPem(curve, x),
+      hex: hexLine,
+      wif: (x: Secret) => wifLine(x, networkOf(history ?? {}).prefixes.wif),
+    }[format ?? 'pem'];
+    return { write, note: notes.join('. ') || undefined };
   }
-  const hint = 'leave out --xprv';
   if (!isForWallets)
     throw new MpcError('USAGE', `a key on ${curve.name} has no extended private key`, { hint });
   if (history === undefined)
@@ -56,6 +68,18 @@ export async function formOf(
     return file;
   };
   return { write, note: notes[0] };
+}
+
+/** Encodes a secret as hex followed by a newline. It uses no string, because a string cannot be wiped. */
+export function hexLine({ bytes }: Secret): Secret {
+  // 0x30 is "0" in ASCII, and 0x57 + 10 is "a".
+  const digit = (value: number): number => value + (value < 10 ? 0x30 : 0x57);
+  const text = new Uint8Array(2 * bytes.length + 1).fill(0x0a);
+  bytes.forEach((byte, index) => {
+    text[2 * index] = digit(byte >> 4);
+    text[2 * index + 1] = digit(byte & 15);
+  });
+  return Secret.own(text);
 }
 
 const lineOf = (text: string): Secret => Secret.own(new TextEncoder().encode(`${text}\n`));

@@ -55,7 +55,7 @@ export function buildProgram(context: CommandContext): Command {
   for (const command of [
     demoCommand(context),
     devCommand(context),
-    certsCommand(),
+    certsCommand(context),
     keygenCommand(context),
     keysCommand(context),
     signCommand(context),

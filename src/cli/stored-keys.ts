@@ -105,10 +105,16 @@ export async function withStoredKeys<T>(
   // behind.
   if (create) loadSetting(source, 'backup');
   if (!access.isEmergency) clusterParty(loadCluster(options.config), self);
+  /** Whether the command may have changed a freeze, or have written a backup. */
+  let affectsBackups = false;
   return await withKeystore(source.stateFolder, options, { self, create, tellsDue, ...context }, (store) =>
     body({
-      run: (name, params) => HANDLERS[name](store, params, access),
+      run(name, params) {
+        affectsBackups ||= name === 'freeze' || name === 'backup';
+        return HANDLERS[name](store, params, access);
+      },
       async operate(name, params) {
+        affectsBackups ||= SHARE_CREATING_OPERATIONS.has(name);
         checkRecipient(store, params as BackupFields, access);
         const cluster = loadCluster(options.config, options);
         const approval = loadSetting(source, 'approval');
@@ -143,7 +149,9 @@ export async function withStoredKeys<T>(
         const { keyId, curve, publicKey } = await describePublicKey(self, stored, path);
         return { keyId, curve, publicKey, kinds: stored.terms.kinds };
       },
-    }).finally(() => {
+    }).finally(async () => {
+      if (affectsBackups && store.list().some(({ backups }) => backups.length > 0))
+        (await import('./save-configuration.js')).saveConfiguration(store, options);
       for (const problem of manifestsOf(store).problems.values())
         process.stderr.write(`warning: ${terminalSafe(problem)}\n`);
     }),

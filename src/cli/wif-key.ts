@@ -1,12 +1,12 @@
 /**
- * Reads private keys in Bitcoin's wallet import format (WIF). A WIF key is the Base58Check encoding of three
- * parts: a byte for the network, the 32 bytes of the key, and an optional byte with the value 1. That last
- * byte means that the public key is compressed.
+ * Reads and writes private keys in Bitcoin's wallet import format (WIF). A WIF key is the Base58Check
+ * encoding of three parts: a byte for the network, the 32 bytes of the key, and an optional byte with the
+ * value 1. That last byte means that the public key is compressed.
  */
 
 import { createHash } from 'node:crypto';
 import { NETWORKS } from '../content/networks.js';
-import { bigintToBytes, equalBytes, Secret } from '../core/bytes.js';
+import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, Secret } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 
 const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
@@ -50,6 +50,17 @@ export function wifKey(word: string): WifKey {
       hint: 'give the key as 64 hex digits',
     });
   return { privateKey: Secret.own(payload.slice(1, 33)), isCompressed, network };
+}
+
+/** Encodes a key as a line of WIF. All addresses that ecdsa-mpc shows use the compressed public key. */
+export function wifLine(privateKey: Secret, networkByte: number): Secret {
+  using payload = Secret.own(concatBytes(Uint8Array.of(networkByte), privateKey.bytes, Uint8Array.of(1)));
+  using checked = Secret.own(concatBytes(payload.bytes, sha256(sha256(payload.bytes)).subarray(0, 4)));
+  // The network byte is never zero, so Base58 has no leading zeros to preserve.
+  let line = '\n';
+  for (let rest = bytesToBigint(checked.bytes); rest > 0n; rest /= 58n)
+    line = BASE58[Number(rest % 58n)] + line;
+  return Secret.own(new TextEncoder().encode(line));
 }
 
 const mistyped = (what: string): MpcError =>

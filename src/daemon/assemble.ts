@@ -21,6 +21,7 @@ import { EarlierRejections } from './history/earlier-rejections.js';
 import { KeptRequests } from './history/kept-requests.js';
 import { rememberDecision } from './history/remember.js';
 import { Backups } from './keys/backups.js';
+import type { OperatorFiles } from './keys/configuration-file.js';
 import { ClusterLimits } from './limits/cluster-limits.js';
 import { type PeerLatencies, PipelineDepth } from './presignatures/pipeline-depth.js';
 import { PresignaturePool } from './presignatures/pool.js';
@@ -49,6 +50,8 @@ export interface DaemonParts
   extends Pick<DaemonContext, 'self' | 'store' | 'journal' | 'emit' | 'signal' | 'clock' | 'random'>,
     Omit<DaemonOptions, 'context' | 'approval'> {
   readonly settings: DaemonContext['settings'] & Pick<Settings, 'backup'>;
+  /** The operator's files, which are copied into the backup folder. */
+  readonly files?: OperatorFiles | undefined;
   readonly peers: PeerNetwork;
   readonly folder: StateFolder;
   readonly audit: DaemonContext['audit'] & Pick<AuditLog, 'isVoid'>;
@@ -170,7 +173,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     disks: new DiskWatch(self, clock, (...change) => signal.aborted || daemon.diskChanged(...change)),
     pipelineDepth: new PipelineDepth(self, peers),
     running: new RunningOperations(clock, parts.took),
-    backups: new Backups(settings.backup, peers.cluster, self, recorder),
+    backups: new Backups(settings.backup, peers.cluster, self, recorder, parts.files),
     kept: new KeptRequests(
       parts.journal,
       clock,

@@ -46,6 +46,7 @@ import { type DiskCondition, diskProblem } from './disk-watch.js';
 import { AttributeDifferences } from './keys/attribute-differences.js';
 import { BackupCoverage } from './keys/backup-coverage.js';
 import { BackupKeeper, type BackupKeeperOptions } from './keys/backup-keeper.js';
+import { ConfigurationKeeper } from './keys/configuration-keeper.js';
 import { Confirmations } from './keys/confirmations.js';
 import { Deletions } from './keys/deletions.js';
 import { Epochs } from './keys/epochs.js';
@@ -80,6 +81,7 @@ export class Daemon implements Disposable {
   readonly exchange: ApprovalExchange;
   readonly coverage: BackupCoverage;
   readonly backups: BackupKeeper;
+  readonly configuration: ConfigurationKeeper;
   readonly epochs: Epochs;
   readonly attributes: AttributeDifferences;
   readonly confirmations: Confirmations;
@@ -104,8 +106,12 @@ export class Daemon implements Disposable {
     });
     this.durable = new DurableRequests(context, this);
     this.coverage = new BackupCoverage(context);
+    this.configuration = new ConfigurationKeeper(context, () =>
+      this.backups.checkFolder().then(() => this.backups.isFolderUsable),
+    );
     this.backups = new BackupKeeper({
       context,
+      configuration: this.configuration,
       reach: options.reachFolder,
       backedUp: (keyId) => this.coverage.changed(keyId),
       stateChanged: (state) => this.coverage.folderChanged(state),
@@ -126,6 +132,7 @@ export class Daemon implements Disposable {
     for (const { watchers } of [context.policyApprovals, context.statements])
       watchers.add(() => this.reviews.reviewAll());
     context.policyApprovals.watchers.add(() => context.limits.followMode());
+    context.policyApprovals.watchers.add(() => this.recovery.policyChanged());
     context.limits.changed = () => {
       const ids = context.policyApprovals.takeDisputed();
       if (ids.size > 0) this.reviews.reviewAll(({ id }) => ids.has(id));
@@ -366,7 +373,10 @@ export class Daemon implements Disposable {
     'statements-wanted': (from) => this.#options.context.statements.wanted(from),
     suspended: (from, body) => this.#options.context.statements.reports.received(from, body),
     time: (from, body) => this.clocks.receiveReport(from, body),
-    greeting: (from, body) => this.exchange.greeted(from, body),
+    greeting: (from, body) => {
+      this.recovery.policyReported(from, body.policy === null ? undefined : toHex(body.policy));
+      return this.exchange.greeted(from, body);
+    },
     waits: (from, body) => this.initiator.answers.waits(from, toHex(body.id)),
     'approvals-wanted': (from, body) => this.participant.approvalsWanted(from, toHex(body.id), body.by),
     request: async (from, body) => {

@@ -31,6 +31,7 @@ import type { Daemon } from './daemon.js';
 import { STALL_MILLIS } from './disk-watch.js';
 import { HistoryWriter } from './history/history-writer.js';
 import { Backups } from './keys/backups.js';
+import { readOperatorFiles } from './keys/configuration-file.js';
 import { Recorder } from './recorder.js';
 import { CertificateRenewal } from './renewal.js';
 
@@ -90,6 +91,7 @@ export class Host implements Disposable {
     ({ daemon: this.daemon, context: this.context } = assemble({
       ...options,
       fatal,
+      files: readOperatorFiles(party.cluster, settings),
       peers: peersOf(party),
       reachFolder,
       folder: folderOnDisk(store.folder),
@@ -144,7 +146,8 @@ export class Host implements Disposable {
   async reload(cluster: ClusterConfig, settings: Settings): Promise<void> {
     const { self, party } = this.#options;
     checkChange(party.cluster, cluster, self);
-    const backups = new Backups(settings.backup, cluster, self, this.context);
+    const files = readOperatorFiles(cluster, settings);
+    const backups = new Backups(settings.backup, cluster, self, this.context, files);
     const usePolicy = this.context.policyApprovals.reread();
     // This is the last step that can refuse a file, and the first that changes something.
     if (await party.renew(cluster)) this.#reportRenewal();

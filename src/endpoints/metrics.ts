@@ -180,7 +180,7 @@ export class Metrics implements Disposable {
     });
     gauge(
       'keys_backed_up',
-      'Stored keys of which every share has a verified backup, as their parties tell',
+      'Stored keys of which every share has a backup, as their parties tell',
       [],
       ({ backups }, set) => set(backups.complete, {}),
     );

@@ -103,6 +103,7 @@ async function backUpKey(
   context: BackupContext,
 ): Promise<string | undefined> {
   const { store } = context;
+  await auto.verifyKey(keyId, context);
   // Explicitly back up the shares that were restored from a backup, because `auto.backUpKey` skips them.
   // Their old backups are not enough: those may be in another folder, or encrypted to another recovery key.
   for (const { sharing, origin } of store.key(keyId)?.sharings ?? []) {

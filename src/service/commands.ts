@@ -59,6 +59,17 @@ const NEEDS_DECODED_REQUEST: ReadonlySet<CommandName> = new Set([
   'reject',
 ] as const);
 
+/** The commands that change what the backup folder's configuration file holds. */
+const CHANGES_CONFIGURATION: ReadonlySet<CommandName> = new Set([
+  'backup',
+  'backup-all',
+  'freeze',
+  'give-freeze',
+  'install-approvals',
+  'reload',
+  'suspend',
+] as const);
+
 const ofPayments =
   <N extends PaymentCommand>(name: N) =>
   ({ payments }: ServiceParts, params: PaymentParams<N>, user: User): Promise<PaymentResult<N>> => {
@@ -195,7 +206,11 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
   freeze: ({ context: { keys, clock } }, params) => freezeByOperator(keys, params, clock.now()),
   'give-freeze': giveFreeze,
   enrol,
-  'install-approvals': installApprovals,
+  'install-approvals'(parts, params) {
+    const result = installApprovals(parts, params);
+    parts.daemon.recovery.policyInstalled();
+    return result;
+  },
   'offer-approvals'({ context: { self }, daemon }, { text }) {
     daemon.exchange.offers.offer(text);
     return { event: 'approvals-offered', party: self };
@@ -260,5 +275,7 @@ export async function runCommand<N extends CommandName>(
     ? parts.daemon.participant.pendingDecodes
     : undefined;
   if (pendingDecodes?.isEmpty === false) await pendingDecodes.ended();
-  return await HANDLERS[name](parts, parsed, user);
+  const result = await HANDLERS[name](parts, parsed, user);
+  if (CHANGES_CONFIGURATION.has(name)) await parts.daemon.configuration.saved();
+  return result;
 }

@@ -178,7 +178,7 @@ export const status = z.strictObject({
   /** The backups, as the parties report them. */
   backups: z.strictObject({
     keys: z.int(),
-    /** The number of keys for which every current share has a verified backup. */
+    /** The number of keys for which every current share has a backup, as its party reports. */
     complete: z.int(),
     /** The first few keys with missing backups, each with the parties that have no backup. */
     missing: z.array(z.strictObject({ key: z.string(), name: z.string().optional(), parties })),

@@ -94,14 +94,7 @@ test('the six commands in the manual replace a lost machine', async (context) =>
 
   // Copy the files that the manual says to bring to the empty machine.
   const fresh = join(cwd, 'new');
-  mkdirSync(join(fresh, 'state', 'alice'), { recursive: true, mode: 0o700 });
-  for (const path of [
-    'cluster.json',
-    'backups',
-    'recovery-alice.key.pem',
-    'recovery-alice.pub.pem',
-    'state/alice/settings.json',
-  ])
+  for (const path of ['backups', 'recovery-alice.key.pem'])
     cpSync(join(cwd, path), join(fresh, path), { recursive: true });
   for (const path of ['state/alice', 'certs/alice-key.pem', 'certs/alice.csr'])
     rmSync(join(cwd, path), { recursive: true });
@@ -114,7 +107,7 @@ test('the six commands in the manual replace a lost machine', async (context) =>
     line.split(' '),
   ) as string[][];
   const began = performance.now();
-  assert.match(await ok(recover!, fresh), new RegExp(`Recovered ${KEYS} of ${KEYS} keys of alice`));
+  assert.match(await ok([...recover!, '--yes'], fresh), new RegExp(`Recovered ${KEYS} of ${KEYS} keys of alice`));
   cpSync(join(fresh, 'certs/alice.csr'), join(cwd, 'certs/alice.csr'));
   const hash = /Cluster: +SHA-256 (\w{64})/.exec(await ok(sign!))![1]!;
   const withHash = (args: readonly string[], value = hash): string[] =>

@@ -105,6 +105,8 @@ export interface Deployment {
   settings: DaemonParts['settings'] & Pick<Settings, 'approval'>;
   cluster: ClusterConfig;
   bundle: Bundle;
+  /** Returns the files from which `settings` and `cluster` would have been loaded. */
+  readonly files: () => DaemonParts['files'];
 }
 
 /**
@@ -360,6 +362,7 @@ export class Machine {
       ...{ self, store, audit, journal, recorder, clock },
       folder: this.#folder(isAlive),
       console: () => deployment?.console,
+      files: deployment?.files(),
       settings: deployment?.settings ?? {
         presignatures,
         requestTimeoutMillis: REQUEST_MILLIS,
@@ -429,7 +432,7 @@ export class Machine {
         next.parties.some(({ name }) => name === party.name);
       if (bundle.authority !== listener.bundle!.authority || !cluster.parties.every(isListed)) return false;
       world.log(self, 'reloads');
-      const backups = new Backups(settings.backup, next, self, context);
+      const backups = new Backups(settings.backup, next, self, context, deployment!.files());
       cluster = next;
       listener.bundle = bundle;
       wires.reconsider(self);
@@ -453,6 +456,17 @@ export class Machine {
     const store = Keystore.inMemory(this.self, this.#folder(isAlive), Secret.own(new Uint8Array(32)));
     store.clock = { now: this.#now };
     return store;
+  }
+
+  /** Opens the journal for a command that runs without a daemon, and that ends before any compaction. */
+  openJournal(store: Keystore): Journal {
+    return Journal.open({
+      folder: this.#journalFolder.on({ write: (change) => change(), later: async () => {} }),
+      deriveKey: (purpose) => store.deriveKey(purpose),
+      clock: { now: this.#now, millis: () => 0, after: () => ({ [Symbol.dispose]() {} }) },
+      pause: async () => {},
+      warn() {},
+    });
   }
 
   /** Replaces the machine by one with an empty, working disk. */

@@ -10,6 +10,7 @@ import { spendingSchema } from '#src/approvals/spending-file.js';
 import { bundleSchema } from '#src/certificates/bundle.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { storedChange } from '#src/daemon/approvals/stored-changes.js';
+import { configurationSchema } from '#src/daemon/keys/configuration-file.js';
 import { reportsSchema } from '#src/daemon/limits/stored-reports.js';
 import { lossesSchema } from '#src/party/backups/losses.js';
 import { backupManifestSchema } from '#src/party/backups/manifest-file.js';
@@ -35,6 +36,7 @@ for (const [name, version, schema] of [
   ['keystore-manifest', FILE_VERSION, manifestSchema],
   ['audit-record', AUDIT_VERSION, recordSchema],
   ['backup', BACKUP_VERSION, backupSchema(curveByName('P-256'), 'hpke-p256')],
+  ['backup-configuration', configurationSchema.shape.version.value, configurationSchema],
   ['backup-manifest', backupManifestSchema.shape.version.value, backupManifestSchema],
   ['bundle', bundleSchema.shape.version.value, bundleSchema],
   ['clients', clientsSchema.shape.version.value, clientsSchema],

@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { loadCluster } from '../../config/cluster.js';
 import type { BackupSettings } from '../../config/settings.js';
 import { loadSetting } from '../../config/settings.js';
-import { fromHex } from '../../core/bytes.js';
+import { fromHex, randomBytes } from '../../core/bytes.js';
 import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
@@ -17,8 +17,10 @@ import { defaultBackupFolder, freeBackupFile } from '../../party/backups/auto-ba
 import { manifestName } from '../../party/backups/manifest-file.js';
 import { validManifest } from '../../party/backups/manifests.js';
 import { readRecipientText } from '../../party/backups/recipient-text.js';
+import { verifyBackup } from '../../protocol/backup/backup.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
+import { inlineCompute } from '../../protocol/compute/inline.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import type { KeyDescription } from '../../service/schemas.js';
 import { checkWritable, displayPath, exists, makeFolder } from '../../storage/files/files.js';
@@ -122,7 +124,7 @@ async function backUpAll(
   for (const [at, key] of keys.entries()) {
     const { keyId, name } = key;
     const step = `${at + 1}/${keys.length} ${keyLabel(key)}`;
-    if (hasBackup(self, key, target) && hasManifest(self, key, target)) {
+    if (hasManifest(self, key, target) && (await hasBackup(self, key, target))) {
       present.push(keyId);
       say(`✓ ${step}: has its backup already`);
       continue;
@@ -174,31 +176,33 @@ async function listKeys(party: PartyKeys): Promise<{ keys: KeyDescription[]; dam
 }
 
 /**
- * Whether the target folder holds a readable backup of the current share of `key`, encrypted to the target's
- * recovery key.
+ * Whether the target folder holds a backup of the current share of `key`, encrypted to the target's recovery
+ * key. The file is read, and its proof is verified.
  *
  * If the folder has a valid manifest, the backup must also belong to the manifest's sharing. A restored key
  * is exempt from this until the other holders have verified its attributes (`key.awaitsTerms`).
  */
-function hasBackup(self: PartyName, key: KeyDescription, target: BackupFolderTarget): boolean {
+async function hasBackup(self: PartyName, key: KeyDescription, target: BackupFolderTarget): Promise<boolean> {
   const { epoch, backups } = key;
   const { recipient, folder } = target;
   const manifestSharing = validManifest(manifestFile(self, key, target))?.sharing;
-  return backups.some((each) => {
+  for (const each of backups) {
     if (each.void || each.epoch !== epoch || each.recipient !== recipient || dirname(each.file) !== folder)
-      return false;
+      continue;
     try {
-      const { subject } = readBackup(each.file);
+      const backup = readBackup(each.file);
+      const { subject } = backup;
       const isOwn = subject.label === each.label && Buffer.from(subject.keyId).toString('hex') === key.keyId;
-      return (
-        isOwn &&
-        (manifestSharing === undefined || key.awaitsTerms === true || isSameSharing(manifestSharing, subject))
-      );
+      const isCurrent =
+        manifestSharing === undefined || key.awaitsTerms === true || isSameSharing(manifestSharing, subject);
+      if (!isOwn || !isCurrent || fingerprint(backup.recipient) !== recipient) continue;
+      await verifyBackup(inlineCompute(randomBytes), backup, { shareOf: self });
+      return true;
     } catch (error) {
-      if (error instanceof MpcError) return false;
-      throw error;
+      if (!(error instanceof MpcError)) throw error;
     }
-  });
+  }
+  return false;
 }
 
 const manifestFile = (self: PartyName, { keyId }: KeyDescription, { folder }: BackupFolderTarget): string =>

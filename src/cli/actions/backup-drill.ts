@@ -1,30 +1,32 @@
 /**
  * `ecdsa-mpc backup verify FOLDER...`, the restore drill: reports for each key whether a recovery from these
- * folders would rebuild the key. The command needs no secret.
+ * folders would rebuild the key, and for each party whether it would restore the configuration. The command
+ * needs no secret.
  *
  * Besides backups, the folders hold *manifests*. A manifest is a file in which one party records a key's
  * current sharing and its attributes: name, message types and state.
  */
-import { setImmediate } from 'node:timers/promises';
-import { randomBytes, toHex } from '../../core/bytes.js';
-import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
+import { toHex } from '../../core/bytes.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { type BackupManifest, hasLeft, isConfirmed } from '../../party/backups/manifest-file.js';
 import { isNewer, trustedManifest } from '../../party/backups/manifest-rank.js';
 import type { RecoveryKeyUse } from '../../party/backups/replaced-key.js';
 import type { BackupFile } from '../../party/backups/restore.js';
-import { verifyBackup } from '../../protocol/backup/backup.js';
+import { fingerprint } from '../../protocol/backup/recipient.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
-import { inlineCompute } from '../../protocol/compute/inline.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../../storage/files/files.js';
 import { isDeletionDue } from '../../storage/keystore/attributes.js';
 import { printJson, printLine } from '../ui.js';
+import { findConfiguration, whyUnusable } from './backup-configuration.js';
+import { BackupEpochs, type CopiedBackup, isQuorum, verified } from './backup-epochs.js';
 import {
   allOf,
+  type BackupFolder,
   epochOf,
   type FileProblem,
   isSuperseded,
@@ -59,6 +61,18 @@ interface DrillResult {
   readonly parties?: readonly PartyName[];
   readonly reason?: string;
   readonly warnings: readonly string[];
+  /** If the folders do not rebuild the key: the newest superseded epoch that a quorum has. */
+  readonly earlier?: { readonly epoch: number; readonly parties: readonly PartyName[] };
+}
+
+/** Says whether a recovery from a party's folder would restore its configuration. */
+interface ConfigurationResult {
+  readonly party: PartyName;
+  readonly file: string;
+  readonly restores: boolean;
+  readonly approval?: string;
+  readonly policyHash?: string | undefined;
+  readonly reason?: string;
 }
 
 export interface DrillOptions {
@@ -85,6 +99,9 @@ export interface DrillJob extends Pick<DrillOptions, 'isWanted'> {
 export interface Drill {
   readonly keys: readonly DrillResult[];
   readonly damaged: readonly FileProblem[];
+  readonly configurations: readonly ConfigurationResult[];
+  /** The commands that recover the keys with an `earlier` epoch, one for each party. */
+  readonly commands: readonly string[];
   /** The keys that the folders rebuild, by key id in hex. */
   readonly rebuilt: ReadonlyMap<string, RebuiltKey>;
   /** Set if a key cannot be rebuilt, or if a file that may be needed is damaged. */
@@ -95,6 +112,10 @@ export interface Drill {
 interface DrillRun extends DrillJob {
   readonly problems: Map<string, FileProblem>;
   readonly rebuilt: Map<string, RebuiltKey>;
+  readonly configurations: ConfigurationResult[];
+  readonly epochs: () => BackupEpochs;
+  /** For each party that has a part in an earlier epoch: its folder, and its values for --epoch. */
+  readonly fallbacks: Map<PartyName, { readonly folder: string; readonly epochs: Set<string> }>;
 }
 
 /** Runs the restore drill and prints its results. Throws `BACKUP` if it fails. */
@@ -104,25 +125,56 @@ export async function verifyFolders(
 ): Promise<void> {
   const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
   const onKey = (verdict: DrillResult): void => {
-    const { rebuilds, needed, parties, epoch, reason, warnings } = verdict;
+    const { rebuilds, needed, parties, epoch, reason, warnings, earlier } = verdict;
     if (rebuilds)
       say(`✓ ${labelOf(verdict)}: the backups of ${parties!.join(', ')} rebuild it (epoch ${epoch})`);
     else say(needed ? `✗ ${labelOf(verdict)}: ${reason}` : `- ${labelOf(verdict)}: skipped, ${reason}`);
+    if (earlier !== undefined)
+      say(`  the newest epoch that a quorum has is epoch ${earlier.epoch}, of ${earlier.parties.join(', ')}`);
     for (const warning of warnings) say(`  warning: ${warning}`);
   };
-  const { keys, damaged, rebuilt, error } = await runDrill(folders, { isWanted, onKey });
+  const { keys, damaged, configurations, commands, rebuilt, error } = await runDrill(folders, {
+    isWanted,
+    onKey,
+  });
   const needed = keys.filter((key) => key.needed);
+  for (const line of configurationLines(configurations)) say(line);
+  if (commands.length > 0)
+    say('If you have no newer copies, recover the earlier epochs, one party on each machine:');
+  for (const command of commands) say(`  ${command}`);
   for (const { file, reason } of damaged) say(`✗ ${file}: ${reason}`);
   say(`These folders rebuild ${rebuilt.size} of ${needed.length} ${needed.length === 1 ? 'key' : 'keys'}`);
-  if (json) printJson({ verified: error === undefined, keys, damaged });
+  if (json) printJson({ verified: error === undefined, keys, damaged, configurations, commands });
   if (error !== undefined) throw error;
+}
+
+function configurationLines(configurations: readonly ConfigurationResult[]): string[] {
+  const lines = configurations.map(({ party, restores, approval, policyHash, reason }) =>
+    restores
+      ? `✓ the configuration of ${party} is there (approval mode ${approval}, approval policy ${policyHash?.slice(0, 8) ?? 'none'})`
+      : `warning: the configuration of ${party} is missing, so a recovery needs other files: ${reason}`,
+  );
+  const policies = new Set(
+    configurations.flatMap(({ restores, policyHash }) => (restores ? [policyHash] : [])),
+  );
+  return policies.size > 1
+    ? [...lines, 'warning: the folders have different approval policies, so a copy may be old']
+    : lines;
 }
 
 /** Runs the restore drill. Prints nothing. */
 export async function runDrill(folders: readonly string[], job: DrillJob): Promise<Drill> {
   const { isWanted, onKey } = job;
-  const run: DrillRun = { ...job, problems: new Map(), rebuilt: new Map() };
-  const found = readFolders(folders, run.problems).filter(({ sharing }) => isWanted?.(sharing) ?? true);
+  let epochs: BackupEpochs | undefined;
+  const run: DrillRun = {
+    ...job,
+    problems: new Map(),
+    rebuilt: new Map(),
+    configurations: [],
+    epochs: () => (epochs ??= new BackupEpochs(folders)),
+    fallbacks: new Map(),
+  };
+  const found = readFolders(folders, run).filter(({ sharing }) => isWanted?.(sharing) ?? true);
   const keys: DrillResult[] = [];
   for (const key of found) {
     const verdict = await evaluateKey(key, run);
@@ -145,8 +197,20 @@ export async function runDrill(folders: readonly string[], job: DrillJob): Promi
       : new MpcError('BACKUP', failures.join('; '), {
           hint: 'name current copies of the folders of a quorum; to replace a damaged file, move it away at its party and run `ecdsa-mpc backup create --all` there',
         });
-  return { keys, damaged, rebuilt: run.rebuilt, error };
+  const { configurations, rebuilt } = run;
+  return { keys, damaged, configurations, commands: commandsOf(run), rebuilt, error };
 }
+
+const commandsOf = ({ fallbacks }: DrillRun): string[] =>
+  Array.from(fallbacks, ([party, { folder, epochs }]) => {
+    const others = [...fallbacks.keys()].filter((each) => each !== party);
+    return [
+      `ecdsa-mpc backup recover ${/^[\w./-]+$/.test(folder) ? folder : `'${folder.replaceAll("'", "'\\''")}'`}`,
+      `--recovery-key recovery-${party}.key.pem --self ${party}`,
+      ...(others.length > 0 ? [`--trust ${others.join()}`] : []),
+      ...(epochs.size > 0 ? [`--epoch ${[...epochs].join()}`] : []),
+    ].join(' ');
+  });
 
 const labelOf = ({ name, keyId }: DrillResult): string =>
   name === undefined ? keyId.slice(0, 8) : `${name} (${keyId.slice(0, 8)})`;
@@ -157,7 +221,8 @@ export const listed = (items: readonly string[]): string =>
 /**
  * Reads the files of every party in each folder, in the same way as `backup recover`, and groups them by key.
  */
-function readFolders(folders: readonly string[], problems: Map<string, FileProblem>): FoundKey[] {
+function readFolders(folders: readonly string[], run: DrillRun): FoundKey[] {
+  const { problems } = run;
   const keys = new Map<string, FoundKey>();
   const keyOf = (sharing: Sharing): FoundKey => {
     const id = printId(sharing.keyId);
@@ -178,6 +243,7 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
     for (const party of new Set([...parties, ...skipped.flatMap(({ file }) => ownerInName(file) ?? [])])) {
       const found = readBackupFolder(folder, party);
       for (const each of found.damaged) problems.set(each.file, each);
+      if (found.keys.length > 0) run.configurations.push(checkConfiguration(folder, party, found, run));
       for (const manifest of found.manifests) keyOf(manifest.sharing).manifests.push(manifest);
       for (const each of found.keys.flatMap(allOf)) keyOf(each.backup.subject).files.push(each);
       for (const [id, uses] of found.uses)
@@ -185,6 +251,24 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
     }
   }
   return [...keys.keys()].toSorted().map((id) => keys.get(id)!);
+}
+
+/**
+ * A folder without a configuration still rebuilds its keys, and those of version 0.4 have none. So only a
+ * damaged file fails the drill.
+ */
+function checkConfiguration(
+  folder: string,
+  party: PartyName,
+  found: BackupFolder,
+  run: DrillRun,
+): ConfigurationResult {
+  const saved = findConfiguration(folder, party, found);
+  const { file } = saved;
+  if (saved.state === 'damaged') run.problems.set(file, { file, reason: saved.reason });
+  if (saved.state !== 'valid') return { party, file, restores: false, reason: whyUnusable(saved) };
+  const { approval, policyHash } = saved.facts;
+  return { party, file, restores: true, approval, policyHash };
 }
 
 async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
@@ -208,7 +292,10 @@ async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
 
   let reason: string | undefined;
   for (const group of candidates(files, newest)) {
-    const backups = (await verified(group, run)).map(({ backup }) => backup);
+    const valid = await verified(group, run, ({ file }, { message }) =>
+      run.problems.set(file, { file, keyId, reason: message }),
+    );
+    const backups = valid.map(({ backup }) => backup);
     if (backups.length === 0) continue;
     try {
       quorumOf(backups);
@@ -218,7 +305,7 @@ async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
       continue;
     }
     const { subject } = backups[0]!;
-    const parties = [...new Set(backups.map((backup) => backup.subject.party))].toSorted();
+    const parties = partiesOf(valid);
     const behind = subject.parties.filter(
       (party) => !parties.includes(party) && files.some(({ backup }) => backup.subject.party === party),
     );
@@ -228,10 +315,32 @@ async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
       rebuilds: true,
       epoch: subject.epoch,
       parties,
-      warnings: [...warningsOn(key, subject, parties, newest), ...replacedKeysOf(key)],
+      warnings: [
+        ...warningsOn(key, subject, parties, newest),
+        ...replacedKeysOf(key),
+        ...sharedRecoveryKeysOf(valid),
+      ],
     };
   }
-  return { ...verdict, reason: reason ?? 'no backup of its current shares is valid' };
+  const failed = { ...verdict, reason: reason ?? 'no backup of its current shares is valid' };
+  const earlier = await run.epochs().newestQuorum(keyId, run);
+  if (earlier === undefined) return failed;
+  noteFallback(earlier, key, run);
+  return { ...failed, earlier: { epoch: epochOf(earlier[0]!), parties: partiesOf(earlier) } };
+}
+
+/** Notes that a party needs --epoch if its own manifest would make a recovery skip its backup in `files`. */
+function noteFallback(
+  files: readonly CopiedBackup[],
+  { manifests }: FoundKey,
+  { fallbacks }: DrillRun,
+): void {
+  for (const { folder, backup } of files) {
+    const { party, keyId, epoch } = backup.subject;
+    if (!fallbacks.has(party)) fallbacks.set(party, { folder, epochs: new Set() });
+    if (manifests.some((each) => each.party === party && isSuperseded(backup.subject, each)))
+      fallbacks.get(party)!.epochs.add(`${printId(keyId).slice(0, 8)}=${epoch}`);
+  }
 }
 
 function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): string | undefined {
@@ -262,24 +371,22 @@ function candidates(files: readonly BackupFile[], newest: BackupManifest | undef
   return [...groups.values()];
 }
 
-async function verified(
-  files: readonly BackupFile[],
-  { problems, signal, compute = inlineCompute(randomBytes) }: DrillRun,
-): Promise<BackupFile[]> {
-  const valid: BackupFile[] = [];
-  for (const { file, backup } of files) {
-    await setImmediate();
-    throwIfAborted(signal);
-    try {
-      await verifyBackup(compute, backup);
-      valid.push({ file, backup });
-    } catch (error) {
-      if (!(error instanceof MpcError)) throw error;
-      problems.set(file, { file, keyId: printId(backup.subject.keyId), reason: error.message });
-    }
-  }
-  return valid;
+/**
+ * Returns a warning if the backups of a quorum are encrypted to one recovery key. Its owner could then
+ * rebuild the whole key alone.
+ */
+function sharedRecoveryKeysOf(files: readonly BackupFile[]): string[] {
+  return [...new Set(files.map(({ backup }) => fingerprint(backup.recipient)))].flatMap((recipient) => {
+    const opened = files.filter(({ backup }) => fingerprint(backup.recipient) === recipient);
+    const parties = partiesOf(opened);
+    return parties.length > 1 && isQuorum(opened)
+      ? `one recovery key (SHA-256 ${recipient}) opens the shares of ${parties.join(', ')}, so its owner can rebuild the key alone: give each party its own with \`ecdsa-mpc backup setup\`, and refresh`
+      : [];
+  });
 }
+
+const partiesOf = (files: readonly BackupFile[]): PartyName[] =>
+  [...new Set(files.map(({ backup }) => backup.subject.party))].toSorted();
 
 /**
  * Returns the warnings for a key that can be rebuilt. Each warning names a party whose backup or manifest is
@@ -318,6 +425,6 @@ function replacedKeysOf({ uses }: FoundKey): string[] {
     // then `other`, and then `last` again.
     return earlier.lastIndexOf(last!) > earlier.indexOf(other)
       ? `${party} has gone back to the recovery key SHA-256 ${last}, which SHA-256 ${other} had replaced`
-      : `${party} has replaced the recovery key SHA-256 ${other} with SHA-256 ${last}: check that your copy of its settings names the new one`;
+      : `${party} has replaced the recovery key SHA-256 ${other} with SHA-256 ${last}: check that you have the new one`;
   });
 }

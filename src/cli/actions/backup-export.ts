@@ -5,6 +5,10 @@
 
 import type { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { quoted } from '../../core/untrusted.js';
+import type { BackupManifest } from '../../party/backups/manifest-file.js';
+import { trustedManifest } from '../../party/backups/manifest-rank.js';
+import type { BackupFile } from '../../party/backups/restore.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { isTrusteeBackup } from '../../protocol/backup/opening.js';
@@ -13,31 +17,38 @@ import { quorumOf, rebuildKey } from '../../protocol/backup/whole-key.js';
 import { printId } from '../../protocol/key-share.js';
 import { checkNewFile, SECRET, writeNewFile } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
-import { formOf } from '../exported-key.js';
+import { formOf, type KeyFormat } from '../exported-key.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
-import { inFile, readBackup, readRecoveryKey, withoutManifests } from './backup-files.js';
+import { BackupEpochs } from './backup-epochs.js';
+import { areFolders, inFile, onlyBackups, readBackup, readRecoveryKey } from './backup-files.js';
+import { allOf, readBackupFolder } from './backup-folder.js';
 import { openWithTrustees } from './backup-open.js';
 
 interface BackupExportOptions extends SharedOptions {
   readonly recoveryKey: readonly string[];
   readonly out: string;
+  readonly key?: string;
+  readonly format?: KeyFormat;
   readonly xprv?: boolean;
 }
 
 export async function exportKey(
   paths: readonly string[],
-  { recoveryKey, out, json, xprv = false }: BackupExportOptions,
+  { recoveryKey, out, json, key: wanted, format, xprv }: BackupExportOptions,
   signal: AbortSignal,
 ): Promise<void> {
   checkNewFile(out);
-  const files = withoutManifests(paths);
-  const backups = await Promise.all(files.map((file) => inFile(file, () => readBackup(file))));
   const keys = recoveryKey.map((key) => readRecoveryKey(key));
+  const named = onlyBackups(paths);
+  const found = areFolders(named)
+    ? await findInFolders(named, wanted, keys, signal)
+    : await readFiles(named, wanted);
+  const [files, backups] = [found.map(({ file }) => file), found.map(({ backup }) => backup)];
   const quorum = quorumOf(backups);
   const { subject } = backups[0]!;
   const keyId = printId(subject.keyId);
-  const form = await formOf(subject, xprv);
+  const form = await formOf(subject, xprv ? 'xprv' : format);
   using answers = new Answers(signal);
   await confirm(keyId, out, answers);
 
@@ -62,6 +73,93 @@ export async function exportKey(
   if (form.note !== undefined) printLine(`  ${form.note}`);
   if (network !== undefined)
     printLine(`  The file does not name the key's network: import it with --network ${network}`);
+}
+
+async function readFiles(files: readonly string[], wanted: string | undefined): Promise<BackupFile[]> {
+  if (wanted !== undefined)
+    throw new MpcError('USAGE', '--key is for folders, and these are single backups', {
+      hint: 'leave out --key, or name the backup folders',
+    });
+  return await Promise.all(files.map((file) => inFile(file, () => ({ file, backup: readBackup(file) }))));
+}
+
+/**
+ * Returns a quorum's backups of the newest epoch that the recovery keys open. Every epoch gives the same key,
+ * so the copies may be from different days.
+ */
+async function findInFolders(
+  folders: readonly string[],
+  wanted: string | undefined,
+  keys: readonly RecipientPrivateKey[],
+  signal: AbortSignal,
+): Promise<BackupFile[]> {
+  const keyId = chooseKey(keysIn(folders), wanted);
+  const epochs = new BackupEpochs(folders);
+  const given = keys.map(({ recipient }) => fingerprint(recipient));
+  const opens = ({ backup }: BackupFile): boolean => given.includes(fingerprint(backup.recipient));
+  const found =
+    (await epochs.newestQuorum(keyId, { signal, isUsable: opens })) ??
+    (await epochs.newestQuorum(keyId, {
+      signal,
+      isUsable: (each) => opens(each) || isTrusteeBackup(each.backup),
+    }));
+  if (found !== undefined) return found;
+  if ((await epochs.newestQuorum(keyId, { signal })) !== undefined)
+    throw new MpcError('BACKUP', `the recovery keys open too few backups of the key ${keyId.slice(0, 8)}`, {
+      hint: 'name the recovery keys of a quorum with --recovery-key',
+    });
+  throw new MpcError(
+    'BACKUP',
+    `the folders have no quorum's backups of one epoch of the key ${keyId.slice(0, 8)}`,
+    {
+      hint: 'see what is missing: ecdsa-mpc backup verify FOLDER...',
+    },
+  );
+}
+
+/** Returns the name of each key that has backups in the folders, by key id in hex. */
+function keysIn(folders: readonly string[]): Map<string, string | undefined> {
+  const keys = new Map<string, { readonly manifests: BackupManifest[]; readonly files: BackupFile[] }>();
+  for (const folder of folders)
+    for (const party of readBackupFolder(folder, '').others)
+      for (const key of readBackupFolder(folder, party).keys) {
+        const { manifests = [], files = [] } = keys.get(key.keyId) ?? {};
+        keys.set(key.keyId, {
+          manifests: manifests.concat(key.manifest ?? []),
+          files: [...files, ...allOf(key)],
+        });
+      }
+  return new Map(
+    Array.from(keys, ([keyId, { manifests, files }]) => {
+      const newest = trustedManifest(
+        manifests,
+        files.map(({ backup }) => backup.subject),
+      );
+      return [keyId, newest?.attributes?.name ?? undefined];
+    }),
+  );
+}
+
+/** Returns the id of the one key that `wanted` names. Throws `USAGE` otherwise. */
+function chooseKey(keys: ReadonlyMap<string, string | undefined>, wanted: string | undefined): string {
+  if (keys.size === 0)
+    throw new MpcError('BACKUP', 'the folders hold no valid backup', {
+      hint: 'name the folders of a quorum',
+    });
+  const named = [...keys].filter(([, name]) => wanted === undefined || name === wanted);
+  const fitting = named.length > 0 ? named : [...keys].filter(([id]) => id.startsWith(wanted!.toLowerCase()));
+  if (fitting.length === 1) return fitting[0]![0];
+  const choices = (fitting.length > 0 ? fitting : [...keys])
+    .slice(0, 20)
+    .map(([id, name]) => (name === undefined ? id.slice(0, 8) : `${name} (${id.slice(0, 8)})`));
+  const what = fitting.length > 0 ? 'several keys' : 'no key';
+  throw new MpcError(
+    'USAGE',
+    `the folders hold ${what}${wanted === undefined ? '' : ` called ${quoted(wanted)}`}`,
+    {
+      hint: `give a name or id with --key: ${choices.join(', ')}`,
+    },
+  );
 }
 
 /**

@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { MpcError } from '../../core/errors.js';
+import { isConfigurationName } from '../../party/backups/configuration-copies.js';
 import { isManifestName } from '../../party/backups/manifest-file.js';
 import { type Backup, parseBackup } from '../../protocol/backup/backup-file.js';
 import {
@@ -11,7 +12,7 @@ import {
   recipientFromPem,
   recoveryKeyOf,
 } from '../../protocol/backup/recipient.js';
-import { readBytes, readText } from '../../storage/files/files.js';
+import { isPlainFile, readBytes, readText } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 
@@ -28,6 +29,9 @@ export interface RecoverOptions extends SharedOptions {
   readonly check?: boolean;
   readonly trust?: readonly string[];
   readonly out?: string;
+  readonly yes?: boolean;
+  /** The epochs to recover instead of the newest ones, by the first digits of a key id. */
+  readonly epoch?: ReadonlyMap<string, number>;
 }
 
 export function isFolder(path: string): boolean {
@@ -39,12 +43,23 @@ export function isFolder(path: string): boolean {
 }
 
 /**
- * Removes the manifests from a list of files. A manifest describes a key, and is not a backup. But it is
- * stored beside the backups, so a shell pattern such as `folder/*` matches it too. A list that has only
- * manifests is returned unchanged.
+ * Removes the manifests and configuration files from a list of files. They are stored beside the backups, so
+ * a shell pattern such as `folder/*` matches them too. A list that has no other files is returned unchanged.
  */
-export const withoutManifests = (files: readonly string[]): readonly string[] =>
-  files.every(isManifestName) ? files : files.filter((file) => !isManifestName(file));
+export function onlyBackups(files: readonly string[]): readonly string[] {
+  const backups = files.filter((file) => !isManifestName(file) && !isConfigurationName(file));
+  return backups.length === 0 ? files : backups;
+}
+
+/** Whether the paths are folders. Throws `USAGE` if some are folders and others are files. */
+export function areFolders(paths: readonly string[]): boolean {
+  if (!paths.some(isFolder)) return false;
+  const file = paths.find((path) => isPlainFile(path));
+  if (file === undefined) return true;
+  throw new MpcError('USAGE', `${file} is a file, and other arguments are folders`, {
+    hint: 'name only folders, or only backup files',
+  });
+}
 
 /** Reads and parses a backup file. Does not verify that the backup really contains the share. */
 export function readBackup(file: string): Backup {

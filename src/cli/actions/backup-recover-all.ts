@@ -1,6 +1,6 @@
 /**
- * `ecdsa-mpc backup recover FOLDER`: recovers all shares of a party. If one file is bad, the other files are
- * still recovered.
+ * `ecdsa-mpc backup recover FOLDER`: recovers all shares of a party, and its configuration. If one file is
+ * bad, the other files are still recovered.
  *
  * - A *manifest* is a file beside the backups that records a key's current sharing and its attributes: name,
  *   message types and state.
@@ -37,10 +37,18 @@ import { warn } from '../backup-warnings.js';
 import { findDaemon } from '../daemon.js';
 import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
+import { hasStateFolder } from '../party-files.js';
 import { replacedKeyOfSettings } from '../replaced-key.js';
 import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
 import { programVersion } from '../version.js';
+import {
+  type ConfigurationFacts,
+  findConfiguration,
+  type UnusableConfiguration,
+  whyUnusable,
+} from './backup-configuration.js';
+import { withEpochs } from './backup-epochs.js';
 import { type RecoverOptions, readRecoveryKey } from './backup-files.js';
 import {
   allOf,
@@ -53,6 +61,7 @@ import {
   noBackups,
   readBackupFolder,
 } from './backup-folder.js';
+import { FileRestorer, showConfiguration } from './backup-restore-files.js';
 import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
 
 /** The store that receives the recovered shares. */
@@ -97,8 +106,13 @@ export async function recoverFolder(
     throw new MpcError('USAGE', '--out is for a single backup, and this is a folder', {
       hint: 'name one file',
     });
-  const party = check ? (options.self ?? onlyParty(folder, '--self')) : requireSelf(options);
-  const found = readBackupFolder(folder, party);
+  const hasCluster = exists(options.config);
+  const isNamedByFolder = check || (!hasCluster && options.selfDoubt === undefined);
+  const party = isNamedByFolder ? (options.self ?? onlyParty(folder, '--self')) : requireSelf(options);
+  const whole = readBackupFolder(folder, party);
+  const saved = findConfiguration(folder, party, whole);
+  const usable = saved.state === 'valid' ? saved.found : whole;
+  const found = options.epoch ? withEpochs(folder, party, usable, options.epoch) : usable;
   if (found.keys.length === 0) throw noBackups(folder, party, found);
   const key = recoveryKey === undefined ? undefined : readRecoveryKey(recoveryKey, decryptWith);
   // If no backup can be opened, fail now, before the command asks for a passphrase and creates a state
@@ -133,26 +147,76 @@ export async function recoverFolder(
     );
   };
   const job = { folder, found, key, signal: context.signal, tell: report };
-  if (check)
-    return finish(
-      party,
-      await recoverAll(job, { has: () => false, store() {}, restore: () => undefined }),
-      found,
-      options,
-      {},
-    );
-  checkTrusted(loadCluster(options.config, options), party, options.trust);
-  if ((await findDaemon(options, party)) !== undefined)
+  const used = recoveryKeysUsed(found, key);
+  if (saved.state !== 'valid') reportUnusable(saved, options, hasCluster || check);
+  if (check) {
+    const configuration = saved.state === 'valid' ? saved.facts : undefined;
+    if (configuration !== undefined) showConfiguration(configuration, used);
+    const outcome = await recoverAll(job, { has: () => false, store() {}, restore: () => undefined });
+    return finish(party, outcome, found, options, { configuration });
+  }
+  const files = saved.state === 'valid' ? new FileRestorer(saved, options) : undefined;
+  const cluster = files?.cluster ?? loadCluster(options.config, options);
+  clusterParty(cluster, party);
+  checkTrusted(cluster, party, options.trust);
+  // Without a cluster file or a state folder there is no daemon, and the search for one would fail.
+  if ((hasCluster || hasStateFolder(options, party)) && (await findDaemon(options, party)) !== undefined)
     throw new MpcError('FILE', `the daemon of ${party} is running, and has locked the state folder`, {
       hint: 'stop the daemon, recover, and start it again',
     });
-  await withStore(options, { self: party, create: true, ...context }, async (store, cluster) => {
+  await files?.confirm(used, context.signal);
+  const beforeOpen = async (): Promise<void> => files?.restoreCluster();
+  await withStore(options, { self: party, create: true, cluster, beforeOpen, ...context }, async (store) => {
+    checkEpochsUsable(store, found, options);
     using log = new CommandLog(store, programVersion(), () => {});
+    files?.restoreState(store, log);
     const outcome = await recoverInto(store, cluster, job, options.trust, log);
-    const request = await requestCertificate(cluster, party);
-    const warning = warnOfReplacedKey(store, options, party);
-    finish(party, outcome, found, options, { state: displayPath(store.folder), request, warning });
+    finish(party, outcome, found, options, {
+      state: displayPath(store.folder),
+      request: await requestCertificate(cluster, party),
+      warning: warnOfReplacedKey(store, options, party),
+      configuration: files?.facts,
+      restored: files?.restored,
+      toSetAgain: files?.toSetAgain,
+    });
   });
+}
+
+/** Returns the fingerprints of the recovery keys, or of the trustees, that open the backups. */
+function recoveryKeysUsed({ keys }: BackupFolder, key: RecipientPrivateKey | undefined): string[] {
+  const opened = keys.flatMap(allOf).filter(({ backup }) => reasonCannotOpen(backup, key) === undefined);
+  return [...new Set(opened.map(({ backup }) => fingerprint(backup.recipient)))];
+}
+
+/**
+ * Warns that the folder has no configuration that counts. Throws instead if the recovery cannot go on without
+ * one.
+ */
+function reportUnusable(saved: UnusableConfiguration, { config }: RecoverOptions, canGoOn: boolean): void {
+  const files = 'cluster.json, settings.json and approvals.json';
+  if (!canGoOn)
+    throw new MpcError(
+      saved.state === 'missing' ? 'FILE' : 'BACKUP',
+      `${displayPath(config)} does not exist, and ${whyUnusable(saved)}`,
+      {
+        hint: `use a current copy of the folder, or provide ${files} yourself; see docs/operate/recovery.md`,
+      },
+    );
+  warn(`${whyUnusable(saved)}; so ${files} must come from elsewhere`);
+}
+
+/** Throws `BACKUP` if the state folder has a share that supersedes an epoch which --epoch names. */
+function checkEpochsUsable(store: Keystore, { keys }: BackupFolder, { epoch }: RecoverOptions): void {
+  for (const [digits, wanted] of epoch ?? []) {
+    const { keyId, newest } = keys.find((key) => key.keyId.startsWith(digits))!;
+    const stored = store.key(newest[0]!.backup.subject.keyId)?.sharings ?? [];
+    const later = stored.find(({ sharing, confirmed }) => confirmed && sharing.epoch > wanted);
+    if (later === undefined) continue;
+    const folder = displayPath(store.folder);
+    throw new MpcError('BACKUP', `${folder} has a share of epoch ${later.sharing.epoch} of ${digits}`, {
+      hint: `to go back to epoch ${wanted}, move ${folder}/${keyId}.* away, and repeat the command`,
+    });
+  }
 }
 
 /**
@@ -349,14 +413,26 @@ async function requestCertificate(cluster: ClusterConfig, self: PartyName): Prom
 /** The maximum number of skipped files to print. */
 const MAX_SKIPPED = 20;
 
+/** What a recovery has done besides storing shares. */
+interface RecoveryNotes {
+  readonly state?: string;
+  readonly request?: string | undefined;
+  readonly warning?: string | undefined;
+  readonly configuration?: ConfigurationFacts | undefined;
+  /** The files that were restored from the configuration. */
+  readonly restored?: readonly string[] | undefined;
+  readonly toSetAgain?: readonly string[] | undefined;
+}
+
 /** Prints the summary of the recovery. Throws `BACKUP` if any file that may be needed was not recovered. */
 function finish(
   party: PartyName,
   { recovered, present, left, skipped }: RecoveryOutcome,
   { keys, ignored }: BackupFolder,
   { json }: RecoverOptions,
-  { state, request, warning }: Partial<Record<'state' | 'request' | 'warning', string | undefined>>,
+  notes: RecoveryNotes,
 ): void {
+  const { state, request, restored = [], toSetAgain = [] } = notes;
   const count = `${recovered.length} of ${keys.length} ${keys.length === 1 ? 'key' : 'keys'}`;
   const lines = [
     ...skipped.slice(0, MAX_SKIPPED).map(({ file, reason }) => `- ${file} is skipped: ${reason}`),
@@ -366,6 +442,9 @@ function finish(
       : `Recovered ${count} of ${party} into ${state}`) +
       (present.length === 0 ? '' : `; ${present.length} there already`) +
       (ignored === 0 ? '' : `; ${ignored} older or other ${ignored === 1 ? 'file' : 'files'} ignored`),
+    ...restored.map((file) => `restored ${file}`),
+    ...(toSetAgain.length === 0 ? [] : ['The backup folder has no secrets. Set these again:']),
+    ...toSetAgain.map((what) => `  ${what}`),
     ...(request === undefined
       ? []
       : [`made ${request}: have it signed with \`certs sign\` where the CA's key is`]),
@@ -385,9 +464,7 @@ function finish(
       left,
       skipped,
       ignored,
-      state,
-      request,
-      warning,
+      ...notes,
     });
   else for (const line of lines) printLine(terminalSafe(line));
   if (left.length === 0) return;

@@ -25,6 +25,7 @@ import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { displayPath, isPlainFile, SECRET, writeNewFile } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
 import { warn } from '../backup-warnings.js';
+import { hexLine } from '../exported-key.js';
 import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { withStore } from '../store.js';
@@ -52,6 +53,10 @@ import { checkTrusted, recoverFolder, warnOfReplacedKey } from './backup-recover
 export async function recover(file: string, options: RecoverOptions, context: CommandContext): Promise<void> {
   if (isFolder(file)) return await recoverFolder(file, options, context);
   const { check, out } = options;
+  if (options.epoch !== undefined)
+    throw new MpcError('USAGE', '--epoch is for a folder, and this is a single backup', {
+      hint: 'name the backup folder',
+    });
   if (check && out !== undefined)
     throw new MpcError('USAGE', '--check and --out cannot be combined', {
       hint: 'leave out one of the two options',
@@ -179,25 +184,6 @@ async function readRelatedFiles({ file, backup }: BackupFile): Promise<RelatedFi
 }
 
 function writeShare(file: string, share: Secret): void {
-  const text = hexLine(share);
-  try {
-    writeNewFile(file, text, SECRET);
-  } finally {
-    text.fill(0);
-  }
-}
-
-/**
- * Encodes a secret as hex followed by a newline. The result is a byte array because, unlike a string, it can
- * be wiped.
- */
-function hexLine({ bytes }: Secret): Uint8Array {
-  // 0x30 is "0" in ASCII, and 0x57 + 10 is "a".
-  const digit = (value: number): number => value + (value < 10 ? 0x30 : 0x57);
-  const text = new Uint8Array(2 * bytes.length + 1).fill(0x0a);
-  bytes.forEach((byte, index) => {
-    text[2 * index] = digit(byte >> 4);
-    text[2 * index + 1] = digit(byte & 15);
-  });
-  return text;
+  using text = hexLine(share);
+  writeNewFile(file, text.bytes, SECRET);
 }

@@ -101,13 +101,7 @@ export function writeBackupSettings(plan: BackupPlan, created: (path: string) =>
     created(folder);
   }
   if (plan.isReadOnly) return () => {};
-  const { to, files } = copiesOf(plan);
-  const added: string[] = [];
-  for (const [name, text] of files) {
-    const path = join(dirname(settingsFile), name);
-    if (!exists(path)) added.push(path);
-    putInPlace(path, text, PUBLIC);
-  }
+  const { to, added } = copyRecoveryKey(plan.text, dirname(settingsFile));
   const undo = editSettings(settingsFile, (text) => {
     const withKey = setAt(text, ['backup', 'to'], to);
     return plan.setsFolder ? setAt(withKey, ['backup', 'folder'], folder) : withKey;
@@ -117,6 +111,17 @@ export function writeBackupSettings(plan: BackupPlan, created: (path: string) =>
     undo();
     added.forEach(removeFile);
   };
+}
+
+/**
+ * Writes the files of a public recovery key into `folder`. Returns the value for the setting `backup.to`, and
+ * the paths of the files that are new.
+ */
+export function copyRecoveryKey(text: string, folder: string): { to: string; added: string[] } {
+  const { to, files } = copiesOf({ text, recipient: fingerprint(recipientFromText(text)) });
+  const added = files.map(([name]) => join(folder, name)).filter((path) => !exists(path));
+  for (const [name, content] of files) putInPlace(join(folder, name), content, PUBLIC);
+  return { to, added };
 }
 
 /**

@@ -148,11 +148,13 @@ function inStateFolder(
     }
     const pool = new WorkerPool();
     try {
-      return await backUpAll(
+      const result = await backUpAll(
         auto,
         { store, compute: pool.compute, signal, emit() {}, clock: systemClock },
         warnIfOverruled,
       );
+      (await import('../save-configuration.js')).saveConfiguration(store, options);
+      return result;
     } finally {
       await pool.close();
     }

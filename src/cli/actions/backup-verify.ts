@@ -13,11 +13,11 @@ import { type Expected, type VerifiedAgainst, verifyBackup } from '../../protoco
 import { quorumOf } from '../../protocol/backup/whole-key.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
 import type { Sharing } from '../../protocol/key-share.js';
-import { isPlainFile, readPem } from '../../storage/files/files.js';
+import { readPem } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 import { verifyFolders } from './backup-drill.js';
-import { inFile, isFolder, printOutcome, readBackup, withoutManifests } from './backup-files.js';
+import { areFolders, inFile, onlyBackups, printOutcome, readBackup } from './backup-files.js';
 
 interface BackupVerifyOptions extends SharedOptions {
   readonly publicKey?: string;
@@ -26,19 +26,14 @@ interface BackupVerifyOptions extends SharedOptions {
 }
 
 export async function verify(paths: readonly string[], options: BackupVerifyOptions): Promise<void> {
-  const files = withoutManifests(paths);
+  const files = onlyBackups(paths);
   const several = files.length > 1;
-  const hasFolders = files.some(isFolder);
+  const hasFolders = areFolders(files);
   if ((several || hasFolders) && (options.shareOf ?? options.publicShare) !== undefined)
     throw new MpcError('USAGE', '--share-of and --public-share are for one backup', {
       hint: 'compare several with --public-key',
     });
   if (hasFolders) {
-    const file = files.find(isPlainFile);
-    if (file !== undefined)
-      throw new MpcError('USAGE', `${file} is a file, and other arguments are folders`, {
-        hint: 'name only folders, or only backup files',
-      });
     const { json, publicKey: wanted } = options;
     return await verifyFolders(files, {
       json,

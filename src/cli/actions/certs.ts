@@ -20,9 +20,12 @@ import {
   type InstalledCertificate,
   installCertificate,
 } from '../../certificates/install.js';
+import { isRestored, unmarkRestored } from '../../certificates/restored.js';
 import { type CertificateFile, makeAuthorityAlone, makeCertificates } from '../../certificates/trial-ca.js';
-import { loadCluster } from '../../config/cluster.js';
+import { type ClusterConfig, loadCluster } from '../../config/cluster.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { formatPolicy } from '../../crypto/access/policy.js';
+import { policyWords } from '../../crypto/access/policy-words.js';
 import { fingerprintOf } from '../../network/certificate.js';
 import { displayPath, exists } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
@@ -98,15 +101,42 @@ interface CertsSignOptions extends SharedOptions {
   readonly days?: number;
   readonly publicKey?: string;
   readonly pin?: PinType;
+  readonly yes?: boolean;
 }
 
-export async function sign(files: readonly string[], options: CertsSignOptions): Promise<void> {
+/** Shows a cluster file that comes from a backup, and throws `USAGE` unless the user confirms it. */
+async function confirmRestored(cluster: ClusterConfig, signal: AbortSignal): Promise<void> {
+  const lines = [
+    `${displayPath(cluster.path)} comes from a backup, and may list a removed party or pin a replaced key:`,
+    ...cluster.parties.map(
+      ({ name, address, publicKey, fingerprint }) =>
+        `  ${name} at ${address}, pinned to ${publicKey ?? fingerprint ?? 'nothing'}`,
+    ),
+    `  signing policy: ${policyWords(formatPolicy(cluster.policy))}`,
+  ];
+  process.stderr.write(`${lines.join('\n')}\n`);
+  using answers = new (await import('../answers.js')).Answers(signal);
+  if ((await answers.ask('Type "yes" to create bundles from it: ')) === 'yes') return;
+  throw new MpcError('USAGE', 'the cluster file is not confirmed; nothing was signed', {
+    hint: 'compare it with that of another party; then type "yes", or add --yes',
+  });
+}
+
+export async function sign(
+  files: readonly string[],
+  options: CertsSignOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const { out, days, publicKey, pin } = options;
   if (files.length > 1 && (out ?? publicKey) !== undefined)
     throw new MpcError('USAGE', `--${out === undefined ? 'public-key' : 'out'} is for a single CSR`, {
       hint: 'sign the CSRs one by one, or leave the option out',
     });
   const cluster = loadCluster(options.config);
+  if (out === undefined && isRestored(cluster.path)) {
+    if (!options.yes) await confirmRestored(cluster, signal);
+    unmarkRestored(cluster.path);
+  }
   const signed = await signCsrs(cluster, files, { out, days, publicKey });
   // With --out, create no bundles. A bundle takes its certificates from the paths in the cluster file, so it
   // would miss the certificate at the --out path.

@@ -1,6 +1,6 @@
 /** Flags and help of `ecdsa-mpc backup`. */
 
-import { Command, Option } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, namesOption } from '../options.js';
 
@@ -137,8 +137,8 @@ function verifyCommand(): Command {
         'contain. Use the options to check it against values that you trust: the public key, the party, and the ' +
         "party's public share, which `backup inspect` shows in any other party's backup of the same epoch. With " +
         'several files, also report whether they are enough to rebuild the private key. With the backup folders ' +
-        'of a quorum, run a restore drill, which fails if any key could not be rebuilt from them. The command ' +
-        'never actually rebuilds a key.',
+        'of a quorum, run a restore drill, which fails if any key could not be rebuilt from them, and says ' +
+        'whether each folder has its configuration. The command never actually rebuilds a key.',
     )
     .argument('<files...>', 'backup files, or backup folders')
     .option('--public-key <key>', 'expected public key: a PEM file, or hex as `keys` prints it')
@@ -192,8 +192,9 @@ function recoverCommand(context: CommandContext): Command {
         'folder, which is created if needed. The share is never displayed. --check writes nothing. --out writes ' +
         'the share as 64 hex digits to a new file (mode 0600) instead of storing it. For a backup with trustees, ' +
         'the command prints their instructions and prompts for their answers. Given a folder, it recovers all ' +
-        'keys of this party, lists the files that it could not use, and creates a TLS key and a CSR if the ' +
-        'machine has no TLS key.',
+        'keys of this party with their freezes and suspensions, lists the files that it could not use, and ' +
+        'creates a TLS key and a CSR if the machine has no TLS key. It also restores the cluster file, the ' +
+        'settings and the approval policy if they are missing, after you have confirmed them.',
     )
     .argument('<file>', 'backup file, or a folder of backups')
     .option('--recovery-key <file>', 'PEM private recovery key, without passphrase; not for trustees')
@@ -203,6 +204,12 @@ function recoverCommand(context: CommandContext): Command {
       'rely on these peers alone for key attributes, freezes and spend totals',
       namesOption,
     )
+    .option(
+      '--epoch <keys>',
+      'recover an earlier epoch of these keys, as ID=EPOCH,…; `backup verify` says when that is needed',
+      epochsOption,
+    )
+    .option('--yes', 'restore the configuration without asking')
     .option('--check', 'only check that the backup can be decrypted')
     .option('--out <file>', 'write the share to this file instead')
     .action(async (file: string, _options, self: Command) =>
@@ -219,6 +226,16 @@ function recoverCommand(context: CommandContext): Command {
   $ ecdsa-mpc backup recover backups --recovery-key recovery-alice.key.pem --self alice
   …
   Recovered 50 of 50 keys of alice into state/alice`,
+  );
+}
+
+function epochsOption(text: string): Map<string, number> {
+  return new Map(
+    text.split(',').map((pair) => {
+      const [, digits, epoch] = /^([0-9a-f]{8,32})=(\d{1,9})$/.exec(pair.trim().toLowerCase()) ?? [];
+      if (digits !== undefined) return [digits, Number(epoch)];
+      throw new InvalidArgumentError('write at least 8 digits of a key id and an epoch, such as 1f6c7d0a=3');
+    }),
   );
 }
 
@@ -253,13 +270,23 @@ function exportCommand({ signal }: CommandContext): Command {
     .summary('export the full private key from backups (last resort)')
     .description(
       'Rebuild the private key offline from the backups of a quorum, and write it to a new file (mode 0600) as ' +
-        'unencrypted PKCS #8 PEM. An Ed25519 key has no seed, so it is written as a hex scalar instead. Anyone ' +
+        'unencrypted PKCS #8 PEM, or in another --format. Given folders, it uses the newest epoch that a quorum ' +
+        'has. An Ed25519 key has no seed, so it is written as a hex scalar instead. Anyone ' +
         'who has the file can sign alone, permanently: a refresh does not revoke it. To confirm the export, type ' +
         'the first eight digits of the key id.',
     )
-    .argument('<files...>', 'backup files, one per party')
+    .argument('<files...>', 'backup files, one per party, or backup folders')
+    .addOption(keyOption())
     .option('--recovery-key <files...>', 'PEM private recovery keys of these backups, in any order', [])
     .requiredOption('--out <file>', 'new file for the private key')
+    .addOption(
+      new Option(
+        '--format <format>',
+        'PEM, 64 hex digits as for Ethereum wallets, WIF for Bitcoin, or as --xprv',
+      )
+        .choices(['pem', 'hex', 'wif', 'xprv'])
+        .conflicts('xprv'),
+    )
     .option(
       '--xprv',
       'write an extended private key, which also covers derived keys; for secp256k1 and BIP-340',
@@ -273,7 +300,8 @@ function exportCommand({ signal }: CommandContext): Command {
   This command puts the whole key 480f84ca050608d7a17899736cf248c0 into whole.pem.
   Whoever has this file can sign alone, for ever. No refresh and no resharing changes that.
   To go on, type the first eight digits of the key id: 480f84ca
-  ✓ The key 480f84ca050608d7a17899736cf248c0 is in whole.pem`,
+  ✓ The key 480f84ca050608d7a17899736cf248c0 is in whole.pem
+  $ ecdsa-mpc backup export copies/alice copies/bob --key treasury --format hex --out key.txt --recovery-key alice.key.pem bob.key.pem`,
   );
 }
 

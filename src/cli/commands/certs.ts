@@ -3,7 +3,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { MpcError } from '../../core/errors.js';
 import { addExamples } from '../help.js';
-import { daysOption } from '../options.js';
+import { type CommandContext, daysOption } from '../options.js';
 
 const actions = () => import('../actions/certs.js');
 
@@ -21,7 +21,7 @@ const EXAMPLES = `  $ ecdsa-mpc certs                      all certificates on o
   $ ecdsa-mpc certs sign *.csr                            where the CA is
   $ ecdsa-mpc certs install alice.bundle                  on alice's machine, and likewise on the others`;
 
-export function certsCommand(): Command {
+export function certsCommand(context: CommandContext): Command {
   const command = new Command('certs')
     .summary('create, sign and install TLS certificates')
     .description(
@@ -40,7 +40,7 @@ export function certsCommand(): Command {
     })
     .addCommand(caCommand())
     .addCommand(requestCommand())
-    .addCommand(signCommand())
+    .addCommand(signCommand(context))
     .addCommand(installCommand())
     .addCommand(checkCommand())
     .action(async (_options, self: Command) => (await actions()).makeCerts(self.optsWithGlobals()));
@@ -103,7 +103,7 @@ function sha256Option(text: string): string {
   return hex;
 }
 
-function signCommand(): Command {
+function signCommand({ signal }: CommandContext): Command {
   const command = new Command('sign')
     .summary("sign the parties' CSRs, on the machine with the CA key")
     .description(
@@ -136,8 +136,9 @@ function signCommand(): Command {
         'what the bundles pin (default: key); parties that run 0.4 or earlier need certificate',
       ).choices(['key', 'certificate']),
     )
+    .option('--yes', 'use a cluster file that `backup recover` has restored without asking')
     .action(async (files: string[], _options, self: Command) =>
-      (await actions()).sign(files, self.optsWithGlobals()),
+      (await actions()).sign(files, self.optsWithGlobals(), signal),
     );
   return addExamples(
     command,

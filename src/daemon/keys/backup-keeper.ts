@@ -18,6 +18,7 @@ import { folderIdentity } from '../../storage/files/files.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { BackupFolderState } from './backup-coverage.js';
+import type { ConfigurationKeeper } from './configuration-keeper.js';
 
 /**
  * The first and the longest pause between retries.
@@ -41,6 +42,8 @@ export interface BackupKeeperOptions {
   readonly backedUp: (keyId: Uint8Array) => void;
   readonly stateChanged: (state: BackupFolderState) => void;
   readonly warn: (reason: string) => void;
+  /** Keeps the folder's configuration file up to date. */
+  readonly configuration?: Pick<ConfigurationKeeper, 'changed' | 'check'>;
 }
 
 export class BackupKeeper implements Disposable {
@@ -75,6 +78,7 @@ export class BackupKeeper implements Disposable {
     if (auto?.folder !== this.#probedFolder) this.#runningProbe = undefined;
     this.#folderError = undefined;
     this.#retries = 0;
+    this.#options.configuration?.changed();
     this.#enqueueAll();
     this.#report();
   }
@@ -111,6 +115,11 @@ export class BackupKeeper implements Disposable {
     timer?.[Symbol.dispose]();
   }
 
+  /** Whether the last check has found the backup folder available. */
+  get isFolderUsable(): boolean {
+    return this.#folderError === undefined;
+  }
+
   /** Returns messages that explain why backups or manifests are out of date. */
   problems(): string[] {
     const { store, backups } = this.#options.context;
@@ -123,7 +132,8 @@ export class BackupKeeper implements Disposable {
     const failures = [...(backups.auto?.failures ?? [])]
       .slice(0, MAX_PROBLEMS)
       .map(([key, error]) => `the backup of ${storedName(store, key) ?? key} failed: ${withHint(error)}`);
-    return [...failures, ...manifestsOf(store).problems.values()].slice(0, MAX_PROBLEMS);
+    const { problems, configurationProblem = [] } = manifestsOf(store);
+    return [...failures, ...problems.values()].concat(configurationProblem).slice(0, MAX_PROBLEMS);
   }
 
   /**
@@ -206,6 +216,7 @@ export class BackupKeeper implements Disposable {
       }
     }
     this.#isWorking = false;
+    this.#options.configuration?.check();
     this.#report();
   }
 

@@ -14,6 +14,7 @@ import { fingerprint, type Recipient } from '../../protocol/backup/recipient.js'
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 import type { Recording } from '../recorder.js';
+import type { OperatorFiles } from './configuration-file.js';
 
 export class Backups {
   /** Writes the automatic backups. Undefined if the settings name no recovery key. */
@@ -26,6 +27,8 @@ export class Backups {
     cluster: ClusterConfig,
     self: PartyName,
     log: Pick<Recording, 'record' | 'sync'>,
+    /** The files for the backup folder's configuration file. Without them, that file is not written. */
+    readonly files?: OperatorFiles,
   ) {
     this.#log = log;
     this.auto = backupSettings && new AutoBackup(backupSettings, cluster, self);

@@ -6,6 +6,7 @@
  * This folder contains the daemon's background tasks that maintain its stored keys:
  *
  * - `backups.ts` and `backup-keeper.ts` write backups. `backup-coverage.ts` tracks the peers' backups.
+ * - `configuration-keeper.ts` keeps the configuration file in the backup folder up to date.
  * - `confirmations.ts` completes an interrupted refresh or resharing.
  * - `epochs.ts` detects holders with outdated shares.
  * - `attribute-differences.ts` detects holders that disagree about a key's name, message types or state.

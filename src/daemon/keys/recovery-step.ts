@@ -40,6 +40,8 @@ export interface RecoveryEvidence {
    */
   readonly reports: ReadonlyMap<PartyName, RecoveryReport>;
   readonly trusted: readonly PartyName[];
+  /** The peers that have announced an approval policy which is not this party's. */
+  readonly withOtherPolicy?: readonly PartyName[];
   readonly clock: Pick<Clock, 'now'>;
 }
 
@@ -59,9 +61,21 @@ export function nextStep(evidence: RecoveryEvidence): RecoveryStep {
   if (sharing !== undefined) return { do: 'use', sharing };
   const newer = newerAttributes(evidence);
   if (newer !== undefined) return newer;
-  const reason = whyNotReleased(evidence);
+  const reason = whyNotReleased(evidence) ?? whyPolicyMayBeOld(evidence);
   if (reason !== undefined) return { do: 'wait', reason };
   return evidence.stage === 'outdated' ? witnessedAttributes(evidence) : { do: 'release' };
+}
+
+/**
+ * Returns a reason to wait if a holder has another approval policy. This party's policy may come from an old
+ * copy of the backup folder, and allow what the cluster has since forbidden.
+ */
+function whyPolicyMayBeOld(evidence: RecoveryEvidence): string | undefined {
+  const holders = holdersOf(evidence);
+  if (trustedAmong(evidence, holders).length > 0) return undefined;
+  const others = holders.filter((peer) => evidence.withOtherPolicy?.includes(peer));
+  if (others.length === 0) return undefined;
+  return `the approval policy differs at ${others.join(', ')}; run \`ecdsa-mpc approvals install FILE\` here with the current policy, or ${TRUST_HINT}`;
 }
 
 /** Returns the holders that report the same attributes as this party has stored. */

@@ -28,7 +28,7 @@ import {
 
 type RecoveryContext = Pick<
   DaemonContext,
-  'self' | 'store' | 'keys' | 'statements' | 'isUp' | 'post' | 'clock'
+  'self' | 'store' | 'keys' | 'statements' | 'policyApprovals' | 'isUp' | 'post' | 'clock'
 >;
 
 export class Recovery {
@@ -52,6 +52,14 @@ export class Recovery {
    * (in hex) of the key that has the name to the id of the key that waits for it.
    */
   readonly #awaitingName = new Map<string, Uint8Array>();
+
+  /**
+   * The hash of the approval policy that each peer has last announced. It stays when the peer disconnects, as
+   * the peer's reports do.
+   */
+  readonly #policies = new Map<PartyName, string | undefined>();
+  /** Whether the operator has installed an approval policy, and so has decided which one is right. */
+  #isPolicyInstalled = false;
 
   /** Throws `FILE` if the file `losses`, which records the progress of the recovery, cannot be used. */
   constructor(context: RecoveryContext) {
@@ -101,7 +109,35 @@ export class Recovery {
   reconciled(peer: PartyName): void {
     if (this.#peersWithAllStatements.has(peer)) return;
     this.#peersWithAllStatements.add(peer);
+    this.#advanceAll();
+  }
+
+  /** Called when `peer` announces the hash of its approval policy, or that it has none. */
+  policyReported(peer: PartyName, hash: string | undefined): void {
+    if (this.#policies.get(peer) === hash) return;
+    this.#policies.set(peer, hash);
+    this.#advanceAll();
+  }
+
+  /** Called when another approval policy has come into force at this party. */
+  policyChanged(): void {
+    this.#advanceAll();
+  }
+
+  /** Called after `approvals install`. */
+  policyInstalled(): void {
+    this.#isPolicyInstalled = true;
+    this.#advanceAll();
+  }
+
+  #advanceAll(): void {
     for (const { keyId } of this.#recovering()) this.#advance(keyId);
+  }
+
+  #peersWithOtherPolicy(): PartyName[] {
+    const own = this.#context.policyApprovals.file.policy?.hash;
+    if (this.#isPolicyInstalled) return [];
+    return [...this.#policies].flatMap(([peer, hash]) => (hash === undefined || hash === own ? [] : peer));
   }
 
   /** Handles a peer's reports on the keys that this party has recovered. */
@@ -175,6 +211,7 @@ export class Recovery {
       stage: this.#recoveryState.stageOf(id)!,
       reports,
       trusted: this.#recoveryState.trusted,
+      withOtherPolicy: this.#peersWithOtherPolicy(),
       clock,
     };
   }

@@ -14,6 +14,7 @@ import { LIFTING_ID_BYTES } from '../../approvals/assertion.js';
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
+import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { partyLiftingSchema, prohibitionSchema, type StatementOf } from './statement.js';
 
 export type Prohibition = StatementOf<'suspension' | 'operator-freeze'>;
@@ -71,6 +72,12 @@ export const prohibitionEntrySchema = z.strictObject({
   wasNamed: z.boolean().optional(),
 });
 export type ProhibitionEntry = z.output<typeof prohibitionEntrySchema>;
+
+export const prohibitionsIn = (journal: Pick<Journal, 'table'>): JournalTable<ProhibitionEntry> =>
+  journal.table('prohibitions', prohibitionEntrySchema);
+
+/** Returns the key of an entry in the journal's table. */
+export const entryKey = ({ of, subject, author }: ProhibitionEntry): string => `${of} ${subject} ${author}`;
 
 export const emptyEntry = (
   of: ProhibitionEntry['of'],

@@ -41,6 +41,7 @@ import {
   covers,
   digestOf,
   emptyEntry,
+  entryKey,
   idOf,
   isLater,
   isProhibitionInForce,
@@ -48,7 +49,7 @@ import {
   type Lifting,
   type Prohibition,
   type ProhibitionEntry,
-  prohibitionEntrySchema,
+  prohibitionsIn,
   type RelayedProhibition,
   type UnsignedStatement,
 } from './prohibition-entry.js';
@@ -104,6 +105,8 @@ export class Prohibitions {
    * freeze, so the event is reported through this callback.
    */
   frozenByPeer: (key: string, peer: PartyName) => void = () => {};
+  /** Called when an entry has been stored in the journal. */
+  stored: () => void = () => {};
   readonly #context: StatementsContext;
   readonly #listeners: ProhibitionListeners;
   readonly #table: JournalTable<ProhibitionEntry>;
@@ -119,7 +122,7 @@ export class Prohibitions {
   constructor(context: StatementsContext, listeners: ProhibitionListeners) {
     this.#context = context;
     this.#listeners = listeners;
-    this.#table = context.journal.table('prohibitions', prohibitionEntrySchema);
+    this.#table = prohibitionsIn(context.journal);
     for (const key of this.#table.keys()) this.#index(this.#table.get(key)!);
   }
 
@@ -760,7 +763,8 @@ export class Prohibitions {
 
   #store(entry: ProhibitionEntry, changes: Partial<ProhibitionEntry>): void {
     this.#index(Object.assign(entry, changes));
-    this.#table.put(`${entry.of} ${entry.subject} ${entry.author}`, entry);
+    this.#table.put(entryKey(entry), entry);
+    this.stored();
   }
 
   #index(entry: ProhibitionEntry): void {

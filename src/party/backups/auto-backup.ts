@@ -7,6 +7,7 @@
  *
  * - stored-backup.ts and backup-maker.ts create and verify a backup.
  * - manifests.ts keeps the manifests up to date, and manifest-file.ts defines their format.
+ * - configuration-copies.ts writes the configuration file, for which the manifests vouch.
  * - restore.ts stores the shares that were decrypted from backups.
  * - losses.ts tracks the data that a party still lacks after it has restored its shares.
  */
@@ -16,12 +17,15 @@ import type { BackupSettings } from '../../config/settings.js';
 import { equalBytes } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { verifyBackup } from '../../protocol/backup/backup.js';
 import { parseBackup } from '../../protocol/backup/backup-file.js';
 import { fingerprint, type Recipient } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import { type KeyShare, printId, type Sharing } from '../../protocol/key-share.js';
+import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { checkWritable, exists, isPlainFile, makeFolder, readText } from '../../storage/files/files.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
+import { recoveryStateOf } from './losses.js';
 import { manifestsOf } from './manifests.js';
 import { readRecipientText } from './recipient-text.js';
 import { checkNotReplaced } from './replaced-key.js';
@@ -57,6 +61,8 @@ export class AutoBackup {
   readonly #recipient: Recipient;
   readonly #isDefault: boolean;
   readonly #backupLock = new Semaphore(1);
+  /** The files that {@link verifyKey} has found to be invalid. */
+  readonly #invalid = new Set<string>();
 
   /** Throws `FILE` or `BACKUP` if the recovery key cannot be loaded. The folder need not exist. */
   constructor({ to, folder }: BackupSettings, cluster: Pick<ClusterConfig, 'path'>, self: PartyName) {
@@ -98,6 +104,7 @@ export class AutoBackup {
     this.checkFolder(context.store, share.sharing.keyId);
     try {
       const file = freeBackupFile(this.folder, backupStem(share.self, share.sharing));
+      this.#invalid.delete(file);
       return (
         this.find(context.store, share.sharing) ??
         (await backUpStored(share, { recipient: this.#recipient, file }, context))
@@ -130,6 +137,7 @@ export class AutoBackup {
     const made: WrittenBackup[] = [];
     try {
       checkNotReplaced(store, this.fingerprint);
+      recoveryStateOf(store).setSource(this.folder, false);
       for (const { sharing, origin, confirmed } of store.key(keyId)?.sharings.toReversed() ?? []) {
         // Skip a share that was restored from a backup and is not yet confirmed by all holders. It already
         // has a backup, and a refresh may have made it obsolete.
@@ -149,15 +157,34 @@ export class AutoBackup {
   }
 
   /**
+   * Reads the key's backups from the folder, and verifies their proofs. An invalid one counts as missing from
+   * then on, so that a new backup is created.
+   */
+  async verifyKey(keyId: Uint8Array, { store, compute, signal }: BackupContext): Promise<void> {
+    for (const { sharing } of store.key(keyId)?.sharings ?? [])
+      for (let found = this.find(store, sharing); found; found = this.find(store, sharing)) {
+        try {
+          await verifyBackup(compute, parseBackup(readText(found.file)), {}, { signal });
+          break;
+        } catch (error) {
+          if (!isBackupFailure(error)) throw error;
+          this.#invalid.add(found.file);
+        }
+      }
+  }
+
+  /**
    * Looks in the folder for a readable backup of this party's share. Only a backup that is encrypted to the
    * configured recovery key counts.
    */
-  find(store: Keystore, { keyId, shid }: Sharing): WrittenBackup | undefined {
+  find(store: Keystore, sharing: Sharing): WrittenBackup | undefined {
+    const { keyId, shid } = sharing;
     for (const { file, label, ...record } of store.key(keyId)?.backups.toReversed() ?? []) {
       if (!equalBytes(record.shid, shid) || dirname(file) !== this.folder || !isPlainFile(file)) continue;
+      if (this.#invalid.has(file)) continue;
       try {
         const { subject, recipient, bytes } = parseBackup(readText(file));
-        const isOwn = subject.party === store.party && equalBytes(subject.shid, shid);
+        const isOwn = subject.party === store.party && isSameSharing(subject, sharing);
         if (isOwn && fingerprint(recipient) === this.fingerprint) return { label, file, bytes };
       } catch (error) {
         if (!isBackupFailure(error)) throw error;

@@ -4,7 +4,7 @@
  *
  * - The key's attributes: name, message types and state. They may come from a manifest, which is a signed
  *   file next to the backups.
- * - The freezes.
+ * - The latest freezes. The folder's configuration file has only those from before the copy was made.
  * - The spend totals, which peers report (daemon/limits).
  *
  * The command `backup recover` records here what is still missing. The daemon then asks its peers for the
@@ -94,13 +94,18 @@ export const lossesSchema = z.strictObject({
    * the settings are known to be right.
    */
   recoveryKeys: z.array(z.string().regex(/^[0-9a-f]{64}$/)),
+  /**
+   * The folders from which shares were recovered. Such a folder may be the only off-site copy, and the
+   * recovery may be a rehearsal. So nothing is written there, unless the operator chooses it for backups.
+   */
+  sources: z.array(z.string()).default([]),
 });
 type LossesFile = Readonly<z.output<typeof lossesSchema>>;
 
 const version2 = lossesSchema
-  .omit({ recoveryKeys: true })
+  .omit({ recoveryKeys: true, sources: true })
   .extend({ version: z.literal(2), folder: earlierLossSchema.nullable() })
-  .transform((file): LossesFile => ({ ...file, version: 3, recoveryKeys: [] }));
+  .transform((file): LossesFile => ({ ...file, version: 3, recoveryKeys: [], sources: [] }));
 
 const version1 = z
   .strictObject({
@@ -118,6 +123,7 @@ const version1 = z
       trusted,
       folder,
       recoveryKeys: [],
+      sources: [],
     }),
   );
 
@@ -144,7 +150,14 @@ export class RecoveryState {
       throw new MpcError('FILE', `the file losses in ${displayPath(store.folder)} is of a newer version`, {
         hint: 'install the newest version of ecdsa-mpc',
       });
-    this.#file = read?.data ?? { version: 3, keys: {}, trusted: [], folder: null, recoveryKeys: [] };
+    this.#file = read?.data ?? {
+      version: 3,
+      keys: {},
+      trusted: [],
+      folder: null,
+      recoveryKeys: [],
+      sources: [],
+    };
   }
 
   /** The ids of the keys for which {@link isRecovering} is true. */
@@ -249,6 +262,18 @@ export class RecoveryState {
   /** Records that the operator accepts the recovery key in the settings. Clears {@link recoveryKeys}. */
   acceptRecoveryKey(): void {
     if (this.recoveryKeys.length > 0) this.#change({ recoveryKeys: [] });
+  }
+
+  /** Whether a recovery has read the folder, so that nothing may be written there. */
+  isSource(folder: string): boolean {
+    return this.#file.sources.includes(folder);
+  }
+
+  /** Records that a recovery has read the folder, or, with false, that the operator wants backups there. */
+  setSource(folder: string, isSource: boolean): void {
+    if (isSource === this.isSource(folder)) return;
+    const others = this.#file.sources.filter((each) => each !== folder);
+    this.#change({ sources: isSource ? [...others, folder] : others });
   }
 
   /** Records that the spend totals of `peer` are stored. They stand in for those of the lost state folder. */

@@ -1,7 +1,7 @@
 /**
  * The format of a backup manifest (docs/security/protocol.md §10). A manifest is a file next to the backups.
  * It records a key's current sharing (the sharing "in force"), and the key's attributes (name, message types
- * and state).
+ * and state). It also vouches for the folder's configuration file (see configuration-copies.ts).
  *
  * The party signs the manifest, using its share as the private key. Anyone can check that signature against
  * the party's entry in the sharing's `publicShares`, without decrypting a backup.
@@ -23,7 +23,7 @@ import { jsonIn, newerVersion, readText } from '../../storage/files/files.js';
 import { attributesSchema, type KeyAttributes } from '../../storage/keystore/attributes.js';
 
 const FORMAT = 'ecdsa-mpc backup manifest';
-const VERSION = 1;
+const VERSION = 2;
 
 const idField = z.string().regex(/^[0-9a-f]{64}$/);
 const proofField = z.string().regex(/^[0-9a-f]{130}$/);
@@ -36,11 +36,16 @@ export const backupManifestSchema = z.strictObject({
   attributes: attributesSchema.nullable(),
   pending: z.enum(['keygen', 'import', 'reshare']).nullable(),
   siblings: z.array(idField),
+  configurations: z.array(idField).max(2),
   sharing: z.string(),
   confirmation: z.strictObject({ sid: idField, proofs: z.array(proofField).max(MAX_PARTIES) }).nullable(),
   signature: proofField.nullable(),
 });
-type BackupManifestFields = z.output<typeof backupManifestSchema>;
+const anyVersion = z.union([
+  backupManifestSchema,
+  backupManifestSchema.omit({ configurations: true }).extend({ version: z.literal(1) }),
+]);
+type BackupManifestFields = z.output<typeof anyVersion>;
 
 export interface BackupManifest {
   readonly party: PartyName;
@@ -72,6 +77,11 @@ export interface BackupManifest {
    * superseded.
    */
   readonly siblings: readonly string[];
+  /**
+   * The SHA-256 hashes of the configuration files that the manifest vouches for. There are two while the file
+   * is being replaced.
+   */
+  readonly configurations?: readonly string[];
 }
 
 export const manifestName = (party: PartyName, keyId: Uint8Array): string =>
@@ -110,6 +120,7 @@ export function manifestText(manifest: BackupManifest, share?: KeyShare): string
     attributes,
     pending,
     siblings,
+    configurations: manifest.configurations ?? [],
     sharing: toHex(recordOf(sharing)),
     confirmation: confirmation && { sid: toHex(confirmation.sid), proofs: confirmation.proofs.map(toHex) },
     signature: null,
@@ -128,7 +139,7 @@ export function readManifest(file: string): BackupManifest {
   const { format, version } = Object(json) as Record<string, unknown>;
   if (format === FORMAT && typeof version === 'number' && version > VERSION)
     throw newerVersion(file, 'BACKUP');
-  const { data: fields } = backupManifestSchema.safeParse(json);
+  const { data: fields } = anyVersion.safeParse(json);
   if (fields === undefined) throw invalid('it is damaged, or a file of another type');
   const { party, written, attributes, pending, siblings } = fields;
   const sharing = sharingIn(fields);
@@ -138,11 +149,15 @@ export function readManifest(file: string): BackupManifest {
   };
   if (confirmation !== null && !verifyConfirmation(sharing, confirmation))
     throw invalid('its confirmation is wrong');
-  const manifest = { party, written, sharing, confirmation, attributes, pending, siblings };
+  const configurations = fields.version === 1 ? [] : fields.configurations;
+  const manifest = { party, written, sharing, confirmation, attributes, pending, siblings, configurations };
   // A party that has left the key has no share to sign with, so anyone could have written its manifest. That
   // manifest must therefore contain nothing except what the confirmation proves.
   const isProved = hasLeft(manifest)
-    ? isConfirmed(manifest) && attributes === null && pending === null && siblings.length === 0
+    ? isConfirmed(manifest) &&
+      attributes === null &&
+      pending === null &&
+      siblings.length + configurations.length === 0
     : isSigned(fields, sharing);
   if (!isProved) throw invalid('its signature is wrong');
   return isConfirmed(manifest) ? manifest : { ...manifest, confirmation: null };

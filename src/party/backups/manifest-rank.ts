@@ -44,7 +44,10 @@ export function trustedManifest<M extends BackupManifest>(
   records: readonly Sharing[],
 ): M | undefined {
   if (manifests.length === 0) return undefined;
-  const newest = manifests.reduce((a, b) => (isNewer(b, a) ? b : a));
+  // Two manifests of equal rank can vouch for different configurations, so the later one wins.
+  const newest = manifests.reduce((a, b) =>
+    isNewer(b, a) || (!isNewer(a, b) && b.written > a.written) ? b : a,
+  );
   const isSame = (sharing: Sharing): boolean =>
     sharing === newest.sharing || isSameSharing(sharing, newest.sharing);
   const isEarlier = (sharing: Sharing): boolean =>

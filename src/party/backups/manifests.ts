@@ -1,6 +1,7 @@
 /**
  * Keeps the backup manifests up to date. A manifest is a signed file that records a key's current sharing and
- * attributes. Each folder that holds a backup of this party's current share gets a manifest.
+ * attributes. Each folder that holds a backup of this party's current share gets a manifest, and a copy of
+ * the configuration. The exception is a folder that a recovery has read.
  *
  * A manifest that cannot be written does not make an operation fail. The error stays in `problems` until a
  * later write succeeds.
@@ -25,10 +26,12 @@ import {
 import { effectiveRevisionOf, nameOf } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { inForce } from '../sharings.js';
+import { ConfigurationCopies } from './configuration-copies.js';
 import { recoveryStateOf } from './losses.js';
 import {
   type BackupManifest,
   confirmedEpoch,
+  hasLeft,
   manifestName,
   manifestText,
   readManifest,
@@ -49,11 +52,74 @@ export class BackupManifestWriter {
    * the process.
    */
   hanging: string | undefined;
+  readonly configuration: ConfigurationCopies;
+  /** The reason why a configuration file is out of date. */
+  configurationProblem: string | undefined;
   readonly #store: Keystore;
   readonly #revisions = new Map<string, string>();
+  /** The folders with a manifest that could not be updated while the configuration file is being replaced. */
+  readonly #lagging = new Set<string>();
 
   constructor(store: Keystore) {
     this.#store = store;
+    this.configuration = new ConfigurationCopies(store.party);
+  }
+
+  /**
+   * Brings the configuration file of each folder up to date, in the steps that configuration-copies.ts
+   * describes. Yields after each key, so that a daemon can do other work in between. If the configuration
+   * changes meanwhile, the caller must call this method again.
+   */
+  *saveConfiguration(): Generator<void> {
+    const { configuration } = this;
+    const { hash } = configuration;
+    const current = this.#store
+      .list()
+      .flatMap((key) => key.backups.filter(({ shid }) => equalBytes(shid, inForce(key).sharing.shid)));
+    const folders = this.#foldersOf(current);
+    const outdated = (): string[] => folders.filter((folder) => configuration.isOutdatedIn(folder));
+    if (configuration.isPending || outdated().length > 0) {
+      this.#lagging.clear();
+      yield* this.#updateAll();
+      if (configuration.hash !== hash) return;
+      configuration.isPending = false;
+    }
+    const toReplace = outdated();
+    const problems = toReplace.flatMap((folder) => this.#replaceConfiguration(folder) ?? []);
+    this.configurationProblem = problems[0];
+    if (problems.length < toReplace.length) yield* this.#updateAll();
+  }
+
+  *#updateAll(): Generator<void> {
+    for (const { keyId, backups } of this.#store.list()) {
+      if (backups.length === 0) continue;
+      this.update(keyId);
+      yield;
+    }
+  }
+
+  /** Replaces the configuration file of a folder. Returns the reason if that is not possible. */
+  #replaceConfiguration(folder: string): string | undefined {
+    const what = `${displayPath(this.configuration.fileIn(folder))} was not updated`;
+    // The new file would not count, whereas the old one still does.
+    if (this.#lagging.has(folder)) return `${what}, because a manifest beside it is out of date`;
+    try {
+      return void this.configuration.write(folder);
+    } catch (error) {
+      if (!(error instanceof MpcError)) throw error;
+      return `${what}: ${withHint(error)}`;
+    }
+  }
+
+  /** Returns the folders that still have one of these backups, and that may be written to. */
+  #foldersOf(backups: StoredKey['backups']): string[] {
+    const folders = new Set<string>();
+    for (const { file } of backups) {
+      const folder = dirname(file);
+      const isSkipped = folder === this.hanging || recoveryStateOf(this.#store).isSource(folder);
+      if (!isSkipped && !folders.has(folder) && isPlainFile(file)) folders.add(folder);
+    }
+    return [...folders];
   }
 
   /** Updates the manifests of the key if it has changed since the last call. */
@@ -108,16 +174,13 @@ export class BackupManifestWriter {
   ): void {
     const { party, clock } = this.#store;
     const manifest = { ...content, party, written: clock.now().toISOString() };
-    const { keyId, shid, parties } = manifest.sharing;
-    const backups = key.backups.filter(({ file }) => dirname(file) !== this.hanging && isPlainFile(file));
-    for (const folder of new Set(backups.map(({ file }) => dirname(file)))) {
-      const file = join(folder, manifestName(party, keyId));
+    const { keyId } = manifest.sharing;
+    for (const folder of this.#foldersOf(key.backups)) {
       try {
-        if (!this.#shouldOverwrite(manifest, file)) continue;
-        using share = parties.includes(party) ? this.#store.loadShare(keyId, shid) : undefined;
-        putInPlace(file, manifestText(manifest, share), PUBLIC);
+        this.#writeInto(folder, manifest);
       } catch (error) {
         if (!(error instanceof MpcError)) throw error;
+        this.#lagging.add(folder);
         this.problems.set(
           printId(keyId),
           `the backup manifest of ${nameOf(key)} was not updated: ${withHint(error)}`,
@@ -126,15 +189,33 @@ export class BackupManifestWriter {
     }
   }
 
+  #writeInto(folder: string, manifest: BackupManifest): void {
+    const { party, written, sharing } = manifest;
+    const file = join(folder, manifestName(party, sharing.keyId));
+    const existing = validManifest(file);
+    const isReplaced = this.#shouldOverwrite(manifest, existing, file);
+    if (hasLeft(manifest)) return void (isReplaced && putInPlace(file, manifestText(manifest), PUBLIC));
+    const signedNow =
+      existing?.party === party && isSameSharing(existing.sharing, sharing) ? existing : undefined;
+    // A manifest whose content stays must still vouch for the current configuration. That is possible only if
+    // it belongs to the current share.
+    const content = isReplaced ? manifest : signedNow;
+    if (content === undefined) return void this.#lagging.add(folder);
+    this.configuration.addIfMissing(folder);
+    const configurations = this.configuration.hashesFor(folder, signedNow?.configurations ?? []);
+    if (!isReplaced && isDeepStrictEqual(configurations, content.configurations)) return;
+    using share = this.#store.loadShare(sharing.keyId, sharing.shid);
+    putInPlace(file, manifestText({ ...content, written, configurations }, share), PUBLIC);
+  }
+
   /**
-   * Whether `manifest` should overwrite `file`. Throws `BACKUP` if the file is newer than this party's state.
-   * That can happen if the state folder was restored from an old copy.
+   * Whether `manifest` should overwrite `existing`, the content of `file`. Throws `BACKUP` if the file is
+   * newer than this party's state. That can happen if the state folder was restored from an old copy.
    */
-  #shouldOverwrite(manifest: BackupManifest, file: string): boolean {
+  #shouldOverwrite(manifest: BackupManifest, existing: BackupManifest | undefined, file: string): boolean {
     const { keyId } = manifest.sharing;
     const key = this.#store.key(keyId);
     const own = key && inForce(key);
-    const existing = validManifest(file);
     if (existing?.party !== manifest.party || !equalBytes(existing.sharing.keyId, keyId)) return true;
     if (isDeepStrictEqual(contentOf(existing), contentOf(manifest))) return false;
     if (existing.confirmation !== null && manifest.confirmation === null) {

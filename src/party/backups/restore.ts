@@ -3,7 +3,7 @@
  * signed file next to the backups that records a key's current sharing and attributes. Each step can safely
  * be repeated after a crash.
  */
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { Secret } from '../../core/bytes.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
@@ -55,6 +55,7 @@ export function recordFound(store: Keystore, { file, backup }: BackupFile): void
   const { keyId, label, epoch, shid } = backup.subject;
   const madeAt = dateInLabel(label) ?? store.clock.now().toISOString();
   const recipient = fingerprint(backup.recipient);
+  recoveryStateOf(store).setSource(dirname(resolve(file)), true);
   store.recordBackup(keyId, { label, epoch, shid, file: resolve(file), recipient, madeAt });
 }
 

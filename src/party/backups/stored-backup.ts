@@ -3,6 +3,7 @@
  * confirmed once all its holders have proved that they have stored their shares.
  */
 
+import { dirname } from 'node:path';
 import type { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
 import { equalBytes, type Secret } from '../../core/bytes.js';
@@ -15,7 +16,7 @@ import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
-import { checkNewFile, displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
+import { checkNewFile, displayPath, PUBLIC, readText, writeNewFile } from '../../storage/files/files.js';
 import type { Keystore, SharingInfo, StoredKey } from '../../storage/keystore/keystore.js';
 import { checkComplete, checkParties } from '../choose-key.js';
 import type { EventSink } from '../events.js';
@@ -75,8 +76,14 @@ export async function backUpStored(
   const bytes = made.bytes.length;
   emit({ event: 'backup', party: self, epoch, label, scheme: made.scheme, bytes, ownKey: made.ownKey });
   await maker.verify(made, self, sharing);
+  const text = backupText(made);
+  writeNewFile(file, text, PUBLIC);
+  if (readText(file) !== text)
+    throw new MpcError('BACKUP', `${displayPath(file)} differs from what was written`, {
+      hint: 'check the disk that holds the file',
+    });
   emit({ event: 'backup-verified', party: self, epoch, label });
-  writeNewFile(file, backupText(made), PUBLIC);
+  recoveryStateOf(store).setSource(dirname(file), false);
   const madeAt = now.toISOString();
   store.recordBackup(keyId, { label, epoch, shid, file, recipient: fingerprint(recipient), madeAt });
   manifestsOf(store).update(keyId);

@@ -87,6 +87,8 @@ export class Freezes {
    * Always empty without a daemon.
    */
   readonly reconciled = new Set<PartyName>();
+  /** Called when the freezes have changed, before they are written. */
+  changed: () => void = () => {};
   /** The freezes by the operators of peers. Each entry is the peer's name, a space, and the key id. */
   readonly #byPeers = new Set<string>();
   /**
@@ -232,16 +234,21 @@ export class Freezes {
     if (proof !== undefined) this.#proofs = latestOf([...this.#proofs, proof]);
   }
 
-  /** Puts all changes on the disk. Throws `FILE` when it cannot. */
-  write(): void {
-    const file: FreezesFile = {
+  /** The content of the file `freezes`. */
+  get content(): FreezesFile {
+    return {
       version: 2,
       operator: Array.from(this.#operator, ([key, since]) => ({ key, since })),
       standing: this.#all,
       lifted: [...this.#lifted.values()],
       proofs: [...this.#proofs],
     };
-    using content = Secret.own(encodeAs(freezesSchema, file));
+  }
+
+  /** Puts all changes on the disk. Throws `FILE` when it cannot. */
+  write(): void {
+    this.changed();
+    using content = Secret.own(encodeAs(freezesSchema, this.content));
     this.#store.writeOwn('freezes', content);
   }
 

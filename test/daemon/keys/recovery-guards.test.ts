@@ -49,6 +49,7 @@ function recovered(curve: CurveName = 'P-256') {
     store,
     keys,
     statements: { hasUncheckedFreeze: (peer: string) => unchecked.has(peer) },
+    policyApprovals: { file: {} },
     isUp: () => true,
     post: (_peer: string, _subject: string, body: unknown) => posted.push(body),
     clock: { now: () => LOST_AT },

@@ -107,6 +107,27 @@ test("one peer's report does not restore attributes, and meanwhile the key canno
   assert.deepEqual(attributesAt('alice'), TREASURY);
 });
 
+test('a recovered key stays held while a holder has another approval policy, until an install or trust', async () => {
+  const [current, old] = [1, 0].map((approvals) =>
+    policyWith({ name: 'all', operation: 'refresh', approvals }),
+  );
+  for (const end of ['install', 'trust']) {
+    const { daemons, replace, isBack } = await start(TREASURY, { policy: current! });
+    await replace('alice', { from: 'manifest', trust: end === 'trust' ? ['bob'] : [] });
+    const alice = await daemons.start('alice', { policy: old! });
+    if (end === 'install') {
+      const isWaiting = () =>
+        /approval policy differs at bob, charlie/.test(alice.daemon.recovery.problems().join());
+      await until(isWaiting, 'the reports');
+      daemons.kill('bob');
+      await daemons.lose('bob');
+      assert.deepEqual([isWaiting(), isBack('alice')], [true, false]);
+      await runCommand(alice as unknown as ServiceParts, 'install-approvals', { text: current }, nobody());
+    }
+    await until(() => isBack('alice'), `the release after the ${end}`);
+  }
+});
+
 test('the operator can trust one peer', async () => {
   const trusting = await start();
   await trusting.replace('alice', { trust: ['bob'] });

@@ -55,10 +55,10 @@ export class Observer {
     this.look();
   }
 
-  lost(hasBackups: boolean): void {
+  lost(hasBackups: boolean, isCurrent: boolean): void {
     this.look();
     this.#noted.clear();
-    this.#cluster.note({ type: 'lost', party: this.#machine.self, hasBackups });
+    this.#cluster.note({ type: 'lost', party: this.#machine.self, hasBackups, isCurrent });
   }
 
   recorded(event: AuditEvent): void {

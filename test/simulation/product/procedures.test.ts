@@ -133,3 +133,20 @@ test('backups are pruned only while the copies are current, and what is left rec
   );
   assert.equal(trace.all('pruned', {}, trace.last('step', { action: 'prune-backups' })!.n).length, 1);
 });
+
+test('the backup folders alone bring back the newest rules, the freezes and the suspensions', async () => {
+  const trace = await traceOf(
+    at(0, 'alice', { action: 'readd-approver', ...AT_ONCE, approver: 'cleo' }),
+    at(40, 'alice', { action: 'freeze', key: 'treasury', by: undefined }),
+    at(40, 'bob', { action: 'freeze', key: 'releases', by: 'bea' }),
+    at(40, 'carol', { action: 'suspend', approver: 'ann', by: undefined }),
+    at(50, 'alice', { action: 'lose-all', millis: SECOND, onlyQuorum: true }),
+  );
+  const { hash } = trace.last('policy', {}, trace.all('lost')[0]!.n)!;
+  assert.notEqual(hash, trace.all('policy')[0]!.hash);
+  assert.deepEqual(
+    trace.all('configured').map(({ policy }) => policy),
+    [hash, hash],
+  );
+  assert.deepEqual(trace.last('status', { party: 'alice' })!.unrestricted, ['bea', 'cleo']);
+});

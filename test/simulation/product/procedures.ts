@@ -337,9 +337,13 @@ export async function recover(cluster: Cluster, site: Site, recovery: Recovery):
   const { trust, hasNewCa, stale = [], pause = 0, interruption } = recovery;
   const operators = new Operators(cluster, { pause, interruption });
   const { authority } = cluster;
-  site.restoreSettings(stale.includes('settings'));
+  // Files that the operator has put there first take precedence over those of the backup folder.
+  if (stale.includes('settings')) site.restoreSettings(true);
+  if (stale.includes('approvals')) site.installPolicy(site.offSitePolicy);
   await site.recoverShares(stale.includes('backups'), trust);
-  site.installPolicy(stale.includes('approvals') ? site.offSitePolicy : cluster.agreedPolicy);
+  // A party without a usable folder is set up anew, and takes the approval policy from another party.
+  site.restoreSettings(false);
+  if (!site.hasPolicyFile) site.installPolicy(cluster.agreedPolicy);
   if (hasNewCa) newCa(cluster, site);
   if (authority.bundleOf(site.name)) authority.certify(site.name, true);
   await operators.inTurn(site, (each) => operators.reload(each));

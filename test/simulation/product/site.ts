@@ -2,13 +2,26 @@
  * One party as its operator runs it. It consists of a machine, its settings and backup folder, the service on
  * top of its daemon, and a supervisor that restarts the daemon.
  */
-import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { APPROVALS_FILE, type ApprovalPolicy } from '#src/approvals/policy.js';
+import { findConfiguration } from '#src/cli/actions/backup-configuration.js';
+import type { BackupFolder } from '#src/cli/actions/backup-folder.js';
 import { recoverInto } from '#src/cli/actions/backup-recover-all.js';
 import { asMpcError, MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { restoreProhibitions } from '#src/daemon/keys/configuration-prohibitions.js';
 import type { RefreshSchedule } from '#src/daemon/keys/refresh-schedule.js';
+import { NO_LOG } from '#src/party/key-log.js';
 import { fingerprint, privateKeyFromPem, type RecipientPrivateKey } from '#src/protocol/backup/recipient.js';
 import { Clients } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
@@ -63,6 +76,8 @@ export class Site {
   readonly #cluster: Cluster;
   readonly #deployment: Deployment;
   readonly #observer: Observer;
+  /** False from the loss of the machine until its settings are restored. */
+  #hasSettings = true;
   #running: Running | undefined;
   #awaitingStart: (() => void)[] = [];
 
@@ -92,6 +107,16 @@ export class Site {
         requestTimeoutMillis: DAY,
         keepResultsMillis: 7 * DAY,
         backup: this.#backupSetting(0),
+      },
+      files: () => {
+        const { cluster: own, settings } = this.#deployment;
+        return {
+          cluster: JSON.stringify({ parties: own.parties }),
+          knownHosts: null,
+          settings: { approval: settings.approval.by },
+          omitted: {},
+          recoveryKey: readFileSync(settings.backup!.to, 'utf8'),
+        };
       },
     };
     for (const each of [this.backupFolder, this.#offSiteFolder, this.#deployment.stateFolder])
@@ -281,8 +306,10 @@ export class Site {
 
   lose(hasBackups: boolean): void {
     this.mountBackups(true);
-    this.#observer.lost(hasBackups && readdirSync(this.backupFolder).length > 0);
+    const isCurrent = this.running?.daemon.backups.problems().length === 0;
+    this.#observer.lost(hasBackups && readdirSync(this.backupFolder).length > 0, isCurrent);
     this.isLost = true;
+    this.#hasSettings = false;
     this.machine.replace();
     for (const folder of [this.#deployment.stateFolder, ...(hasBackups ? [] : [this.backupFolder])]) {
       rmSync(folder, { recursive: true });
@@ -291,10 +318,12 @@ export class Site {
   }
 
   /**
-   * Restores the settings on a replacement machine. A stale copy dates from the installation, so it names the
-   * first recovery key.
+   * Puts the operator's own copy of the settings on a replacement machine, unless it has settings. A stale copy
+   * dates from the installation, so it names the first recovery key.
    */
   restoreSettings(isStale: boolean): void {
+    if (this.#hasSettings) return;
+    this.#hasSettings = true;
     const backup = this.#backupSetting(isStale ? 0 : this.newestRecoveryKey);
     this.#deployment.settings = { ...this.#deployment.settings, backup };
   }
@@ -312,7 +341,8 @@ export class Site {
     machine.crash = machine.diskFault = undefined;
     const { cluster, compute } = this.#deployment;
     const trusted = trust?.filter((peer) => cluster.parties.some(({ name }) => name === peer));
-    const found = await readWithForgeries(folder, party, privateKeyOf(this.newestRecoveryKey));
+    const whole = await readWithForgeries(folder, party, privateKeyOf(this.newestRecoveryKey));
+    const found = whole.keys.length === 0 ? whole : this.#restoreConfiguration(folder, whole);
     for (let number = this.newestRecoveryKey; number >= 0 && found.keys.length > 0; number -= 1) {
       using store = machine.openStore();
       const { signal } = new AbortController();
@@ -323,6 +353,40 @@ export class Site {
         this.#cluster.note({ type: 'recovered', party, recoveryKey: number, isStale });
       if (outcome.left.length === 0) return;
     }
+  }
+
+  get hasPolicyFile(): boolean {
+    return this.machine.disk.files.has(APPROVALS_FILE);
+  }
+
+  /**
+   * Restores the prohibitions from the folder, and the settings and the approval policy if they are missing.
+   * Returns what is left to recover.
+   */
+  #restoreConfiguration(folder: string, found: BackupFolder): BackupFolder {
+    const { name: party, machine } = this;
+    const saved = findConfiguration(folder, party, found);
+    if (saved.state !== 'valid') {
+      if (this.isLost)
+        this.#cluster.note({ type: 'configured', party, policy: undefined, failure: saved.reason });
+      return found;
+    }
+    const { configuration, facts } = saved;
+    if (this.isLost)
+      this.#cluster.note({ type: 'configured', party, policy: facts.policyHash, failure: undefined });
+    using store = machine.openStore();
+    using journal = machine.openJournal(store);
+    restoreProhibitions(store, journal, configuration.prohibitions, NO_LOG);
+    if (!this.hasPolicyFile && configuration.approvalPolicy !== null)
+      this.installPolicy(configuration.approvalPolicy);
+    if (!this.#hasSettings)
+      this.#deployment.settings = {
+        ...this.#deployment.settings,
+        approval: { by: facts.approval as 'policy' | 'auto' | 'manual' },
+        backup: this.#backupSetting(this.#recoveryKeys.indexOf(facts.recoveryKey!)),
+      };
+    this.#hasSettings = true;
+    return saved.found;
   }
 
   get #offSiteFolder(): string {

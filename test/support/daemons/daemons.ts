@@ -17,7 +17,7 @@ import { messageDigest } from '#src/crypto/curve/digest.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals, type WaitListener } from '#src/daemon/approvals/manual-approvals.js';
-import { assemble, recordsForInterruptedRequests } from '#src/daemon/assemble.js';
+import { assemble, type DaemonParts, recordsForInterruptedRequests } from '#src/daemon/assemble.js';
 import type { DaemonContext } from '#src/daemon/context.js';
 import type { Daemon } from '#src/daemon/daemon.js';
 import { Recorder } from '#src/daemon/recorder.js';
@@ -85,6 +85,8 @@ export interface DaemonSettings {
   readonly facts?: boolean;
   /** The backup settings. By default, refreshed shares are not backed up. */
   readonly backup?: BackupSettings;
+  /** The operator's files. By default, the backup folder gets no configuration file. */
+  readonly files?: DaemonParts['files'];
   readonly refreshEveryMillis?: number;
   /** Called for each request that starts to wait for approvers. */
   readonly waits?: WaitListener;
@@ -173,6 +175,7 @@ export class Daemons {
         ...(settings.refreshEveryMillis && { refreshEveryMillis: settings.refreshEveryMillis }),
         audit: { facts },
       },
+      files: settings.files,
       operationMillis: 90_000,
       peers: {
         cluster: {

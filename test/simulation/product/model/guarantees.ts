@@ -16,6 +16,7 @@ import {
   isBinding,
   isMet,
   isRemembered,
+  isSaved,
   knows,
   liftingOf,
   type Moment,
@@ -215,6 +216,41 @@ export const CHECKS = {
     for (const pruned of trace.all('pruned'))
       if (!pruned.isReplaced)
         yield [pruned, `${pruned.party} deletes a backup of epoch ${pruned.epoch} that is still needed`];
+  },
+
+  /** A current backup folder brings back the approval policy that was in force. */
+  *'G2 rules'(trace) {
+    for (const configured of trace.honest('configured')) {
+      const { party, policy, failure, n } = configured;
+      const loss = trace.last('lost', { party }, n)!;
+      const inForce = trace.last('policy', { party }, loss.n);
+      if (inForce && isSaved(trace, inForce, loss) && policy !== inForce.hash)
+        yield [
+          configured,
+          `the folder of ${party} does not bring back its rules: ${failure ?? 'it has others'}`,
+        ];
+    }
+  },
+
+  /** A current backup folder brings back the party's suspensions and freezes, even if no peer survives. */
+  *'G2 prohibitions'(trace) {
+    for (const status of trace.honest('status')) {
+      const { party, unrestricted } = status;
+      for (const prohibition of trace.all('prohibited')) {
+        const { what, subject, name } = prohibition;
+        const heard = trace.all('heard', { party, name })[0];
+        const losses = trace.all('lost', { party }).filter(({ n }) => n > (heard?.n ?? Infinity));
+        if (
+          losses.length > 0 &&
+          losses.every((loss) => isSaved(trace, heard!, loss)) &&
+          (what !== 'suspension' || trace.isHonest(prohibition.party)) &&
+          isBinding(status, prohibition) &&
+          unrestricted.includes(subject) &&
+          !liftingOf(trace, status, prohibition)
+        )
+          yield [status, `the folder of ${party} does not bring back the ${what} of ${subject}`];
+      }
+    }
   },
 
   *'G3 rules'(trace) {

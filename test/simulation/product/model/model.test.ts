@@ -78,7 +78,8 @@ const approved = make('approved', { id: 'one', approver: 'ann', policy: 'first' 
 const prohibited = make('prohibited', { name: 'ban', what: 'freeze', subject: 'treasury', by: 'bea' });
 const heard = make('heard', { name: 'ban' });
 const lifted = make('lifted', { name: 'ban', isLocal: false });
-const lost = make('lost', { hasBackups: true });
+const lost = make('lost', { hasBackups: true, isCurrent: true });
+const configured = make('configured', { policy: 'first', failure: undefined });
 const status = make('status', { unrestricted: ['ann', 'treasury'], suspendedAt: {}, differs: [] });
 const probed = make('probed', { key: 'treasury', purpose: 'sign', failure: 'an error' });
 const step = make('step', { action: 'stall-disk' });
@@ -210,6 +211,24 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
   },
   'G2 recovery': {
     'a key that does not sign': (wrong) => [lost(), probed(wrong ? {} : { failure: undefined })],
+  },
+  'G2 rules': {
+    'a folder with an earlier policy': (wrong) => [1000, lost(), configured(wrong ? { policy: 'old' } : {})],
+    'a folder without a configuration, although nothing was reported': (wrong) => [
+      1000,
+      lost({ isCurrent: wrong }),
+      configured({ policy: undefined, failure: 'an error' }),
+    ],
+  },
+  'G2 prohibitions': {
+    'a freeze that only a lost party has stored': (wrong) => [
+      prohibited(),
+      heard(),
+      wrong ? 1000 : 999,
+      lost(),
+      configured(),
+      status(),
+    ],
   },
   'G3 rules': {
     'an unlisted recipient': (wrong) => [

@@ -95,6 +95,28 @@ export const knows = (trace: Trace, at: Moment, prohibition: Fact<'prohibited'>)
   isRemembered(trace, at, prohibition) &&
   trace.all('heard', { party: at.party, name: prohibition.name }, at.n).length > 0;
 
+/**
+ * Whether the recovery from `loss` must bring back what the party has stored at `stored`. The daemon must have
+ * had a moment to write its backup folder, and the operator must use that folder and not an old copy.
+ *
+ * The folder must also pass the drill. It may not if it has files of a key that the party has left, because
+ * the party cannot sign that key's manifest any more.
+ */
+export function isSaved(trace: Trace, stored: Moment, loss: Fact<'lost'>): boolean {
+  const { party, n, time } = loss;
+  const since = Math.max(stored.time, trace.last('started', { party }, n)?.time ?? 0);
+  const next = trace.all('lost', { party }).find((each) => each.n > n);
+  const isRecovered = trace.all('configured', { party }, next?.n).some((each) => each.n > n);
+  return (
+    loss.hasBackups &&
+    loss.isCurrent &&
+    isRecovered &&
+    time - since >= 1000 &&
+    !trace.last('step', { party, action: 'lose-and-restore-stale' }, next?.n) &&
+    !trace.last('erased', { party, why: 'left' }, n)
+  );
+}
+
 export const liftingOf = (
   trace: Trace,
   { party, n }: Moment,

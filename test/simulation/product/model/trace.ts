@@ -150,8 +150,16 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   started: object;
   /** An honest daemon reports a bug, or it exits or fails to start although its disk works. */
   broke: { reason: string };
-  /** The machine is lost. With `hasBackups`, its operator will recover from its backup folder. */
-  lost: { hasBackups: boolean };
+  /**
+   * The machine is lost. With `hasBackups`, its operator will recover from its backup folder. `isCurrent`
+   * means that the daemon was running, and reported no problem with that folder.
+   */
+  lost: { hasBackups: boolean; isCurrent: boolean };
+  /**
+   * The recovery of a lost machine has found a configuration with this approval policy in the backup folder,
+   * or has found none that counts because of `failure`.
+   */
+  configured: { policy: string | undefined; failure: string | undefined };
   /**
    * The operator has recovered shares with the recovery key of this number. `isStale` is true if they came
    * from an old copy of the backup folder.

@@ -1,0 +1,122 @@
+/**
+ * Finds the configuration file in a backup folder, and decides whether it counts.
+ *
+ * It counts only if the newest manifest of every recovered key vouches for it. One manifest is not enough:
+ * anybody can back up an invented key to a public recovery key, and a thief may have an old share.
+ */
+import { join } from 'node:path';
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { type Configuration, parseConfiguration } from '../../daemon/keys/configuration-file.js';
+import { isProhibitionInForce } from '../../daemon/statements/prohibition-entry.js';
+import {
+  configurationName,
+  readConfigurationText,
+  sha256Of,
+} from '../../party/backups/configuration-copies.js';
+import { fingerprint } from '../../protocol/backup/recipient.js';
+import { recipientFromText } from '../../protocol/backup/trustees-file.js';
+import { displayPath, isPlainFile } from '../../storage/files/files.js';
+import type { BackupFolder, KeyBackups } from './backup-folder.js';
+
+export interface ValidConfiguration {
+  readonly state: 'valid';
+  readonly file: string;
+  readonly configuration: Configuration;
+  readonly facts: ConfigurationFacts;
+  /** The folder, without the keys that must not be recovered together with this configuration. */
+  readonly found: BackupFolder;
+}
+
+export interface UnusableConfiguration {
+  /** `unvouched` means that the file may be intact, but that a key does not vouch for it. */
+  readonly state: 'missing' | 'damaged' | 'unvouched';
+  readonly file: string;
+  readonly reason: string;
+}
+
+export type FoundConfiguration = ValidConfiguration | UnusableConfiguration;
+
+/** Looks in `folder`, and in its subfolder that is named after the party. `found` is what they contain. */
+export function findConfiguration(folder: string, party: PartyName, found: BackupFolder): FoundConfiguration {
+  const file = join(folder, configurationName(party));
+  const all = [join(folder, party, configurationName(party)), file]
+    .filter((each) => isPlainFile(each))
+    .map((each) => checkFile(each, party, found));
+  const reason = `${displayPath(folder)} has no ${configurationName(party)}`;
+  return all.find(({ state }) => state === 'valid') ?? all[0] ?? { state: 'missing', file, reason };
+}
+
+function checkFile(file: string, party: PartyName, found: BackupFolder): FoundConfiguration {
+  try {
+    const text = readConfigurationText(file);
+    const hash = sha256Of(text);
+    const others = found.keys.filter(({ manifest }) => !manifest?.configurations?.includes(hash));
+    const isVouchedFor = others.length < found.keys.length;
+    if (!isVouchedFor && others.some(({ manifest }) => manifest?.configurations?.length))
+      return { state: 'damaged', file, reason: 'it is not the configuration that the manifests vouch for' };
+    const needed = others.filter((key) => !isRetired(key));
+    if (!isVouchedFor || needed.length > 0) return { state: 'unvouched', file, reason: whyUnvouched(needed) };
+    const configuration = parseConfiguration(text, file);
+    if (configuration.party !== party)
+      return { state: 'damaged', file, reason: `it is the configuration of ${configuration.party}` };
+    // Leave the retired keys out. Otherwise an old manifest of a real key could be replayed to excuse
+    // that key from vouching.
+    const keys = found.keys.filter((key) => !others.includes(key));
+    const skipped = others.map(({ keyId, manifest }) => ({ file: manifest!.file, keyId, reason: RETIRED }));
+    const rest = { ...found, keys, skipped: [...found.skipped, ...skipped] };
+    return { state: 'valid', file, configuration, facts: factsOf(configuration), found: rest };
+  } catch (error) {
+    if (!(error instanceof MpcError)) throw error;
+    return { state: 'damaged', file, reason: error.message };
+  }
+}
+
+/**
+ * Whether the manifest says that the key is deleted or was never finished. The party erases the share of such
+ * a key, and can then not sign a manifest for a later configuration.
+ */
+const isRetired = ({ manifest }: KeyBackups): boolean =>
+  Boolean(manifest?.pending ?? manifest?.attributes?.deletedAt);
+
+const RETIRED = 'its key was deleted or never finished; to recover it anyway, name its backup file';
+
+function whyUnvouched(keys: readonly KeyBackups[]): string {
+  if (keys.length === 0) return 'no manifest vouches for it';
+  const ids = keys.slice(0, 10).map(({ keyId }) => keyId.slice(0, 8));
+  const named = `${ids.join(', ')}${keys.length > ids.length ? ', and more' : ''}`;
+  return `no manifest of the ${keys.length === 1 ? 'key' : 'keys'} ${named} vouches for it; copy the folder again, or move away the files of keys that are not in use`;
+}
+
+/** Says why a recovery cannot use the configuration. */
+export const whyUnusable = ({ state, file, reason }: UnusableConfiguration): string =>
+  state === 'missing' ? reason : `${displayPath(file)} does not count: ${reason}`;
+
+/** What an operator compares before a configuration is restored. All hashes are SHA-256, in hex. */
+export interface ConfigurationFacts {
+  readonly approval: string;
+  readonly policyHash: string | undefined;
+  readonly clusterHash: string;
+  /** The fingerprint of the recovery key to which new backups are encrypted. */
+  readonly recoveryKey: string | undefined;
+  readonly frozen: readonly string[];
+  readonly suspended: readonly string[];
+}
+
+function factsOf(configuration: Configuration): ConfigurationFacts {
+  const { settings, cluster, approvalPolicy, recoveryKey, prohibitions } = configuration;
+  const { operator, standing } = prohibitions.freezes;
+  const suspensions = prohibitions.statements.filter(
+    (each) => each.of === 'suspension' && isProhibitionInForce(each),
+  );
+  return {
+    approval: typeof settings.approval === 'string' ? settings.approval : 'manual',
+    policyHash: approvalPolicy === null ? undefined : policyHashOf(approvalPolicy),
+    clusterHash: sha256Of(cluster),
+    recoveryKey: recoveryKey === null ? undefined : fingerprint(recipientFromText(recoveryKey)),
+    frozen: [...new Set([...operator.map(({ key }) => key), ...standing.map(({ freeze }) => freeze.key)])],
+    suspended: [...new Set(suspensions.map(({ subject }) => subject))],
+  };
+}
+
+export const policyHashOf = (text: string): string => parseAcceptedPolicy(text, 'the approval policy').hash;

@@ -1,0 +1,203 @@
+/**
+ * Restores the cluster file, the settings, the approval policy and the prohibitions from the configuration
+ * file of a backup folder, for `backup recover`. An existing file is never replaced.
+ */
+import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { removeAt } from '../../approvals/json-edits.js';
+import { APPROVALS_FILE } from '../../approvals/policy.js';
+import { markRestored } from '../../certificates/restored.js';
+import { type ClusterConfig, loadCluster, parseCluster } from '../../config/cluster.js';
+import { parseJson } from '../../config/json-file.js';
+import { savedSettings } from '../../config/saved-settings.js';
+import { SETTINGS_FILE } from '../../config/settings.js';
+import { MpcError } from '../../core/errors.js';
+import { terminalSafe } from '../../core/untrusted.js';
+import type { Configuration } from '../../daemon/keys/configuration-file.js';
+import { restoreProhibitions } from '../../daemon/keys/configuration-prohibitions.js';
+import { readConfigurationText } from '../../party/backups/configuration-copies.js';
+import type { KeyLog } from '../../party/key-log.js';
+import { displayPath, exists, makeFolder, PUBLIC, SECRET, writeNewFile } from '../../storage/files/files.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+import { Answers } from '../answers.js';
+import { warn } from '../backup-warnings.js';
+import { stateFolder } from '../party-files.js';
+import { openJournal } from '../save-configuration.js';
+import { type ConfigurationFacts, policyHashOf, type ValidConfiguration } from './backup-configuration.js';
+import type { RecoverOptions } from './backup-files.js';
+import { copyRecoveryKey } from './backup-settings.js';
+
+export class FileRestorer {
+  /** The files that have been written. */
+  readonly restored: string[] = [];
+  readonly facts: ConfigurationFacts;
+  /** The cluster file that is there already, or the one that will be written. */
+  readonly cluster: ClusterConfig;
+  readonly #configuration: Configuration;
+  readonly #options: RecoverOptions;
+  readonly #paths: Readonly<Record<'cluster' | 'settings' | 'policy', string>>;
+  /** What the operator must set again, because the backup folder does not have it. */
+  readonly #missing: string[] = [];
+
+  constructor({ configuration, facts }: ValidConfiguration, options: RecoverOptions) {
+    const state = stateFolder(options, configuration.party);
+    this.#configuration = configuration;
+    this.#options = options;
+    this.#paths = {
+      cluster: resolve(options.config),
+      settings: resolve(options.settings ?? join(state, SETTINGS_FILE)),
+      policy: resolve(state, APPROVALS_FILE),
+    };
+    this.facts = facts;
+    this.cluster = exists(options.config)
+      ? loadCluster(options.config, options)
+      : parseCluster(this.#clusterWithoutHosts(), options.config, options);
+  }
+
+  get toSetAgain(): readonly string[] {
+    return this.#missing;
+  }
+
+  /**
+   * Shows the configuration, and asks for a confirmation if a file would be restored. Throws `USAGE` unless
+   * it is confirmed. `used` are the fingerprints of the recovery keys that open the backups.
+   */
+  async confirm(used: readonly string[], signal: AbortSignal): Promise<void> {
+    const { cluster, settings, policy } = this.#paths;
+    const lacksPolicy = this.#configuration.approvalPolicy !== null && !exists(policy);
+    this.#warnOfDifferences();
+    if (exists(cluster) && exists(settings) && !lacksPolicy) return;
+    showConfiguration(this.facts, used);
+    // A script that provides the cluster file itself expects no question.
+    if (this.#options.yes || (exists(cluster) && !process.stdin.isTTY)) return;
+    using answers = new Answers(signal);
+    if ((await answers.ask('Compare these with another party. Type "yes" to restore them: ')) === 'yes')
+      return;
+    throw new MpcError('USAGE', 'the configuration is not confirmed; nothing was written', {
+      hint: 'type "yes", or add --yes in a script',
+    });
+  }
+
+  /** Writes the cluster file if it is missing, with the `known_hosts` file that it names. */
+  restoreCluster(): void {
+    const { cluster: path } = this.#paths;
+    if (exists(path)) return;
+    const { cluster, knownHosts } = this.#configuration;
+    makeFolder(dirname(path));
+    let text = cluster;
+    const named = this.#knownHostsName();
+    if (named !== undefined && !exists(resolve(dirname(path), named))) {
+      // The backup folder must not be able to create files elsewhere, nor hidden ones such as `.profile`.
+      const isLocal = !isAbsolute(named) && !/(^|\/)\.(?!\/)/.test(named);
+      if (isLocal) this.#write(resolve(dirname(path), named), knownHosts ?? '', PUBLIC);
+      else {
+        text = this.#clusterWithoutHosts();
+        this.#missing.push(`"known_hosts": ${JSON.stringify(named)} in the cluster file, and that file`);
+      }
+    }
+    markRestored(path);
+    this.#write(path, text, PUBLIC);
+  }
+
+  /** Restores everything else. Call it before the shares are stored, so that no share is there without it. */
+  restoreState(store: Keystore, log: KeyLog): void {
+    const { approvalPolicy, prohibitions } = this.#configuration;
+    const { settings, policy } = this.#paths;
+    {
+      using journal = openJournal(store);
+      restoreProhibitions(store, journal, prohibitions, log);
+    }
+    if (approvalPolicy !== null && !exists(policy)) this.#write(policy, approvalPolicy, SECRET);
+    if (!exists(settings)) this.#restoreSettings();
+  }
+
+  #restoreSettings(): void {
+    const { settings, omitted, recoveryKey } = this.#configuration;
+    const folder = dirname(this.#paths.settings);
+    makeFolder(folder);
+    const backup: { folder?: string; to: string } | undefined =
+      recoveryKey === null
+        ? undefined
+        : { ...Object(settings.backup), to: copyRecoveryKey(recoveryKey, folder).to };
+    this.#write(this.#paths.settings, `${JSON.stringify({ ...settings, backup }, null, 2)}\n`, SECRET);
+    for (const [name, value] of Object.entries(omitted))
+      this.#missing.push(
+        value === null
+          ? (HOW_TO_SET.get(name) ?? `the setting ${name}`)
+          : `the setting "${name}": ${JSON.stringify(value)}, and the files that it names`,
+      );
+    if (backup === undefined) this.#missing.push('automatic backups: ecdsa-mpc backup setup PUBLIC-KEY');
+    else if (backup.folder !== undefined && !exists(resolve(folder, backup.folder)))
+      this.#missing.push(`the backup folder ${backup.folder}: mount or create it`);
+    this.#missing.push('API clients, if there were any, with new secrets: ecdsa-mpc clients add');
+  }
+
+  #write(path: string, text: string, mode: number): void {
+    makeFolder(dirname(path));
+    writeNewFile(path, text, mode);
+    this.restored.push(displayPath(path));
+  }
+
+  /** Warns about each existing file that differs from its backup. Either of the two may be the older one. */
+  #warnOfDifferences(): void {
+    const { cluster, settings } = this.#configuration;
+    const jsonOf = (text: string): Record<string, unknown> => Object(parseJson(text, 'the file'));
+    // The copy of the recovery key may have another name. A different key gets a warning of its own.
+    const comparable = (json: Record<string, unknown>): unknown => ({ ...json, backup: undefined });
+    const isSame = {
+      cluster: (text: string) => isDeepStrictEqual(jsonOf(text), jsonOf(cluster)),
+      settings: (text: string) =>
+        isDeepStrictEqual(comparable(savedSettings(jsonOf(text)).settings), comparable(settings)),
+      policy: (text: string) => policyHashOf(text) === this.facts.policyHash,
+    };
+    for (const name of ['cluster', 'settings', 'policy'] as const) {
+      const path = this.#paths[name];
+      try {
+        if (!exists(path) || isSame[name](readConfigurationText(path))) continue;
+      } catch (error) {
+        if (!(error instanceof MpcError)) throw error;
+      }
+      warn(
+        `${displayPath(path)} stays, and differs from its backup: to restore that instead, move the file away and repeat the command`,
+      );
+    }
+  }
+
+  #knownHostsName(): string | undefined {
+    const { known_hosts: name } = Object(parseJson(this.#configuration.cluster, 'the cluster file'));
+    return typeof name === 'string' ? name : undefined;
+  }
+
+  #clusterWithoutHosts(): string {
+    const { cluster } = this.#configuration;
+    return this.#knownHostsName() === undefined ? cluster : removeAt(cluster, ['known_hosts']);
+  }
+}
+
+/** What to tell the operator about a setting that is not backed up, because it may hold a secret. */
+const HOW_TO_SET: ReadonlyMap<string, string> = new Map([
+  ['approval', 'the approval hook, in the setting approval; until then the operator approves manually'],
+  ['notify', 'the notification script, in the setting notify'],
+  ['notifications', 'the URL of the chat webhook: ecdsa-mpc notifications setup'],
+  ['proxy', 'the URL of the proxy, in the setting proxy'],
+  ['nodes', 'the URLs of the nodes: ecdsa-mpc nodes add'],
+  ['api.nodes', 'the URLs of the nodes in api.nodes: ecdsa-mpc nodes add'],
+]);
+
+/** Prints the facts on standard error. `used` are the recovery keys that open the backups. */
+export function showConfiguration(facts: ConfigurationFacts, used: readonly string[]): void {
+  const { approval, policyHash, clusterHash, recoveryKey, frozen, suspended } = facts;
+  const lines = [
+    ['Approval mode', approval],
+    ['Approval policy', policyHash ?? 'none'],
+    ['Cluster', `SHA-256 ${clusterHash}`],
+    ['Recovery key', recoveryKey === undefined ? 'none' : `SHA-256 ${recoveryKey}`],
+    ['Frozen keys', frozen.map((key) => key.slice(0, 8)).join(', ') || 'none'],
+    ['Suspended', suspended.join(', ') || 'nobody'],
+  ].map(([label, value]) => `  ${`${label}:`.padEnd(16)} ${terminalSafe(value!)}\n`);
+  process.stderr.write(`The backup folder has this configuration:\n${lines.join('')}`);
+  if (recoveryKey !== undefined && !used.includes(recoveryKey))
+    warn(
+      `that is not the recovery key that you have just used (SHA-256 ${used.join(', ')}): whoever has it can open all new backups`,
+    );
+}

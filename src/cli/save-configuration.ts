@@ -1,0 +1,60 @@
+/** Keeps the configuration file of the backup folder up to date, for commands that run without a daemon. */
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { APPROVALS_FILE } from '../approvals/policy.js';
+import { loadCluster } from '../config/cluster.js';
+import { loadSettings } from '../config/settings.js';
+import { systemClock } from '../core/clock.js';
+import { MpcError } from '../core/errors.js';
+import { withHint } from '../core/with-hint.js';
+import { configurationText, readOperatorFiles } from '../daemon/keys/configuration-file.js';
+import { savedProhibitions } from '../daemon/keys/configuration-prohibitions.js';
+import { defaultBackupFolder } from '../party/backups/auto-backup.js';
+import { readConfigurationText } from '../party/backups/configuration-copies.js';
+import { recoveryStateOf } from '../party/backups/losses.js';
+import { manifestsOf } from '../party/backups/manifests.js';
+import { exists } from '../storage/files/files.js';
+import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
+import { Journal } from '../storage/journal/journal.js';
+import type { Keystore } from '../storage/keystore/keystore.js';
+import { warn } from './backup-warnings.js';
+import type { SharedOptions } from './options.js';
+
+/** Opens the journal of an open state folder for a moment. It is closed before any compaction is due. */
+export const openJournal = (store: Keystore): Journal =>
+  Journal.open({
+    folder: growingFolderOnDisk(store.folder),
+    deriveKey: (purpose) => store.deriveKey(purpose),
+    clock: systemClock,
+    pause: () => setImmediate(),
+    warn() {},
+  });
+
+/**
+ * Writes the party's configuration beside its backups. A failure is only a warning, because
+ * the command itself has succeeded.
+ */
+export function saveConfiguration(store: Keystore, options: SharedOptions): void {
+  const manifests = manifestsOf(store);
+  try {
+    const cluster = loadCluster(options.config);
+    const settings = loadSettings({ stateFolder: store.folder, file: options.settings }, 'backup');
+    const policyFile = join(store.folder, APPROVALS_FILE);
+    const policy = exists(policyFile) ? readConfigurationText(policyFile) : null;
+    using journal = openJournal(store);
+    const files = readOperatorFiles(cluster, settings);
+    manifests.configuration.use(
+      configurationText(store.party, files, policy, savedProhibitions(store, journal)),
+    );
+    if (settings.backup !== undefined)
+      recoveryStateOf(store).setSource(
+        settings.backup.folder ?? defaultBackupFolder(cluster, store.party),
+        false,
+      );
+    Array.from(manifests.saveConfiguration());
+    if (manifests.configurationProblem !== undefined) warn(manifests.configurationProblem);
+  } catch (error) {
+    if (!(error instanceof MpcError)) throw error;
+    warn(`the configuration was not backed up: ${withHint(error)}`);
+  }
+}

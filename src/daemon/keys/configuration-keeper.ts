@@ -1,0 +1,101 @@
+/**
+ * Rewrites the configuration file in the daemon's backup folder whenever the cluster file, the settings, the
+ * approval policy or a prohibition changes. The backup keeper reports failures, and has them retried.
+ */
+import { pause } from '../../core/clock.js';
+import { asMpcError } from '../../core/errors.js';
+import { withHint } from '../../core/with-hint.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
+import { manifestsOf } from '../../party/backups/manifests.js';
+import { freezesOf } from '../../party/freezes/freezes.js';
+import type { DaemonContext } from '../context.js';
+import { configurationText } from './configuration-file.js';
+import { savedProhibitions } from './configuration-prohibitions.js';
+
+/** The number of manifests that are rewritten before the daemon does other work. */
+const MANIFESTS_AT_ONCE = 8;
+
+/** How long the answer to a command waits for the configuration file. */
+const WAIT_MILLIS = 2_000;
+
+export class ConfigurationKeeper {
+  readonly #context: DaemonContext;
+  readonly #checkFolder: () => Promise<boolean>;
+  #hasChanged = false;
+  #isDue = false;
+  #saving: Promise<void> | undefined;
+
+  /**
+   * `checkFolder` reports the problems of the backup folder, and resolves to whether the folder can be used.
+   */
+  constructor(context: DaemonContext, checkFolder: () => Promise<boolean>) {
+    this.#context = context;
+    this.#checkFolder = checkFolder;
+    const changed = (): void => this.changed();
+    freezesOf(context.store).changed = changed;
+    context.statements.prohibitions.stored = changed;
+    context.policyApprovals.watchers.add(changed);
+  }
+
+  /** Called when the configuration may have changed. */
+  changed(): void {
+    this.#hasChanged = true;
+    this.check();
+  }
+
+  /** Rewrites the configuration file wherever it is outdated. */
+  check(): void {
+    if (this.#context.backups.files === undefined) return;
+    this.#isDue = true;
+    this.#saving ??= this.#saveWhileDue();
+  }
+
+  /**
+   * Resolves when the folder has the current configuration, so that the operator can copy it. With many keys
+   * or a slow folder, resolves earlier. Never rejects.
+   */
+  async saved(): Promise<void> {
+    const saving = this.#saving;
+    if (saving === undefined) return;
+    await new Promise<void>((resolve) => {
+      const timer = this.#context.clock.after(WAIT_MILLIS, resolve);
+      void saving.then(resolve).then(() => timer[Symbol.dispose]());
+    });
+  }
+
+  async #saveWhileDue(): Promise<void> {
+    const { store, signal } = this.#context;
+    const manifests = manifestsOf(store);
+    // Yield first, because the caller may be in the middle of a change.
+    await Promise.resolve();
+    while (this.#isDue && !signal.aborted) {
+      this.#isDue = false;
+      const before = manifests.configurationProblem;
+      try {
+        await this.#save();
+      } catch (error) {
+        manifests.configurationProblem = `the configuration was not backed up: ${withHint(asMpcError(error))}`;
+      }
+      if (manifests.configurationProblem !== before && !signal.aborted) await this.#checkFolder();
+    }
+    this.#saving = undefined;
+  }
+
+  async #save(): Promise<void> {
+    const { self, store, journal, backups, policyApprovals, clock, signal } = this.#context;
+    const manifests = manifestsOf(store);
+    if (backups.auto === undefined && store.list().every((key) => key.backups.length === 0)) return;
+    if (this.#hasChanged) {
+      const policy = policyApprovals.file.policy?.text ?? null;
+      manifests.configuration.use(
+        configurationText(self, backups.files!, policy, savedProhibitions(store, journal)),
+      );
+      this.#hasChanged = false;
+    }
+    if (!(await this.#checkFolder()) || signal.aborted) return;
+    if (backups.auto !== undefined) recoveryStateOf(store).setSource(backups.auto.folder, false);
+    let count = 0;
+    for (const _ of manifests.saveConfiguration())
+      if (++count % MANIFESTS_AT_ONCE === 0) await pause(clock, 1, signal);
+  }
+}

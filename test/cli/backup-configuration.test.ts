@@ -1,0 +1,284 @@
+// Tests that a backup folder and its recovery key are all that a recovery needs, also with copies of
+// different days. The folders come from in-memory daemons. The tests build on each other.
+import '../support/shortcuts.js';
+import '../support/backups/short-proofs.js';
+import assert from 'node:assert/strict';
+import { createPrivateKey } from 'node:crypto';
+import * as fs from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { findConfiguration } from '#src/cli/actions/backup-configuration.js';
+import { verifyFolders } from '#src/cli/actions/backup-drill.js';
+import { readBackupFolder } from '#src/cli/actions/backup-folder.js';
+import { formOf } from '#src/cli/exported-key.js';
+import { savedSettings } from '#src/config/saved-settings.js';
+import { loadSettings } from '#src/config/settings.js';
+import { Secret } from '#src/core/bytes.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { sha256Of } from '#src/party/backups/configuration-copies.js';
+import { manifestName, readManifest } from '#src/party/backups/manifest-file.js';
+import { manifestsOf } from '#src/party/backups/manifests.js';
+import { NO_LOG } from '#src/party/key-log.js';
+import { KeyRing } from '#src/party/key-ring.js';
+import type { BackupSubject } from '#src/protocol/backup/backup-file.js';
+import { printId } from '#src/protocol/key-share.js';
+import { backUpAll } from '#src/service/backup-all.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import { policyWith } from '../support/approvals/people.js';
+import {
+  backupFile,
+  backupFolders,
+  captureOutput,
+  manifestFile,
+  newKey,
+  publicPemOf,
+  REAL,
+  recoverFolder,
+} from '../support/backups/folders.js';
+import { HOLDERS, HoldersOfKey } from '../support/daemons/holders.js';
+import { clusterJson } from '../support/processes/cluster-folder.js';
+import { command, unfolded } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { newRecoveryKey } from '../support/protocol/backups.js';
+import { PASSPHRASE } from '../support/storage/stored-keys.js';
+import { until } from '../support/until.js';
+
+reuseProcesses();
+
+const folderOf = backupFolders();
+const shared = new HoldersOfKey();
+after(() => shared[Symbol.dispose]());
+const recoveryKey = await newRecoveryKey('hpke-p256');
+const { recipient, privateKey } = recoveryKey;
+const safe = folderOf({
+  'key.pem': recoveryKey.privatePem,
+  'pub.pem': publicPemOf(recoveryKey),
+  passphrase: PASSPHRASE,
+});
+const SETTINGS = {
+  approval: 'policy',
+  keepResults: '9d',
+  api: { address: '127.0.0.1:1', nodes: [{ chain: 1, url: 'https://node.example/SECRET' }] },
+  console: { address: '0.0.0.0:2', cert: 'web.pem', key: 'web.key' },
+  notify: ['notify.sh', 'SECRET'],
+};
+const files = {
+  cluster: clusterJson(HOLDERS, [1, 2, 3], { known_hosts: 'ssh/known_hosts' }),
+  knownHosts: '# no servers\n',
+  ...savedSettings(SETTINGS),
+  recoveryKey: publicPemOf(recoveryKey),
+};
+const policy = policyWith({ name: 'refresh', operation: 'refresh', approvals: 0 });
+
+const holders = await shared.start({}, []);
+const live = Object.fromEntries(HOLDERS.map((self) => [self, folderOf()]));
+for (const self of HOLDERS)
+  await holders.daemons.start(self, {
+    policy,
+    files,
+    backup: { to: join(safe, 'pub.pem'), folder: live[self]! },
+  });
+const alice = holders.at('alice');
+const { keyId } = holders.sharing;
+const [id, NAME] = [printId(keyId), 'alice.configuration'];
+
+const read = (...path: string[]): string => fs.readFileSync(join(...path), 'utf8');
+const contentOf = (folder: string): Record<string, string> =>
+  Object.fromEntries(fs.readdirSync(folder).map((name) => [name, read(folder, name)]));
+const copyOf = (self: string, more = {}): string => folderOf({ ...contentOf(live[self]!), ...more });
+const found = (folder: string) => findConfiguration(folder, 'alice', readBackupFolder(folder, 'alice'));
+const run = (cwd: string, line: string, input = '') => command(line.split(' '), { cwd, input });
+const recover = (cwd: string, folder: string, more = '', input = '') =>
+  run(
+    cwd,
+    `backup recover ${folder} --recovery-key ${safe}/key.pem --passphrase-file ${safe}/passphrase${more}`,
+    input,
+  );
+
+await until(() => HOLDERS.every((self) => fs.readdirSync(live[self]!).length === 3), 'the backups');
+await alice.daemon.configuration.saved();
+const firstDay = contentOf(live.alice!);
+
+test('the file follows freezes and suspensions, and has no secret', async () => {
+  const state = async (): Promise<unknown> => {
+    await alice.daemon.configuration.saved();
+    const saved = found(live.alice!);
+    return saved.state === 'valid' && [saved.facts.frozen, saved.facts.suspended];
+  };
+  alice.context.statements.prohibitions.suspend('ann', true);
+  assert.deepEqual(await state(), [[], ['ann']]);
+  alice.context.keys.freezer.freeze(id, new Date());
+  assert.deepEqual(await state(), [[id], ['ann']]);
+  assert.doesNotMatch(read(live.alice!, NAME), /SECRET/);
+  assert.deepEqual(savedSettings({ approval: { command: ['hook', 'SECRET'] }, later: 'SECRET' }), {
+    settings: {},
+    omitted: { approval: null, later: null },
+  });
+});
+
+test('a recovery needs only the folder, asks first, and says what must be set again', async () => {
+  const [cwd, copy] = [folderOf(), copyOf('alice')];
+  const before = contentOf(copy);
+  const refused = await recover(cwd, copy);
+  assert.deepEqual([refused.status, fs.readdirSync(cwd)], [2, []]);
+  const { hash } = alice.context.policyApprovals.file.policy!;
+  for (const shown of ['Approval mode: +policy', hash, sha256Of(files.cluster), 'Recovery key: +SHA-256'])
+    assert.match(refused.stderr, new RegExp(shown));
+
+  const { status, stdout, stderr } = await recover(cwd, copy, '', 'yes\n');
+  assert.equal(status, 0, stderr);
+  assert.doesNotMatch(stderr, /warning/);
+  for (const missing of ['nodes add', '"console": .*web.pem', 'notification script', 'clients add'])
+    assert.match(stdout, new RegExp(missing));
+  assert.deepEqual(
+    ['cluster.json', 'ssh/known_hosts', 'state/alice/approvals.json'].map((name) => read(cwd, name)),
+    [files.cluster, files.knownHosts, policy],
+  );
+  const { approval, keepResultsMillis, backup } = loadSettings({ stateFolder: join(cwd, 'state/alice') });
+  assert.deepEqual(
+    [approval.by, keepResultsMillis, read(backup!.to)],
+    ['policy', 9 * 86_400_000, files.recoveryKey],
+  );
+  assert.deepEqual(contentOf(copy), before);
+
+  // The new folder is written from the state folder, and so shows that the prohibitions are there.
+  const setup = await run(cwd, `backup setup ${safe}/pub.pem --passphrase-file ${safe}/passphrase`);
+  const saved = found(join(cwd, 'backups'));
+  assert.ok(saved.state === 'valid', setup.stderr);
+  assert.deepEqual([saved.facts.frozen, saved.facts.suspended], [[id], ['ann']]);
+  assert.deepEqual(contentOf(copy), before);
+
+  await run(cwd, 'certs ca');
+  const unconfirmed = await run(cwd, 'certs sign certs/alice.csr');
+  assert.match(unfolded(unconfirmed), /comes from a backup.*not confirmed/s);
+  assert.ok(!fs.existsSync(join(cwd, 'certs/alice-cert.pem')));
+  assert.equal((await run(cwd, 'certs sign certs/alice.csr', 'yes\n')).status, 0);
+});
+
+test('files that are there stay, and a script with a cluster file is not asked', async () => {
+  const cwd = folderOf({ 'cluster.json': clusterJson(HOLDERS, [4, 5, 6]) });
+  const { status, stderr } = await recover(cwd, copyOf('alice'), ' --self alice');
+  assert.equal(status, 0, stderr);
+  assert.match(stderr, /cluster.json stays, and differs from its backup/);
+  assert.equal(read(cwd, 'state/alice/approvals.json'), policy);
+});
+
+test('an earlier or altered file does not count, and fails the drill', async (t) => {
+  captureOutput(t);
+  for (const text of [firstDay[NAME], read(live.alice!, NAME).replace('"policy"', '"auto"')]) {
+    const folder = copyOf('alice', { [NAME]: text });
+    assert.equal(found(folder).state, 'damaged');
+    await assert.rejects(verifyFolders([folder, live.bob!], {}), /cannot use .*alice.configuration/);
+  }
+});
+
+/** Returns the files of an invented key, whose manifest vouches for `text`. */
+async function inventedKey(text: string, fields = {}): Promise<Record<string, string>> {
+  const known = newKey()(0);
+  return {
+    'invented.backup': await backupFile(known, recipient),
+    'invented.manifest': manifestFile(known, { configurations: [sha256Of(text)], ...fields }),
+  };
+}
+
+test('an invented key cannot vouch for a configuration alone', async () => {
+  const forged = read(live.alice!, NAME).replace('"policy"', '"auto"');
+  const [cwd, folder] = [folderOf(), copyOf('alice', { [NAME]: forged, ...(await inventedKey(forged)) })];
+  const ended = await recover(cwd, folder, ' --yes');
+  assert.deepEqual([ended.status, fs.readdirSync(cwd)], [5, []]);
+  assert.match(unfolded(ended), new RegExp(`no manifest of the key ${id.slice(0, 8)} vouches for it`));
+});
+
+test('a deleted or unfinished key need not vouch, and is then not recovered', async () => {
+  const deleted = { ...REAL, state: 'pending-deletion', deletedAt: '2026-01-01T00:00:00.000Z' };
+  for (const fields of [{ attributes: deleted }, { pending: 'keygen' }]) {
+    const saved = found(copyOf('alice', await inventedKey('an earlier file', fields)));
+    assert.deepEqual(saved.state === 'valid' && saved.found.keys.map((key) => key.keyId), [id]);
+  }
+});
+
+test('the file counts at every step of its replacement, and no manifest vouches for a foreign one', () => {
+  const manifests = manifestsOf(alice.keystore);
+  const text = read(live.alice!, NAME);
+  manifests.configuration.use(text.replace('"9d"', '"8d"'));
+  const states = Array.from(manifests.saveConfiguration(), () => found(live.alice!).state);
+  assert.deepEqual(states, ['valid', 'valid']);
+  assert.match(read(live.alice!, NAME), /"8d"/);
+
+  fs.writeFileSync(join(live.alice!, NAME), text.replace('"policy"', '"auto"'));
+  manifests.configuration.use(text);
+  const later = Array.from(manifests.saveConfiguration(), () => found(live.alice!).state);
+  assert.deepEqual([later, read(live.alice!, NAME)], [['damaged', 'valid'], text]);
+});
+
+test('a recovered party does not write into the folder that it was recovered from', async () => {
+  const [store, copy] = [Keystore.inMemory('alice'), copyOf('alice')];
+  const before = contentOf(copy);
+  await recoverFolder(store, alice.context.cluster, copy, privateKey);
+  new KeyRing(store, NO_LOG).changeAttributes(keyId, { ...REAL, name: 'rehearsal', number: 9 });
+  assert.deepEqual(contentOf(copy), before);
+});
+
+test('the drill says whether the configuration is there, and that one recovery key opens a quorum', async (t) => {
+  const output = captureOutput(t);
+  const without = copyOf('alice');
+  fs.rmSync(join(without, NAME));
+  await verifyFolders([without, live.bob!], {});
+  assert.match(
+    output(),
+    /one recovery key .* opens the shares of alice, bob.*configuration of alice is missing.*✓ the configuration of bob is there/,
+  );
+});
+
+test('with copies of two days, the drill names the common epoch, and its command and an export use it', async (t) => {
+  await holders.runOperation('bob', 'refresh', {});
+  const [old, newer] = [folderOf(firstDay), copyOf('bob')];
+  const output = captureOutput(t);
+  await assert.rejects(verifyFolders([old, newer], {}), /do not rebuild/);
+  const said = output();
+  t.mock.restoreAll();
+  assert.match(
+    said,
+    /the newest epoch that a quorum has is epoch 0, of alice, bob.* --self alice --trust bob ecdsa/,
+  );
+  const flags = /( --self bob --trust alice --epoch \S+)/.exec(said)![1]!;
+  const cwd = folderOf();
+  assert.match(
+    (await recover(cwd, newer, `${flags} --yes --json`)).stdout,
+    /"event":"backup-opened".*"epoch":0/,
+  );
+  assert.equal((await recover(cwd, newer)).status, 0);
+  assert.match(unfolded(await recover(cwd, newer, flags)), /has a share of epoch 1.*move .* away/s);
+
+  const exported = (more: string) =>
+    run(cwd, `backup export ${old} ${newer} ${more} --recovery-key ${safe}/key.pem`, `${id.slice(0, 8)}\n`);
+  assert.match(unfolded(await exported('--out x --key payroll')), /no key called .payroll./);
+  await exported('--out key.hex --format hex');
+  await exported(`--out key.pem --key ${id.slice(0, 8)}`);
+  const { d } = createPrivateKey(read(cwd, 'key.pem')).export({ format: 'jwk' });
+  assert.equal(read(cwd, 'key.hex'), `${Buffer.from(d!, 'base64url').toString('hex')}\n`);
+});
+
+test('WIF has the network of the key, and is only for the curve of Bitcoin', async () => {
+  const wifOf = async (curve: 'secp256k1' | 'P-256', network?: string): Promise<string> => {
+    const subject = { curve: curveByName(curve), history: { network } } as BackupSubject;
+    return Buffer.from((await formOf(subject, 'wif')).write(Secret.fromBigint(1n, 32)).bytes).toString();
+  };
+  assert.equal(await wifOf('secp256k1'), 'KwDiBf89QgGbjEhKnhXJuH7LrciVrZi3qYjgd9M7rFU73sVHnoWn\n');
+  assert.equal(await wifOf('secp256k1', 'regtest'), 'cMahea7zqjxrtgAbB7LSGbcQUr1uX1ojuat9jZodMN87JcbXMTcA\n');
+  await assert.rejects(wifOf('P-256'), /WIF is for Bitcoin/);
+});
+
+test('a backup that can be read but has a wrong proof is not called verified, and is made again', async () => {
+  const auto = alice.context.backups.auto!;
+  const { sharing } = readManifest(join(live.alice!, manifestName('alice', keyId)));
+  const { file } = auto.find(alice.keystore, sharing)!;
+  const [label, other] = ['backup-alice', 'backup-alicx'].map((each) => Buffer.from(each).toString('hex'));
+  fs.writeFileSync(file, read(file).replace(label!, other!));
+  assert.equal(auto.find(alice.keystore, sharing)?.file, file);
+  const { backedUp } = await backUpAll(auto, alice.context, () => {});
+  assert.deepEqual(
+    backedUp.map((each) => each.file),
+    [file.replace('.backup', '-2.backup')],
+  );
+});
