@@ -1,4 +1,4 @@
-/** The pins of parties. */
+/** The pins of parties, and parties that dial each other at once. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
@@ -29,5 +29,13 @@ export const mutants: readonly Mutant[] = [
     edits: [['pinnedTwice !== undefined', 'false']],
     test: 'config/cluster',
     named: 'reports missing, mistyped and unsupported values with their field',
+  },
+  {
+    name: 'a late hello from the earlier name replaces a connection',
+    file: 'network/handshake',
+    edits: [['isBusy = link.up', 'isBusy = false']],
+    test: 'network/joining',
+    named: 'a late hello from the earlier name',
+    hangs: true,
   },
 ];
