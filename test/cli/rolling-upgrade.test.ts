@@ -19,7 +19,7 @@ import { PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { REPOSITORY } from '../support/processes/command.js';
 import { buildRelease, LACKS_RELEASES } from '../support/released/checkout.js';
 import { ether, OldCluster, PARTIES, type Party, signing } from '../support/released/old-cluster.js';
-import { openKeystore } from '../support/storage/stored-keys.js';
+import { openKeystore, PASSPHRASE } from '../support/storage/stored-keys.js';
 import { either } from '../support/torture.js';
 import { until } from '../support/until.js';
 
@@ -169,6 +169,7 @@ describe('an upgrade from 0.4.0, one party at a time', { skip: LACKS_RELEASES, t
     await once(node.listen(0, '127.0.0.1'), 'listening');
     cluster = new OldCluster(v4);
     // These keystores have a cheap key derivation, which each start would otherwise spend a second on.
+    cluster.product.write('passphrase', PASSPHRASE);
     for (const party of either(PARTIES.slice(), []))
       (await openKeystore(cluster.stateOf(party), { party }))[Symbol.dispose]();
     const nodes = [{ chain: 1, url: `http://127.0.0.1:${(node.address() as AddressInfo).port}` }];
