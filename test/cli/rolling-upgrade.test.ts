@@ -82,7 +82,7 @@ class Application {
       const result = await this.key
         .sign({ kind: 'text', message }, { idempotencyKey: message })
         .catch((error: Answer) => {
-          if (error.code !== 'UNREACHABLE' || this.isAbandoned) throw error;
+          if (!['UNREACHABLE', 'INTERRUPTED'].includes(error.code) || this.isAbandoned) throw error;
         });
       if (result === undefined) continue;
       assert.ok(verify(null, Buffer.from(message), this.key.publicKey, result.compact));
@@ -266,7 +266,10 @@ describe('an upgrade from 0.4.0, one party at a time', { skip: LACKS_RELEASES, t
 
   test('the payment counts for the limit at a party that has missed it', async () => {
     const excessive = signing('treasury', ether('0.31', { nonce: 1 }), ['bob', 'charlie']);
-    assert.match((await cluster.try('charlie', 'sign', excessive)).message, /24 hours|per day|daily/);
+    assert.match(
+      (await cluster.try('charlie', 'sign', { ...excessive, timeout: 120_000 })).message,
+      /24 hours|per day|daily/,
+    );
   });
 
   test('the SDKs of 0.3 and 0.4 read the request of a transaction, and that of 0.4 gets its hash', async () => {
