@@ -107,7 +107,10 @@ test('the six commands in the manual replace a lost machine', async (context) =>
     line.split(' '),
   ) as string[][];
   const began = performance.now();
-  assert.match(await ok([...recover!, '--yes'], fresh), new RegExp(`Recovered ${KEYS} of ${KEYS} keys of alice`));
+  assert.match(
+    await ok([...recover!, '--yes'], fresh),
+    new RegExp(`Recovered ${KEYS} of ${KEYS} keys of alice`),
+  );
   cpSync(join(fresh, 'certs/alice.csr'), join(cwd, 'certs/alice.csr'));
   const hash = /Cluster: +SHA-256 (\w{64})/.exec(await ok(sign!))![1]!;
   const withHash = (args: readonly string[], value = hash): string[] =>

@@ -64,7 +64,7 @@ function checkFile(file: string, party: PartyName, found: BackupFolder): FoundCo
     // that key from vouching.
     const keys = found.keys.filter((key) => !others.includes(key));
     const skipped = others.map(({ keyId, manifest }) => ({ file: manifest!.file, keyId, reason: RETIRED }));
-    const rest = { ...found, keys, skipped: [...found.skipped, ...skipped] };
+    const rest = { ...found, keys, skipped: [...found.skipped, ...skipped], ignored: found.ignored - 1 };
     return { state: 'valid', file, configuration, facts: factsOf(configuration), found: rest };
   } catch (error) {
     if (!(error instanceof MpcError)) throw error;
