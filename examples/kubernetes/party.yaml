@@ -83,17 +83,22 @@ spec:
         - name: prepare
           # Built from examples/docker. Name the image in your own registry by its digest.
           image: &image registry.example.org/ecdsa-mpc:0.5.0
-          # An empty volume may be a lost one, so only the operator starts a new party. fsGroup can open the files to the group.
+          # An empty volume may be a lost one, so the operator must recover the party or call it new. fsGroup can open the files to the group.
           command:
             - sh
             - -ec
             - |
               trap 'exit 1' TERM
               if [ ! -d /var/lib/ecdsa-mpc/alice ]; then
-                echo 'There is no state folder. For a new party, make the file /var/lib/ecdsa-mpc/new'
-                until rm /var/lib/ecdsa-mpc/new 2>/dev/null; do sleep 1; done
-                ecdsa-mpc init --state /var/lib/ecdsa-mpc/alice --settings settings.json
+                echo 'There is no state folder. Recover it, or for a new party create the file /var/lib/ecdsa-mpc/new'
               fi
+              until [ -d /var/lib/ecdsa-mpc/alice ]; do
+                if rm /var/lib/ecdsa-mpc/new 2>/dev/null; then
+                  ecdsa-mpc init --state /var/lib/ecdsa-mpc/alice --settings settings.json
+                else
+                  sleep 1
+                fi
+              done
               mkdir -p -m 700 /var/lib/ecdsa-mpc/backups
               chmod -R go= /var/lib/ecdsa-mpc/alice
           workingDir: /etc/ecdsa-mpc

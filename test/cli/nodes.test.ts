@@ -3,9 +3,12 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { getBytes, Transaction } from 'ethers';
+import { HttpsEndpoint } from '#src/library/https.js';
 import { freePort } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { API_KEY, TestNode } from '../support/network/chain-node.js';
+import { MockProxy } from '../support/network/http-proxy.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
@@ -164,5 +167,55 @@ test('a change of api.nodes needs no restart, and a change that the daemon has n
     await nodes(2, ['add', unknown.url]),
     /node is saved, but .*`api` of the settings has changed/,
   );
+  await daemons.stopAll();
+});
+
+test('the daemon and the commands call nodes, webhooks and the chat through the proxy of the settings', async () => {
+  using mocked = await MockProxy.start();
+  const write = (name: string, text: string): void =>
+    writeFileSync(join(daemons.stateOf('alice'), name), text, { mode: 0o600 });
+  const isCalled = (to: string): boolean => mocked.tunnels.some((each) => each.to === to);
+  write('proxy.password', `${API_KEY}\n`);
+  write('chat.url', 'https://chat.test/hook');
+  const address = `127.0.0.1:${await freePort()}`;
+  daemons.configure('alice', {
+    proxy: { url: mocked.address, user: 'alice', passwordFile: 'proxy.password' },
+    notifications: { urlFile: 'chat.url', events: ['frozen'] },
+    api: { address },
+  });
+  await daemons.startAll();
+  const url = known.url.replace('127.0.0.1', 'node.test');
+  assert.match(await nodes(0, ['add', url]), /The daemon of alice uses it/);
+  assert.equal(mocked.tunnels.at(-1)?.credentials, `alice:${API_KEY}`);
+
+  mocked.status = 407;
+  write('proxy.password', 'next');
+  await daemons.call('alice', 'reload', {});
+  assert.match(await nodes(0, []), /the proxy wants another user or password/);
+  assert.equal(mocked.tunnels.at(-1)?.credentials, 'alice:next');
+
+  const webhook = 'https://shop.test/signed';
+  const client = await daemons.call('alice', 'add-client', {
+    name: 'shop',
+    keys: ['treasury'],
+    may: ['sign'],
+    webhook,
+  });
+  const ca = readFileSync(join(cwd, 'certs/rootCA.pem'), 'utf8');
+  const api = new HttpsEndpoint({
+    ...client,
+    url: `https://${address.replace('127.0.0.1', 'localhost')}`,
+    ca,
+  });
+  const message = getBytes(Transaction.from({ chainId: 1, to: PAYEE, gasLimit: 21_000 }).unsignedSerialized);
+  const { id } = await api.detach(
+    { key: 'treasury', items: [{ kind: 'ethereum', message, path: undefined }] },
+    undefined,
+  );
+  await api.cancel(id, undefined);
+  assert.equal((await command(['keys', 'freeze', 'treasury', '--self=alice'], { cwd })).status, 0);
+  await until(() => isCalled('shop.test:443') && isCalled('chat.test:443'), 'both posts');
+  assert.match((await command(['notifications', 'test', '--self=alice'], { cwd })).stderr, /status 407/);
+  assert.ok(!daemons.at('alice').stderr().includes(API_KEY));
   await daemons.stopAll();
 });

@@ -50,13 +50,13 @@ test('the manifests have no unknown or missing fields, and all values have the r
     assert.match(faults, fault);
 });
 
-test('the pod waits for confirmation that it is new, then starts, reloads, and restarts after a kill', {
+test('the pod waits for confirmation that it is new, then starts, reloads, restarts, renews and recovers', {
   skip: NO_COPY,
 }, async () => {
   const page = readFileSync(join(REPOSITORY, 'docs/deploy/services.md'), 'utf8').split('## Kubernetes')[1]!;
-  const [create, isNew, commands, reload] = [...page.matchAll(/^```sh\n(.*?)^```/gms)].map(
-    ([, text]) => text,
-  );
+  const [functions, create, isNew, commands, reload, copy, request, renew, install, moveIn] = [
+    ...page.matchAll(/^```sh\n(.*?)^```/gms),
+  ].map(([, text]) => text);
   const script = `
     ln -s ${LAUNCHER} /usr/local/bin/ecdsa-mpc
     printf '127.0.0.1 localhost\\n127.0.0.5 mpc-a.example.org\\n' >/etc/hosts
@@ -70,6 +70,7 @@ test('the pod waits for confirmation that it is new, then starts, reloads, and r
     ecdsa-mpc certs
     ecdsa-mpc backup keygen --type p256
 
+    ${functions}
     ${create}
     wait_for grep 'There is no state folder' /run/pod/log
     test -z "$(ls /run/pod/state)"
@@ -89,11 +90,10 @@ test('the pod waits for confirmation that it is new, then starts, reloads, and r
     wait_for is_linked
     mpc approvals setup ann bea --timeout 1s || true
 
-    sed -i 's/"policy"/"manual"/' /run/pod/configmap-*/settings.json
+    sed -i 's/"policy"/"auto"/' /run/pod/configmap-*/settings.json
     project
     ${reload}
-    is_manual() { mpc status --json | grep '"approval":"manual"'; }
-    wait_for is_manual
+    mpc status --json | grep '"approval":"auto"'
     echo 'step: reloaded'
 
     grep '"pid":1,"host":"alice-0"' /run/pod/state/alice/lock.*
@@ -106,10 +106,46 @@ test('the pod waits for confirmation that it is new, then starts, reloads, and r
     wait_for startupProbe
     wait_for is_linked
     echo 'step: back after a kill'
+
+    at_ca() { (cd /srv/parties; "$@"); }
+    mkdir /srv/renewal; cd /srv/renewal
+    ${request}
+    at_ca ecdsa-mpc certs sign $PWD/certs/alice.csr --days 30
+    cp ../parties/certs/alice-cert.pem .
+    ${renew}
+    project
+    ${reload}
+    expires=$(date -u +%F -d "$(openssl x509 -in alice-cert.pem -noout -enddate | cut -d = -f 2)")
+    mpc status | grep "^Certificate: *until $expires"
+    echo 'step: renewed'
+
+    at_ca ecdsa-mpc keygen --self bob --name notes --kinds text
+    wait_for sh -c 'ls /run/pod/state/backups/*.manifest /run/pod/state/backups/alice.configuration'
+    mkdir /srv/recovery; cd /srv/recovery
+    kill -STOP $(first_process)
+    ${copy}
+    kill -KILL $(first_process); wait $CONTAINER || true
+    rm -r /run/pod/state/* /run/pod/secret-* /run/pod/configmap-*
+    ecdsa-mpc backup recover backups --recovery-key ../parties/recovery.key.pem --self alice --passphrase-file passphrase --yes
+    at_ca ecdsa-mpc certs sign $PWD/certs/alice.csr
+    at_ca ecdsa-mpc certs install bob.bundle --reload
+    cp ../parties/alice.bundle .
+    ${install}
+    sed -i 's/"policy"/"auto"/' /run/pod/configmap-*/settings.json
+    project
+    ${moveIn}
+    wait $CONTAINER
+    start_daemon
+    wait_for startupProbe
+    is_recovered() { is_linked | grep -v '"recovery":'; }
+    wait_for is_recovered
+    at_ca ecdsa-mpc sign --self bob --message again
+    wait_for sh -c 'ls /run/pod/state/backups/*.manifest'
+    echo 'step: recovered'
     kill -TERM $(first_process); wait $CONTAINER`;
   const { status, stdout, stderr } = await onCopy(script, folder).ended;
   assert.equal(status, 0, stdout + stderr);
-  assert.equal(stdout.match(/^step: /gm)?.length, 3);
+  assert.equal(stdout.match(/^step: /gm)?.length, 5);
   assert.match(stdout, /^ann makes a passkey here: http:\/\/localhost:9001\/#/m);
   assert.match(stdout, /will be backed up in \/var\/lib\/ecdsa-mpc\/backups/);
   assert.match(stdout, /settings.json is in a read-only folder/);

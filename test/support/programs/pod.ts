@@ -130,10 +130,18 @@ ${[...pod.initContainers, ...pod.containers].map(functionsOf).join('\n')}
 kubectl() {
   local folder word
   case "$1 $2" in
+    # A manifest is a line with the object's folder, and a line for each of its files.
     'create configmap' | 'create secret')
-      folder=/run/pod/$2-$([ $2 = secret ] && echo $4 || echo $3)
-      mkdir -p $folder
-      for word; do case $word in --from-file=*) cp \${word#*=} $folder ;; esac; done ;;
+      [[ $* = *' --dry-run=client -o yaml' ]]
+      echo /run/pod/$2-$([ $2 = secret ] && echo $4 || echo $3)
+      for word; do case $word in --from-file=*) realpath -e \${word#*=} ;; esac; done ;;
+    'apply --server-side')
+      read -r folder
+      rm -rf $folder; mkdir $folder
+      xargs cp -t $folder ;;
+    'get configmap' | 'get secret')
+      word=$(cut -d '"' -f 2 <<<$5)
+      if [ $2 = secret ] && [[ $5 != *'| base64decode}}' ]]; then base64; else cat; fi </run/pod/$2-$3/$word ;;
     'apply -f')
       folder=/run/pod/configmap-${settings.metadata.name}
       mkdir -p $folder
