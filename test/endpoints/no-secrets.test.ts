@@ -68,6 +68,8 @@ function* pathsToSecrets(files: readonly string[]): Generator<string> {
     // endpoint needs its secret URL.
     if (path.endsWith(': Webhook.secret')) continue;
     if (/: ChatWebhook\.url$|notifications\/receiver\.ts: Secret$/.test(path)) continue;
+    // Allowed exception: the password of the proxy is read from its own file.
+    if (path.endsWith('configured-proxy.ts: Secret')) continue;
     // Allowed exception: a private key to import arrives through the control socket.
     if (/(operationOf\(\)|\.caller)\.privateKey$/.test(path)) continue;
     if (path.endsWith('.readOwn') && checker.typeToString(type) === HARMLESS) continue;
