@@ -66,7 +66,7 @@ function* pathsToSecrets(files: readonly string[]): Generator<string> {
     if (type === undefined || seen.has(type.id)) continue;
     // Allowed exceptions: the webhook endpoint needs a client's secret to sign posts, and the notification
     // endpoint needs its secret URL.
-    if (path.endsWith(': Webhook.secret')) continue;
+    if (/: Webhook(\.oldSecrets<>)?\.secret$/.test(path)) continue;
     if (/: ChatWebhook\.url$|notifications\/receiver\.ts: Secret$/.test(path)) continue;
     // Allowed exception: the password of the proxy is read from its own file.
     if (path.endsWith('configured-proxy.ts: Secret')) continue;
