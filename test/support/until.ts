@@ -23,10 +23,11 @@ export async function until<T>(
   const deadline = process.uptime() + seconds;
   for (;;) {
     const begun = process.uptime();
-    const found = await look();
+    const looked = look();
+    const found = await looked;
     if (found) return found;
     assert.ok(process.uptime() < deadline, `waited ${seconds} s in vain: ${what}`);
-    const millis = 1000 * (process.uptime() - begun);
+    const millis = looked instanceof Promise ? 1000 * (process.uptime() - begun) : 0;
     await sleep(Math.min(LONGEST_PAUSE_MILLIS, Math.max(LOOK_AGAIN_MILLIS, Math.round(10 * millis))));
   }
 }

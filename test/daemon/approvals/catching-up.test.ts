@@ -72,8 +72,11 @@ test('a party that has just started waits for the greeting of each peer that has
   await daemons.start('bob', { policy });
   await settled();
   alice.daemon.exchange.linkUp('charlie');
-  const denied = failure(ask(daemons, 'alice', sharing));
+  // Leave bob out, because his denial would end the request at once.
+  const denied = failure(ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
   await waitingAt(alice);
+  await settled();
+  assert.equal(alice.context.policyApprovals.waiting.length, 1);
   assert.equal(alice.daemon.exchange.isBehind('alice'), true);
   alice.daemon.exchange.lost('charlie');
   assert.equal((await denied).code, 'REJECTED');

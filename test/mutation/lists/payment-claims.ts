@@ -62,7 +62,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a payment is signed ahead of one that waits for approvers',
     file: 'service/payments/job-requests',
-    edits: [['stored.nonce < doubtful', 'true']],
+    edits: [['stored.nonce < doubtful)', 'true)']],
     test: 'service/payments/payments',
     named: 'the one behind it moves',
   },
