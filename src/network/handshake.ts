@@ -104,7 +104,7 @@ export async function handshakeAsDialler(
 
 /**
  * Runs the handshake at the listening side. Attaches the connection to the link of the party that has
- * dialled. Throws like {@link handshakeAsDialler}.
+ * dialled, or ends it if both parties have dialled. Throws like {@link handshakeAsDialler}.
  */
 export async function handshakeAsListener(cluster: HandshakeCluster, socket: TLSSocket): Promise<void> {
   const connection = new Connection(socket);
@@ -115,7 +115,10 @@ export async function handshakeAsListener(cluster: HandshakeCluster, socket: TLS
       link.attach(connection, certificate);
     } catch (error) {
       if (!(error instanceof OtherVersionError)) link.note((error as Error).message);
-      throw error;
+      // If both parties have dialled, one of the two connections ends. That is no reason for a warning.
+      const isRefused = error instanceof HandshakeError && error.refusal !== undefined;
+      if (isRefused || (!link.up && link.awaitingHello === undefined)) throw error;
+      connection.end(DIALLED_TWICE);
     }
   } catch (error) {
     refuseConnection(connection, error);

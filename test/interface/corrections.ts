@@ -27,7 +27,14 @@ const AUDIT_FORMAT: Correction = {
 
 /** The corrections, indexed by the name of the file in test/fixtures. */
 export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
-  'interface-0.4.0.jsonl': [AUDIT_FORMAT],
+  'interface-0.4.0.jsonl': [
+    AUDIT_FORMAT,
+    {
+      difference:
+        /^backup verify stored\/backups\/alice stored\/backups\/bob .*\.keys\[0\]\.warnings was \[\]/,
+      reason: 'The drill did not warn that one recovery key opens the shares of a quorum.',
+    },
+  ],
   'interface-0.3.0.jsonl': [OLD_BACKUPS, AUTOMATIC_BACKUPS, AUDIT_FORMAT],
   // This fixture was recorded from commit 674ad75.
   'interface.jsonl': [

@@ -231,4 +231,5 @@ test('a late hello from the earlier name does not replace a connection', TIMEOUT
   await late.closed;
   assert.deepEqual([late.received, bob.lost, bob.links], [[], [], [{ peer: 'aaron', up: true }]]);
   await closeAll(aaron, bob);
+  assert.ok(!bob.log.some(({ message }) => message === 'dropped a connection'));
 });
