@@ -14,13 +14,15 @@ import { CSV_HEAD, csvRows, MERGED_CSV_HEAD } from '#src/storage/history/csv.js'
 import { MergedHistory } from '#src/storage/history/merged-history.js';
 import { waitingAt } from '../../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
-import { PayingDaemons } from '../../support/daemons/payments.js';
+import { PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
 
-const start = (): Promise<PayingDaemons> => PayingDaemons.start(shared, { facts: true });
+// The limit on fees has room for all payments of a large request.
+const policy = paymentsPolicy(RULES.map((rule) => ({ ...rule, fee: '0.1' })));
+const start = (): Promise<PayingDaemons> => PayingDaemons.start(shared, { facts: true, policy });
 
 const rows = (count: number, amount: string, asset: string) =>
   Array.from({ length: count }, (_, at) => ({
