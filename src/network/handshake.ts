@@ -104,21 +104,24 @@ export async function handshakeAsDialler(
 
 /**
  * Runs the handshake at the listening side. Attaches the connection to the link of the party that has
- * dialled, or ends it if both parties have dialled. Throws like {@link handshakeAsDialler}.
+ * dialled. Throws like {@link handshakeAsDialler}. Calls `mayBeSpare` if the connection may end merely
+ * because both parties have dialled.
  */
-export async function handshakeAsListener(cluster: HandshakeCluster, socket: TLSSocket): Promise<void> {
+export async function handshakeAsListener(
+  cluster: HandshakeCluster,
+  socket: TLSSocket,
+  mayBeSpare: () => void,
+): Promise<void> {
   const connection = new Connection(socket);
   try {
     const { link, certificate } = callerOf(cluster, socket);
+    if (link.peer < cluster.self) mayBeSpare();
     try {
       await exchangeHellos(cluster, link, connection);
       link.attach(connection, certificate);
     } catch (error) {
       if (!(error instanceof OtherVersionError)) link.note((error as Error).message);
-      // If both parties have dialled, one of the two connections ends. That is no reason for a warning.
-      const isRefused = error instanceof HandshakeError && error.refusal !== undefined;
-      if (isRefused || (!link.up && link.awaitingHello === undefined)) throw error;
-      connection.end(DIALLED_TWICE);
+      throw error;
     }
   } catch (error) {
     refuseConnection(connection, error);
@@ -150,7 +153,7 @@ async function exchangeHellos(cluster: HandshakeCluster, link: Link, connection:
   // that very connection. If the connection is dead, this side notices within seconds.
   const isBusy = link.up || link.awaitingHello !== undefined;
   if (link.peer < cluster.self && isBusy) throw new HandshakeError(DIALLED_TWICE);
-  link.awaitingHello?.destroy(DIALLED_TWICE);
+  link.awaitingHello?.end(DIALLED_TWICE);
   const refusal = link.acceptHello(hello);
   if (refusal !== undefined) throw refused(refusal);
   sendHello(cluster, connection, link.introduction());

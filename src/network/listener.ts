@@ -27,13 +27,14 @@ export class Listener {
 
   /**
    * `admit` is called for each new TLS connection. It must resolve once it has verified that the connection
-   * comes from a party. Otherwise it must end the connection and reject.
+   * comes from a party. Otherwise it must end the connection and reject. That logs a warning, unless it has
+   * called `silence`.
    */
   constructor(
     tls: TlsOptions,
     limits: TransportLimits,
     logger: TransportLogger,
-    admit: (socket: TLSSocket) => Promise<void>,
+    admit: (socket: TLSSocket, silence: () => void) => Promise<void>,
   ) {
     this.#logger = logger;
     this.#unauthenticated = new UnauthenticatedConnections({
@@ -52,7 +53,7 @@ export class Listener {
     this.#server.on('secureConnection', (socket) => {
       const name = connectionName(socket);
       socket.on('error', () => {}); // Ignore errors, because the 'close' event follows and is handled.
-      admit(socket).then(
+      admit(socket, () => this.#unauthenticated.silence(name)).then(
         () => this.#unauthenticated.identified(name),
         (error: Error) => this.#unauthenticated.setCloseReason(name, error.message),
       );

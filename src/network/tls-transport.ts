@@ -107,7 +107,7 @@ export class TlsTransport implements Network {
     this.#logger = logger;
     const { tls, listener } = withTls(options, (listening, tls) => ({
       tls,
-      listener: new Listener(listening, this.#limits, logger, (socket) => this.#admit(socket)),
+      listener: new Listener(listening, this.#limits, logger, (...given) => this.#admit(...given)),
     }));
     this.#tls = tls;
     this.#listener = listener;
@@ -371,12 +371,12 @@ export class TlsTransport implements Network {
   }
 
   /** Accepts an incoming TLS connection if it comes from a party, and drops it otherwise. */
-  async #admit(socket: TLSSocket): Promise<void> {
+  async #admit(socket: TLSSocket, silence: () => void): Promise<void> {
     if (!this.#started) {
       socket.destroy();
       throw new HandshakeError('this party is not ready yet');
     }
-    await handshakeAsListener(this.#cluster, socket);
+    await handshakeAsListener(this.#cluster, socket, silence);
   }
 }
 

@@ -14,6 +14,7 @@ interface UnauthenticatedConnection {
   readonly timer: NodeJS.Timeout;
   readonly closed: () => void;
   reason: string;
+  isSilent?: true;
 }
 
 export interface UnauthenticatedConnectionsOptions {
@@ -64,6 +65,12 @@ export class UnauthenticatedConnections {
     this.#forget(name);
   }
 
+  /** Keeps the end of this connection from being reported. */
+  silence(name: string): void {
+    const connection = this.#unauthenticated.get(name);
+    if (connection !== undefined) connection.isSilent = true;
+  }
+
   /** Stores the reason that is reported when this connection closes. */
   setCloseReason(name: string, reason: string): void {
     const connection = this.#unauthenticated.get(name);
@@ -95,7 +102,7 @@ export class UnauthenticatedConnections {
     const connection = this.#forget(name);
     if (connection === undefined) return;
     connection.socket.destroy();
-    this.#options.dropped?.(connection.address, reason ?? connection.reason);
+    if (!connection.isSilent) this.#options.dropped?.(connection.address, reason ?? connection.reason);
   }
 
   #forget(name: string): UnauthenticatedConnection | undefined {
