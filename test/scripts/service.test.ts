@@ -78,8 +78,8 @@ test("seals each party's passphrase, verifies it before shredding its file, and 
 });
 
 /**
- * Runs `systemd-creds` with an emulated TPM. The emulator has no resource manager that would free sessions, so
- * it boots for each call. As firmware does, the script then extends PCR 7 with the state of Secure Boot.
+ * Runs `systemd-creds` with an emulated TPM. The emulator has no resource manager that would free sessions,
+ * so it boots for each call. As firmware does, the script then extends PCR 7 with the state of Secure Boot.
  */
 const WITH_TPM = `#!/bin/bash
 input=$(if [ $1 = encrypt ]; then base64; fi)

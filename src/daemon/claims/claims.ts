@@ -62,6 +62,11 @@ export interface Proposal {
  */
 export type Leadership = 'leading' | 'bound' | 'refused' | Order;
 
+/**
+ * An ordinary race for a nonce is over after this many ballots, and its loser then moves to another nonce.
+ */
+const BALLOTS_BEFORE_CONTEST = 4;
+
 export class Claims implements Disposable {
   readonly store: ClaimStore;
   readonly copies: Copies;
@@ -276,6 +281,16 @@ export class Claims implements Disposable {
   /** Returns the claim of another payment that stands in the way. Only a binding keeps a binding away. */
   #rivalOf(step: 'promise' | 'accept', asked: Claim): Claim | undefined {
     const nonce = step === 'promise' ? asked.reserved : boundOf(asked)?.nonce;
+    // One transaction must never pass for two payments, so equal content stands in the way even in a contest.
+    if (step === 'accept' && boundOf(asked)?.isContested)
+      return this.store
+        .withNonce(asked.order, nonce!)
+        .find(
+          (each) =>
+            boundOf(each)?.nonce === nonce &&
+            each.order.id !== asked.order.id &&
+            isSameOrder(each.order, asked.order),
+        );
     const rival = nonce === undefined ? undefined : this.holderOf(asked.order, nonce, nameOf(asked.order));
     return step === 'promise' || boundOf(rival)?.nonce === nonce ? rival : undefined;
   }
@@ -293,12 +308,22 @@ export class Claims implements Disposable {
         claims.find((each) => bindsOrder(each) && !isSameOrder(each.order, asked.order))?.order ?? 'refused'
       );
     }
-    const adopted = bindingToAdopt(
-      promises,
-      holders.length,
-      (claim) => this.#rivalOf('accept', claim)?.isChosen === true,
-    );
-    this.#unused.set(name, { ballot: asked.promised, adopted });
+    const adopted = bindingToAdopt(promises, holders.length, (claim) => {
+      const rival = this.#rivalOf('accept', claim);
+      return rival?.isChosen === true && !boundOf(rival)?.isContested && !boundOf(claim)?.isContested;
+    });
+    // Two payments can each have been chosen for one nonce, as far as the holders can tell, and so keep each
+    // other from being accepted. Neither may move, because its transaction may have been sent.
+    const failedBallots = asked.promised.number - (stored.accepted?.ballot.number ?? Infinity);
+    const isContested =
+      adopted !== undefined &&
+      'nonce' in adopted &&
+      failedBallots > BALLOTS_BEFORE_CONTEST &&
+      this.#rivalOf('accept', stored) !== undefined;
+    this.#unused.set(name, {
+      ballot: asked.promised,
+      adopted: isContested ? { ...adopted, isContested } : adopted,
+    });
     return adopted === undefined ? 'leading' : 'bound';
   }
 

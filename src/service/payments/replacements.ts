@@ -156,7 +156,7 @@ export class Replacements {
     const claim = claims.store.get(name);
     if (!isCurrent()) return;
     if ('signed' in result && claim !== undefined && before !== undefined) {
-      const { nonce, revision, earlier } = boundOf(claim)!;
+      const { nonce, revision, earlier, isContested } = boundOf(claim)!;
       if (before.transaction !== result.signed)
         claims.replace(claim, {
           nonce,
@@ -164,6 +164,7 @@ export class Replacements {
           request: request!,
           firstRequest: before.firstRequest ?? before.request,
           revision: revision + 1,
+          isContested,
           earlier: [...earlier, replaced!].slice(-MAX_EARLIER),
         });
       await this.#tracker.send(claims.store.get(name)!, signing.owner, true);

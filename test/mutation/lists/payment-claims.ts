@@ -101,6 +101,13 @@ export const mutants: readonly Mutant[] = [
     named: "the outage of one party's node",
   },
   {
+    name: 'two payments with one nonce block each other for ever',
+    ...QUEUE,
+    file: 'daemon/claims/claims',
+    edits: [['failedBallots > BALLOTS_BEFORE_CONTEST', 'false']],
+    named: 'may each have bound to one nonce',
+  },
+  {
     name: 'the console shows signatures',
     file: 'endpoints/console/state',
     edits: [['newest.map(shownRecord)', 'newest']],

@@ -199,6 +199,32 @@ test('a recovered party does not vote before it has the claims of both others', 
   assert.equal(cluster.ledger.offered.length, 1);
 });
 
+test('of two payments that a lost party may each have bound to one nonce, the chain pays one', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const { ledger } = cluster;
+  cluster.drops = ({ frame }) =>
+    'subject' in frame && frame.subject === 'claim-call' && Buffer.from(frame.body).includes('faccept');
+  const bind = async (self: string, id: string, amount: string): Promise<void> => {
+    await cluster.pay(self, id, amount);
+    await cluster.passUntil(() => boundOf(claimAt(cluster, self, id))?.nonce === 0, `the claim of ${id}`);
+    await cluster.kill(self);
+  };
+  await bind('alice', 'one', '0.1');
+  await bind('charlie', 'other', '0.2');
+  for (const self of ['alice', 'charlie']) await cluster.up(self);
+  await recover(cluster, 'bob');
+  await cluster.pass(10_000);
+  cluster.drops = () => false;
+  await cluster.passUntil(() => ledger.mined.length > 0, 'a block', 5_000);
+  await cluster.pay('bob', 'next', '0.3');
+  await cluster.reaches('bob', 'next', 'paid');
+  ledger.final = ledger.height;
+  const [paid, failed] = ledger.mined[0]!.value === ETHER / 10n ? ['one', 'other'] : ['other', 'one'];
+  await cluster.reaches('bob', paid!, 'paid');
+  await cluster.reaches('bob', failed!, 'failed');
+  assert.equal(ledger.paid.length, 2);
+});
+
 test('the reservation of a lost state folder blocks no other payment', async () => {
   const cluster = await PayingDaemons.start(three);
   await cluster.pay('alice', 'large', '5');

@@ -318,8 +318,8 @@ export class Site {
   }
 
   /**
-   * Puts the operator's own copy of the settings on a replacement machine, unless it has settings. A stale copy
-   * dates from the installation, so it names the first recovery key.
+   * Puts the operator's own copy of the settings on a replacement machine, unless it has settings. A stale
+   * copy dates from the installation, so it names the first recovery key.
    */
   restoreSettings(isStale: boolean): void {
     if (this.#hasSettings) return;

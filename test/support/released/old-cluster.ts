@@ -1,7 +1,8 @@
 /**
  * Drives a cluster through its public interfaces only. An earlier commit runs the cluster to record
  * test/fixtures/cluster-COMMIT. The current version then starts from that fixture, in
- * test/cli/upgraded-cluster.test.ts or upgraded-busy-cluster.test.ts. rolling-upgrade.test.ts runs both versions.
+ * test/cli/upgraded-cluster.test.ts or upgraded-busy-cluster.test.ts. rolling-upgrade.test.ts runs both
+ * versions.
  */
 import assert from 'node:assert/strict';
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -628,8 +628,8 @@ export const CHECKS = {
   },
 
   /**
-   * If nothing else disturbs the connections, a renewal cuts the party off from no peer. During a change of its
-   * key, the party always reaches a quorum if any one of two or more other holders completes one.
+   * If nothing else disturbs the connections, a renewal cuts the party off from no peer. During a change of
+   * its key, the party always reaches a quorum if any one of two or more other holders completes one.
    */
   *'G9 certificates'(trace) {
     for (const step of trace.all('renewing')) {

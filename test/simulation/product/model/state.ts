@@ -96,8 +96,8 @@ export const knows = (trace: Trace, at: Moment, prohibition: Fact<'prohibited'>)
   trace.all('heard', { party: at.party, name: prohibition.name }, at.n).length > 0;
 
 /**
- * Whether the recovery from `loss` must bring back what the party has stored at `stored`. The daemon must have
- * had a moment to write its backup folder, and the operator must use that folder and not an old copy.
+ * Whether the recovery from `loss` must bring back what the party has stored at `stored`. The daemon must
+ * have had a moment to write its backup folder, and the operator must use that folder and not an old copy.
  *
  * The folder must also pass the drill. It may not if it has files of a key that the party has left, because
  * the party cannot sign that key's manifest any more.

@@ -180,8 +180,8 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   /** The operators begin to remove the party from their cluster files. */
   left: object;
   /**
-   * The operators have done a step of renewing the party's certificate. `missing` lists the peers that are not
-   * connected to the party two seconds later.
+   * The operators have done a step of renewing the party's certificate. `missing` lists the peers that are
+   * not connected to the party two seconds later.
    */
   renewing: { hasNewKey: boolean; missing: readonly string[] };
   /** The operators have created a new CA. Earlier signatures of parties cannot be verified under it. */
