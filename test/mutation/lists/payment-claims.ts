@@ -108,6 +108,13 @@ export const mutants: readonly Mutant[] = [
     named: 'may each have bound to one nonce',
   },
   {
+    name: 'one transaction passes for two equal payments',
+    ...QUEUE,
+    file: 'daemon/claims/claims',
+    edits: [['each.order.id !== asked.order.id', 'false']],
+    named: 'two equal payments are never both bound',
+  },
+  {
     name: 'the console shows signatures',
     file: 'endpoints/console/state',
     edits: [['newest.map(shownRecord)', 'newest']],

@@ -199,9 +199,9 @@ test('a recovered party does not vote before it has the claims of both others', 
   assert.equal(cluster.ledger.offered.length, 1);
 });
 
-test('of two payments that a lost party may each have bound to one nonce, the chain pays one', async () => {
+/** Binds the payments `one` and `other` to one nonce at one holder each, and then loses the third holder. */
+async function startContest(...amounts: [string, string]): Promise<PayingDaemons> {
   const cluster = await PayingDaemons.start(three);
-  const { ledger } = cluster;
   cluster.drops = ({ frame }) =>
     'subject' in frame && frame.subject === 'claim-call' && Buffer.from(frame.body).includes('faccept');
   const bind = async (self: string, id: string, amount: string): Promise<void> => {
@@ -209,12 +209,25 @@ test('of two payments that a lost party may each have bound to one nonce, the ch
     await cluster.passUntil(() => boundOf(claimAt(cluster, self, id))?.nonce === 0, `the claim of ${id}`);
     await cluster.kill(self);
   };
-  await bind('alice', 'one', '0.1');
-  await bind('charlie', 'other', '0.2');
+  await bind('alice', 'one', amounts[0]);
+  await bind('charlie', 'other', amounts[1]);
   for (const self of ['alice', 'charlie']) await cluster.up(self);
   await recover(cluster, 'bob');
   await cluster.pass(10_000);
   cluster.drops = () => false;
+  return cluster;
+}
+
+test('two equal payments are never both bound to one nonce, where one transaction would pass for both', async () => {
+  const cluster = await startContest('0.1', '0.1');
+  await cluster.pass(60_000);
+  assert.ok(claimAt(cluster, 'bob', 'one')!.promised.number > 6);
+  assert.ok(!['one', 'other'].every((id) => claimAt(cluster, 'bob', id)!.isChosen));
+});
+
+test('of two payments that a lost party may each have bound to one nonce, the chain pays one', async () => {
+  const cluster = await startContest('0.1', '0.2');
+  const { ledger } = cluster;
   await cluster.passUntil(() => ledger.mined.length > 0, 'a block', 5_000);
   await cluster.pay('bob', 'next', '0.3');
   await cluster.reaches('bob', 'next', 'paid');
