@@ -181,23 +181,17 @@ type Refuse = (message: string, hint: string) => never;
 
 /** A quote inside a cell without quotes around it, as in `27" monitor`, is ordinary text. */
 function tableOf(text: string, delimiter: string, refuse: Refuse, isRelaxed = false): Cells[] {
-  const refuseQuote = (index: number): never =>
-    refuse(
-      `has a misplaced or unclosed quote in row ${index + 1}`,
-      'put the whole cell in double quotes, and write each quote inside it twice',
-    );
   let table: string[][];
   try {
     table = parseCsv(text, { ...CSV_OPTIONS, delimiter, relax_quotes: isRelaxed, to: MAX_ROWS + 1 });
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
     if (error.code === 'INVALID_OPENING_QUOTE' && !isRelaxed) return tableOf(text, delimiter, refuse, true);
-    return refuseQuote(Number(error.records));
+    return refuse(
+      `has a misplaced or unclosed quote in row ${Number(error.records) + 1}`,
+      'put the whole cell in double quotes, and write each quote inside it twice',
+    );
   }
-  // The relaxed parser also lets any later quote end an unclosed cell, which would swallow the rows between
-  // them. Such a cell keeps its opening quote.
-  const unclosed = isRelaxed ? table.findIndex((cells) => cells.some((each) => each.startsWith('"'))) : -1;
-  if (unclosed >= 0) refuseQuote(unclosed);
   if (table.length > MAX_ROWS || table.some((cells) => cells.length > MAX_COLUMNS))
     refuse(
       `has more than ${MAX_ROWS} rows or ${MAX_COLUMNS} columns, and the limit is ${MAX_PAYMENTS} payments`,

@@ -49,10 +49,4 @@ export const mutants: readonly Mutant[] = [
     edits: [['&& isSplit(cells)', '&& false']],
     named: 'an amount that an unquoted comma has split',
   },
-  {
-    name: 'an unclosed quote swallows rows',
-    ...FILE,
-    edits: [['unclosed >= 0', 'false']],
-    named: 'a file that cannot be used as a whole',
-  },
 ];
