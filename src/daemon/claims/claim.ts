@@ -64,8 +64,13 @@ const nonceBindingSchema = z.strictObject({
   /** How often the transaction has been replaced, and the hashes of the latest replaced ones. */
   revision: z.int().min(0),
   earlier: z.array(hashField).max(MAX_EARLIER),
-  /** Set if another payment, with other content, may be bound to the same nonce. The chain then decides. */
+  /** Set if another payment may be bound to the same nonce. The chain then decides. */
   isContested: z.literal(true).optional(),
+  /**
+   * The id of that payment, if it has equal content. The chain cannot tell them apart, so this one is never
+   * `paid`.
+   */
+  twin: paymentIdField.optional(),
 });
 export type NonceBinding = Readonly<z.output<typeof nonceBindingSchema>>;
 

@@ -281,6 +281,7 @@ export class Claims implements Disposable {
   /** Returns the claim of another payment that stands in the way. Only a binding keeps a binding away. */
   #rivalOf(step: 'promise' | 'accept', asked: Claim): Claim | undefined {
     const nonce = step === 'promise' ? asked.reserved : boundOf(asked)?.nonce;
+    if (step === 'accept' && boundOf(asked)?.twin !== undefined) return undefined;
     // One transaction must never pass for two payments, so equal content stands in the way even in a contest.
     if (step === 'accept' && boundOf(asked)?.isContested)
       return this.store
@@ -315,14 +316,12 @@ export class Claims implements Disposable {
     // Two payments can each have been chosen for one nonce, as far as the holders can tell, and so keep each
     // other from being accepted. Neither may move, because its transaction may have been sent.
     const failedBallots = asked.promised.number - (stored.accepted?.ballot.number ?? Infinity);
-    const isContested =
-      adopted !== undefined &&
-      'nonce' in adopted &&
-      failedBallots > BALLOTS_BEFORE_CONTEST &&
-      this.#rivalOf('accept', stored) !== undefined;
+    const rival = failedBallots > BALLOTS_BEFORE_CONTEST ? this.#rivalOf('accept', stored) : undefined;
+    const isContested = adopted !== undefined && 'nonce' in adopted && rival !== undefined;
+    const twin = rival && isSameOrder(rival.order, asked.order) ? { twin: rival.order.id } : {};
     this.#unused.set(name, {
       ballot: asked.promised,
-      adopted: isContested ? { ...adopted, isContested } : adopted,
+      adopted: isContested ? { ...adopted, isContested, ...twin } : adopted,
     });
     return adopted === undefined ? 'leading' : 'bound';
   }

@@ -21,6 +21,7 @@ import {
   transactionCountOf,
   unlessRefused,
 } from '../ethereum/chain-queries.js';
+import { idText } from './parts.js';
 
 const hex = z.string().toLowerCase();
 const quantity = z
@@ -51,7 +52,7 @@ export interface ReadOptions {
 export async function readMined(
   node: ChainNode,
   order: Order,
-  { nonce, transaction, earlier }: NonceBinding,
+  { nonce, transaction, earlier, twin }: NonceBinding,
   { original, asksFinal, fresh }: ReadOptions,
 ): Promise<Mined | number | 'unknown'> {
   const withContent = async (receipt: Receipt | undefined): Promise<Found | undefined> => {
@@ -77,7 +78,8 @@ export async function readMined(
       await receiptOf(node, [await findTransactionWithNonce(node, order.from, BigInt(nonce))]),
     );
   }
-  return found === undefined ? 'unknown' : minedOf(order, found, found.receipt.blockNumber <= final);
+  if (found === undefined) return 'unknown';
+  return minedOf(found, problemOf(order, found) ?? doubtAbout(twin), found.receipt.blockNumber <= final);
 }
 
 interface Found {
@@ -85,11 +87,12 @@ interface Found {
   readonly content: TransactionContent;
 }
 
-function minedOf(order: Order, found: Found, isFinal: boolean): Mined {
+type Problem = Pick<Mined, 'state' | 'reason'>;
+
+function minedOf(found: Found, problem: Problem | undefined, isFinal: boolean): Mined {
   const { hash, blockNumber: block, gasUsed, effectiveGasPrice: price, l1Fee = 0n } = found.receipt;
   const fee = gasUsed === undefined || price === undefined ? undefined : String(gasUsed * price + l1Fee);
   const mined = { hash, block, fee, final: isFinal || undefined };
-  const problem = problemOf(order, found);
   if (problem === undefined) return { state: 'paid', ...mined };
   const { state, reason } = problem;
   // Until the block is final, the chain could undo it and make the payment after all.
@@ -98,7 +101,15 @@ function minedOf(order: Order, found: Found, isFinal: boolean): Mined {
     : { state: 'sent', reason: `${reason}; that counts once block ${block} is final`, ...mined };
 }
 
-function problemOf(order: Order, { receipt, content }: Found): Pick<Mined, 'state' | 'reason'> | undefined {
+function doubtAbout(twin: string | undefined): Problem | undefined {
+  if (twin === undefined) return undefined;
+  return {
+    state: 'undecided',
+    reason: `it has shared its nonce with the equal payment ${idText(twin)}, and the recipient has got the amount only once: repeat one of the two under a new id`,
+  };
+}
+
+function problemOf(order: Order, { receipt, content }: Found): Problem | undefined {
   if (!isSameContent(content, contentOf(order))) {
     const isCancellation = isSameContent(content, { to: order.from, value: 0n, data: '0x' });
     return {

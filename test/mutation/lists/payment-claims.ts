@@ -112,7 +112,14 @@ export const mutants: readonly Mutant[] = [
     ...QUEUE,
     file: 'daemon/claims/claims',
     edits: [['each.order.id !== asked.order.id', 'false']],
-    named: 'two equal payments are never both bound',
+    named: 'two equal payments in a contest',
+  },
+  {
+    name: 'a payment that shares its transaction with a twin is reported as paid',
+    ...QUEUE,
+    file: 'service/payments/mined',
+    edits: [['?? doubtAbout(twin)', '']],
+    named: 'two equal payments in a contest',
   },
   {
     name: 'the console shows signatures',

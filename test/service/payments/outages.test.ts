@@ -218,11 +218,16 @@ async function startContest(...amounts: [string, string]): Promise<PayingDaemons
   return cluster;
 }
 
-test('two equal payments are never both bound to one nonce, where one transaction would pass for both', async () => {
+test('two equal payments in a contest for one nonce are undecided, and do not hold up the account', async () => {
   const cluster = await startContest('0.1', '0.1');
-  await cluster.pass(60_000);
-  assert.ok(claimAt(cluster, 'bob', 'one')!.promised.number > 6);
-  assert.ok(!['one', 'other'].every((id) => claimAt(cluster, 'bob', id)!.isChosen));
+  const { ledger } = cluster;
+  await cluster.passUntil(() => ledger.mined.length > 0, 'a block', 5_000);
+  await cluster.pay('bob', 'next', '0.3');
+  await cluster.reaches('bob', 'next', 'paid');
+  ledger.final = ledger.height;
+  assert.match((await cluster.reaches('bob', 'one', 'undecided')).reason!, /the equal payment "other"/);
+  assert.match((await cluster.reaches('bob', 'other', 'undecided')).reason!, /the equal payment "one"/);
+  assert.equal(ledger.paid.length, 2);
 });
 
 test('of two payments that a lost party may each have bound to one nonce, the chain pays one', async () => {
