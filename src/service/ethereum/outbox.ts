@@ -247,12 +247,14 @@ export class TransactionOutbox {
     if (node === undefined) throw new MpcError('UNREACHABLE', 'the settings name no node for its chain');
     const [isFinalityDue, isResendDue] = [this.#isFinalityDue, this.#isResendDue];
     [this.#isFinalityDue, this.#isResendDue] = [false, false];
-    const [latest, pooled, final] = await Promise.all([
+    const [latest, final] = await Promise.all([
       transactionCountOf(node, from, 'latest'),
-      this.#active.some(isPending) ? transactionCountOf(node, from, 'pending') : 0n,
       // Ignore a failure of this query, because sending does not depend on it.
       isFinalityDue ? finalBlock(node).catch(() => undefined) : undefined,
     ]);
+    // The mempool matters only for a transaction that comes after another unmined one.
+    const isAnyBehind = this.#active.some((each) => isPending(each) && BigInt(each.head.nonce) > latest);
+    const pooled = isAnyBehind ? await transactionCountOf(node, from, 'pending') : 0n;
     const view: ChainView = { node, latest, pending: pooled > latest ? pooled : latest, final, isResendDue };
     this.#nodeFailure = undefined;
     // Normally, check only the transactions whose nonce is not known to be used. Check the mined ones too in

@@ -24,6 +24,9 @@ import { requestOf, requestSignatures, resultOf, signingsOf, withdraw } from './
 /** The errors of a signing call that a later try would get, too. */
 const LASTING_ERRORS: readonly ErrorCode[] = ['CONTENT', 'FORBIDDEN'];
 
+/** For this long, the fees that the node has named at a submission are used without asking it again. */
+const QUOTE_MILLIS = 2_000;
+
 function groupsOf(jobs: readonly Job[], keyOf: (job: Job) => string): Job[][] {
   const groups = new Map<string, Job[]>();
   for (const job of jobs) {
@@ -111,7 +114,10 @@ export class JobRequests {
       .filter((jobs) => isDue(jobs, before))
       .flat();
     if (due.length === 0) return;
-    const usual = await currentFees(node);
+    const { quote } = due.at(-1)!;
+    const isRecent =
+      quote !== undefined && this.#parts.service.context.clock.millis() < quote.at + QUOTE_MILLIS;
+    const usual = isRecent ? quote.fees : await currentFees(node);
     const groups = new Map<readonly Job[], Drafted>();
     for (const alike of groupsOf(due, ({ stored, order }) => `${stored.owner} ${order.token}`)) {
       const doubtful = firstDoubtful(alike);

@@ -3,6 +3,7 @@
  * in the journal, so that they continue after a restart.
  */
 import { z } from 'zod';
+import type { Fees } from '../../content/ethereum/unsigned.js';
 import { Condition } from '../../core/condition.js';
 import type { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
@@ -45,6 +46,8 @@ export class Job {
   /** What the payment waits for, unless that is its signing request. */
   reason: string | undefined;
   behind: Payment['behind'];
+  /** The usual fees when the payment was submitted, and the monotonic time of that. */
+  quote: { readonly fees: Fees; readonly at: number } | undefined;
   /** Set if the rules have allowed the job's latest draft without approvers. */
   needsNobody = false;
   /** The monotonic time before which this party does not try to lead the payment again. */
@@ -66,6 +69,12 @@ export class Job {
 
   get order(): Order {
     return this.stored.order;
+  }
+
+  /** Whether the job has an open request that needs no approvers. */
+  get isBeingSigned(): boolean {
+    const { signing, closing } = this.stored;
+    return this.needsNobody && signing !== undefined && closing === undefined && this.signed === undefined;
   }
 
   /** The lower nonce that the job waits for, if it waits for nothing else. */

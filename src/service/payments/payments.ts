@@ -29,7 +29,7 @@ import { type ChainNodes, idText, type PaymentParts } from './parts.js';
 import { Payer } from './payer.js';
 import { Queue } from './queue.js';
 import { type ReplacementKind, Replacements } from './replacements.js';
-import { Submission } from './submission.js';
+import { type NewOrder, Submission } from './submission.js';
 import { type EndListener, Tracker } from './tracker.js';
 
 export type { ChainNodes };
@@ -189,8 +189,8 @@ export class Payments {
         );
       const open = known.filter((order) => !claims.store.get(nameOf(order))?.isChosen);
       return [
-        ...fresh.map(({ order, gas }) => this.#jobOf(order, payer, call, gas)),
-        ...open.map((order) => this.#jobOf(order, payer, call)),
+        ...fresh.map((each) => this.#jobOf(each, payer, call)),
+        ...open.map((order) => this.#jobOf({ order }, payer, call)),
       ];
     });
     await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);
@@ -216,13 +216,17 @@ export class Payments {
   }
 
   /** Returns the job for an order, and creates it if there is none. */
-  #jobOf(order: Order, payer: Payer, call: string, gas?: bigint): Job {
+  #jobOf(
+    { order, gas, quote }: Partial<NewOrder> & Pick<NewOrder, 'order'>,
+    payer: Payer,
+    call: string,
+  ): Job {
     const since = this.#parts.service.context.clock.now().getTime();
     const job =
       this.#jobs.get(nameOf(order)) ??
       this.#jobs.add({ order, owner: payer.owner, by: payer.by, since, call, gas: gas?.toString() });
     // A caller that repeats a payment does not wait for an absent peer to come back.
-    [job.pausedUntil, job.followedAt] = [0, undefined];
+    [job.pausedUntil, job.followedAt, job.quote] = [0, undefined, quote];
     this.#queueOf(order).add(job);
     return job;
   }
@@ -239,7 +243,8 @@ export class Payments {
     let payment = await this.#lookup.current(name);
     payer.checkMayChange(payment);
     if (kind === 'cancel' && payment.state === 'waiting') {
-      const job = this.#jobOf(this.#jobs.get(name)?.order ?? claims.store.get(name)!.order, payer, '');
+      const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
+      const job = this.#jobOf({ order }, payer, '');
       const who =
         payer.by ??
         (payer.client ? `the client ${payer.client.name}` : `the operator of ${service.context.self}`);

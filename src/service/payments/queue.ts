@@ -42,6 +42,12 @@ const BACKOFF_MILLIS = 250;
  */
 export const TAKEOVER_MILLIS = 30_000;
 
+/**
+ * While a request that needs no approvers is being signed, new jobs wait for its end, but no longer than
+ * this. They then share a request, and the calls to the holders and the node.
+ */
+const GATHER_MILLIS = 1_000;
+
 /** How long a payment must have been held up before `status` shows it. */
 const PROBLEM_MILLIS = 60_000;
 
@@ -53,6 +59,9 @@ export class Queue {
   readonly #requests: JobRequests;
   readonly #emptied: () => void;
   readonly #jobs = new Set<Job>();
+  /** The new jobs that no round has worked on. */
+  readonly #gathered = new Set<Job>();
+  #gatherTimer: Disposable | undefined;
   #isRunning = false;
   #isDue = false;
   /** Whether the next round asks the node even if no job needs a nonce or is signed. */
@@ -85,6 +94,7 @@ export class Queue {
   }
 
   add(job: Job): void {
+    if (!job.isPlaced && !this.#jobs.has(job)) this.#gathered.add(job);
     this.#jobs.add(job);
     this.wake();
   }
@@ -132,6 +142,7 @@ export class Queue {
     }
     await this.#requests.readResults();
     await this.#finishChosen();
+    this.#gather();
     const ready = await this.#notFollowing();
     await this.#close(ready.filter((job) => job.stored.closing !== undefined));
     const active = ready.filter((job) => this.#jobs.has(job) && job.stored.closing === undefined);
@@ -139,6 +150,21 @@ export class Queue {
       await this.#requests.unlessFailing(active, () => this.#advance(active));
     this.#isPollDue = false;
     await this.#finishChosen();
+  }
+
+  /** Holds the new jobs back, or lets them go on. See {@link GATHER_MILLIS}. */
+  #gather(): void {
+    const release = (): void => {
+      this.#gathered.clear();
+      this.#gatherTimer?.[Symbol.dispose]();
+      this.#gatherTimer = undefined;
+    };
+    if (this.#gathered.size === 0 || !this.jobs.some((job) => job.isBeingSigned)) release();
+    else
+      this.#gatherTimer ??= this.#parts.service.context.clock.after(GATHER_MILLIS, () => {
+        release();
+        this.wake();
+      });
   }
 
   /** Whether the job has something to do that is worth a call to the node. */
@@ -184,7 +210,9 @@ export class Queue {
   async #notFollowing(): Promise<Job[]> {
     const { claims, service } = this.#parts;
     const { self, clock } = service.context;
-    const due = this.jobs.filter((job) => claims.hasBallot(job.name) || job.pausedUntil <= clock.millis());
+    const due = this.jobs.filter(
+      (job) => claims.hasBallot(job.name) || (job.pausedUntil <= clock.millis() && !this.#gathered.has(job)),
+    );
     const known = due.filter(
       (job) => !claims.hasBallot(job.name) && claims.store.get(job.name) !== undefined,
     );

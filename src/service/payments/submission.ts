@@ -19,7 +19,7 @@ import type { OrderParams, PaymentResult } from '../payment-schemas.js';
 import { describeOrder } from './describe.js';
 import { capOf, type Draft, type Drafted, estimateGas, signParamsOf } from './drafts.js';
 import { type CostedOrder, checkFunds, coinOfChain, type Funds, fundsFor, needsOf } from './funds.js';
-import type { Jobs } from './jobs.js';
+import type { Job, Jobs } from './jobs.js';
 import { NonceLine } from './nonce-line.js';
 import { orderOf, otherOrderError, repeats } from './orders.js';
 import { type Account, nodeOf, type PaymentParts, waitsForText } from './parts.js';
@@ -32,6 +32,7 @@ const PARALLEL_ESTIMATES = 4;
 export interface NewOrder {
   readonly order: Order;
   readonly gas: bigint;
+  readonly quote: Job['quote'];
 }
 
 type DraftedOrder = NewOrder & Draft;
@@ -209,6 +210,7 @@ export class Submission {
     const [{ chain, from }] = orders as [Order];
     const node = nodeOf(this.#parts, chain);
     const { fees, balances, latest } = await fundsFor(this.#parts, orders);
+    const quote = { fees, at: this.#parts.service.context.clock.millis() };
     // The node's own words for a lack of funds are less clear, so check the amounts before the estimates.
     checkFunds(
       this.#parts,
@@ -223,6 +225,7 @@ export class Submission {
       try {
         return {
           order,
+          quote,
           gas: hasFailed ? 0n : await this.#about(order, () => estimateGas(node, from, contentOf(order))),
         };
       } catch (error) {
@@ -273,8 +276,8 @@ export class Submission {
     const needs = needsOf(all).get('')!;
     const options = { account, client: this.#payer.client?.name, committed: () => needs };
     const drafts: DraftedOrder[] = [];
-    for (const { order, gas } of orders)
-      drafts.push({ order, gas, content: contentOf(order), nonce: await line.takeFree(node) });
+    for (const each of orders)
+      drafts.push({ ...each, content: contentOf(each.order), nonce: await line.takeFree(node) });
     const sorted = (await sortedByRules(parts, drafts, fees, options)).map((each, at) => ({
       ...each,
       nonce: drafts[at]!.nonce,

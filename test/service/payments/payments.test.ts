@@ -11,7 +11,14 @@ import type { TransactionParams } from '#src/service/ethereum/fill.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { approveAt, decisionAt } from '../../support/approvals/people.js';
-import { assertAgreement, DaemonsWithKey, failure, recordsOf } from '../../support/daemons/daemons.js';
+import {
+  assertAgreement,
+  DaemonsWithKey,
+  failure,
+  nobody,
+  recordsOf,
+  settled,
+} from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 import { ETHER, GWEI, Ledger, TOKEN } from '../../support/network/ledger.js';
 
@@ -348,6 +355,35 @@ test('concurrent calls share a request only if nobody must approve it', async ()
   assert.equal(await requestsOf('0.1', '0.2', '0.3'), 1);
   // The sum is above the amount that needs nobody.
   assert.equal(await requestsOf('0.6', '0.7'), 2);
+});
+
+test('payments that arrive during a signature share the next request, and wait for it only briefly', async () => {
+  const cluster = await start();
+  cluster.drops = ({ from, frame }) => from === 'alice' && 'subject' in frame && frame.subject === 'request';
+  const first = await cluster.pay('alice', 'first', '0.1');
+  const { service } = cluster.at('alice').context;
+  const payments = [{ id: 'second', amount: '0.1', asset: 'ETH', to: ACME }];
+  const early = service.run('pay', { payments }, nobody());
+  await settled();
+  const third = await cluster.pay('alice', 'third', '0.1');
+  const [second] = (await early).payments;
+  assert.deepEqual([second!.reason, third.reason], ['is being signed', 'is being signed']);
+  assert.equal(second!.request, third.request);
+  assert.notEqual(first.request, third.request);
+});
+
+test('a payment uses the fees of its submission only while they are recent', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  await cluster.pay('alice', 'prompt');
+  await cluster.reaches('alice', 'prompt', 'paid');
+  assert.equal(ledger.calls.filter((each) => each === 'eth_maxPriorityFeePerGas').length, 1);
+  for (const self of ['bob', 'charlie']) await cluster.kill(self);
+  await cluster.pay('alice', 'late');
+  ledger.baseFee = 50n * GWEI;
+  await cluster.pass(5_000);
+  await cluster.up('bob');
+  assert.equal((await cluster.reaches('alice', 'late', 'paid')).fee, '0.001071');
 });
 
 test('the payments of a shared request that the rules deny are each asked for again', async () => {
