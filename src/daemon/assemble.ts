@@ -36,7 +36,14 @@ import { Statements } from './statements/statements.js';
 export interface PeerNetwork
   extends Pick<
       DaemonContext,
-      'cluster' | 'compute' | 'isUp' | 'otherVersionOf' | 'fingerprintOf' | 'identity' | 'during'
+      | 'cluster'
+      | 'compute'
+      | 'isUp'
+      | 'reconnectingMillis'
+      | 'otherVersionOf'
+      | 'fingerprintOf'
+      | 'identity'
+      | 'during'
     >,
     Pick<PeerLatencies, 'roundTripTo'> {
   /**
@@ -182,6 +189,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     earlierRejections: new EarlierRejections(parts.journal),
     compute: peers.compute,
     isUp,
+    reconnectingMillis: peers.reconnectingMillis,
     otherVersionOf: (party) =>
       party !== self && isListed(party) ? peers.otherVersionOf?.(party) : undefined,
     fingerprintOf: (party) => (isListed(party) ? peers.fingerprintOf(party) : undefined),

@@ -65,6 +65,11 @@ export interface DaemonContext extends Recording {
   readonly compute: Compute;
   /** Whether `peer` is connected. */
   readonly isUp: (peer: PartyName) => boolean;
+  /**
+   * For how much longer connections are expected back that have just been cut, as by a new certificate. It is
+   * 0 if there are none.
+   */
+  readonly reconnectingMillis?: (() => number) | undefined;
   /** The version of ecdsa-mpc that keeps `peer` from connecting, if that is the reason. */
   readonly otherVersionOf?: ((peer: PartyName) => string | undefined) | undefined;
   /**
@@ -114,6 +119,7 @@ export interface PublicContext
       | 'settings'
       | 'disks'
       | 'isUp'
+      | 'reconnectingMillis'
       | 'otherVersionOf'
       | 'backups'
       | 'kept'

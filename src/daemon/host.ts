@@ -38,6 +38,9 @@ import { CertificateRenewal } from './renewal.js';
 /** How often the daemon checks whether the system clock has jumped. */
 const CLOCK_MILLIS = 500;
 
+/** How long a connection that was cut is expected back. It covers the longest pause between two dials. */
+const RECONNECT_MILLIS = 4_000;
+
 export interface HostOptions
   extends Pick<
     DaemonParts,
@@ -67,6 +70,8 @@ export class Host implements Disposable {
   readonly history: HistoryWriter;
   readonly #options: HostOptions;
   readonly #clockTimer: NodeJS.Timeout;
+  /** When each peer's connection was cut, unless the peer is back or has left. */
+  readonly #cutAt = new Map<PartyName, number>();
   #settings: Settings;
   #approval!: Approval;
 
@@ -92,7 +97,9 @@ export class Host implements Disposable {
       ...options,
       fatal,
       files: readOperatorFiles(party.cluster, settings),
-      peers: peersOf(party),
+      peers: peersOf(party, () =>
+        Math.max(0, Math.max(...this.#cutAt.values()) + RECONNECT_MILLIS - options.clock.millis()),
+      ),
       reachFolder,
       folder: folderOnDisk(store.folder),
       recorder: new Recorder({ log: audit, journal, fatal, pause: () => setImmediate() }),
@@ -190,17 +197,22 @@ export class Host implements Disposable {
   }
 
   #subscribeToPeers(): void {
-    const { self, party, emit } = this.#options;
+    const { self, party, emit, clock } = this.#options;
     const links = new Throttle<PartyEvent & { readonly event: 'link' }>((event, count) =>
       emit(count === 1 ? event : { ...event, count }),
     );
     party.setPeerHandler({
       control: (from, subject, body) => this.daemon.receive(from, subject, body),
-      lost: (peer, error) => this.daemon.lost(peer, error),
+      lost: (peer, error) => {
+        this.#cutAt.delete(peer);
+        this.daemon.lost(peer, error);
+      },
       refuse: (operation) => (operation.startsWith(ONE_SHOT) ? runsAsDaemonError(self) : undefined),
       link: (peer, up) => {
         links.push(peer, { event: 'link', party: self, peer, up });
-        if (up) this.daemon.linkUp(peer);
+        if (!up) return void this.#cutAt.set(peer, clock.millis());
+        this.#cutAt.delete(peer);
+        this.daemon.linkUp(peer);
       },
     });
   }
@@ -221,13 +233,14 @@ export const recordedSettings = ({ approval, audit }: Settings): Omit<AuditEvent
   facts: audit.facts,
 });
 
-const peersOf = (party: Party): PeerNetwork => ({
+const peersOf = (party: Party, reconnectingMillis: () => number): PeerNetwork => ({
   get cluster(): ClusterConfig {
     return party.cluster;
   },
   compute: party.compute,
   identity: party.identity,
   isUp: (peer) => party.peerFacts(peer).up,
+  reconnectingMillis,
   otherVersionOf: (peer) => party.otherVersionOf(peer),
   roundTripTo: (peer) => party.roundTripTo(peer),
   fingerprintOf: (name) => party.fingerprintOf(name),

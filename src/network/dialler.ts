@@ -18,6 +18,9 @@ export interface DialTarget extends ListenAddress {
   readonly tls: ConnectionOptions;
 }
 
+const wait = (millis: number, signal: AbortSignal): Promise<void> =>
+  pause(millis, undefined, { signal, ref: false }).catch(() => {});
+
 export class Dialler {
   readonly #link: Link;
   readonly #route: () => DialTarget;
@@ -29,6 +32,9 @@ export class Dialler {
    * closed because one side has refused the connection.
    */
   readonly #sockets = new Set<TLSSocket>();
+  #failures = 0;
+  /** Ends the pause after a failure. */
+  #backoff: AbortController | undefined;
 
   /**
    * `route` returns the peer's current address, and is called before each connection attempt. `handshake`
@@ -53,29 +59,35 @@ export class Dialler {
   async run(headStartMillis: number): Promise<void> {
     const { redialMillis, redialMaxMillis } = this.#limits;
     const { signal } = this.#stopped;
-    const wait = (millis: number) => pause(millis, undefined, { signal, ref: false }).catch(() => {});
-    if (headStartMillis > 0) await wait(headStartMillis);
-    for (let failures = 0; !signal.aborted; failures += 1) {
+    if (headStartMillis > 0) await wait(headStartMillis, signal);
+    for (; !signal.aborted; this.#failures += 1) {
       const isDialled = this.#link.up;
       if (isDialled) await this.#link.whenDown();
       // Reset the backoff after a connection that worked, because the peer is probably still running.
-      if (isDialled || (await this.#dial())) failures = 0;
+      if (isDialled || (await this.#dial())) this.#failures = 0;
       // The pause is a random value between 50 and 100 % of `longest`. Otherwise parties that lost their
       // connections at the same moment would all dial again at the same moment.
-      const longest = Math.min(redialMaxMillis, redialMillis * 2 ** Math.min(failures, 20));
-      await wait(longest * (randomInt(500, 1000) / 1000) + (isDialled ? headStartMillis : 0));
+      const longest = Math.min(redialMaxMillis, redialMillis * 2 ** Math.min(this.#failures, 20));
+      this.#backoff = new AbortController();
+      await wait(longest * (randomInt(500, 1000) / 1000), this.#backoff.signal);
+      if (isDialled && headStartMillis > 0) await wait(headStartMillis, signal);
     }
   }
 
-  /** Aborts any handshake in progress, so that the peer is dialled again. */
+  /**
+   * Aborts any handshake in progress, and dials again without the backoff. A new certificate or pin may have
+   * removed the cause of the earlier failures.
+   */
   restart(reason: string): void {
+    this.#failures = 0;
+    this.#backoff?.abort();
     for (const socket of this.#sockets) socket.destroy(new Error(reason));
   }
 
   /** Stops dialling. An established connection stays open. */
   stop(): void {
     this.#stopped.abort();
-    for (const socket of this.#sockets) socket.destroy(new Error('stopped'));
+    this.restart('stopped');
   }
 
   /** Dials once, and waits until the connection has ended. Returns whether the handshake succeeded. */

@@ -2,7 +2,9 @@
  * Runs an operation, such as signing, from the API call to the result. The steps are the same for every
  * endpoint. The section "The way of a payment" in CONTRIBUTING.md explains them.
  */
+import { pause } from '../core/clock.js';
 import { compiled } from '../core/codec.js';
+import { MpcError } from '../core/errors.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { DurableOptions } from '../daemon/requests/durable/durable-requests.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
@@ -21,6 +23,8 @@ import { TimeLimits } from './time-limits.js';
  * logs do not get them.
  */
 const OWN_KEY = /^(json-rpc-[0-9a-f-]{36}|in-place-of-[0-9a-f]{64})$/;
+
+const RECONNECT_POLL_MILLIS = 50;
 
 /**
  * Runs an operation on keys, and returns its result. Calls `onSubmitted` with the request id as soon as the
@@ -53,7 +57,12 @@ export async function handleRequest<N extends OperationName>(
 
   // 3. Decode. Choose a quorum and build the request. Then decode each message in the same way as the peers
   //    will.
-  const content = operation.requestOf(params, requesterContextOf(parts, client, asking.note, requester));
+  const build = () => operation.requestOf(params, requesterContextOf(parts, client, asking.note, requester));
+  // A new certificate or pin replaces connections. A call in that moment waits for them, instead of failing.
+  const end = context.clock.millis() + (context.reconnectingMillis?.() ?? 0);
+  while (context.clock.millis() < end && lacksPeers(build))
+    await pause(context.clock, RECONNECT_POLL_MILLIS, limits.signal);
+  const content = build();
   const { idempotencyKey } = asking;
   if (idempotencyKey !== undefined && !OWN_KEY.test(idempotencyKey)) content.idempotencyKey = idempotencyKey;
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
@@ -91,6 +100,16 @@ export async function handleRequest<N extends OperationName>(
   // thousands of requests may wait for days. But a key import must `await`. Otherwise `using` would wipe
   // `privateKey` while the import still needs it.
   return privateKey === undefined ? answer : await answer;
+}
+
+/** Whether a request cannot be built because too few parties are connected. */
+function lacksPeers(build: () => unknown): boolean {
+  try {
+    build();
+    return false;
+  } catch (error) {
+    return error instanceof MpcError && error.code === 'UNREACHABLE';
+  }
 }
 
 /**

@@ -10,6 +10,7 @@ import { before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { exitStatus, type PartyName } from '#src/core/errors.js';
+import { requestOperation } from '#src/endpoints/control/operations.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { freePort } from '../network/node.js';
 import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
@@ -293,8 +294,13 @@ describe('a running daemon', () => {
       const { status, stderr } = await daemons.run('bob', 'certs', ...args);
       assert.equal(status, 0, stderr);
     }
-    const { stdout } = await daemons.run('bob', 'status', '--json');
-    const { certificateExpires } = JSON.parse(stdout);
+    // The status makes bob replace all its connections. A request in that moment must not fail.
+    const { certificateExpires } = await daemons.status('bob');
+    const signing = requestOperation({ socket: join(daemons.stateOf('bob'), 'control.sock') }, 'sign', {
+      items: [{ message: new TextEncoder().encode('under another certificate') }],
+    });
+    await Promise.race([signing, daemons.approve(['alice', 'charlie', 'dave'])]);
+    assert.equal((await signing).signatures?.length, 1);
     assert.ok(certificateExpires < before);
     const seen = async () =>
       (await daemons.status('alice')).links.find(({ peer }) => peer === 'bob')?.certificateExpires;
@@ -302,9 +308,8 @@ describe('a running daemon', () => {
     assert.notEqual((await scrape()).fingerprint, fingerprint);
     await daemons.linked();
     assert.equal(daemons.at('bob').child.pid, pid);
-    const signing = sign('bob', 'under another certificate');
-    await daemons.approve(['alice', 'charlie', 'dave']);
-    assertSigned(resultIn(await signing.ended), 'under another certificate');
+    const { stdout } = await daemons.run('bob', 'status');
+    assert.equal(stdout.match(/^Link: +\w+ is up, version \d+\.\d+/gm)?.length, 3);
     await daemons.atRest();
   });
 });

@@ -144,6 +144,20 @@ test('a pinned key admits a renewed certificate, and no other key', TIMEOUT, asy
 
 const EAGER = { dialBackMillis: 0 };
 
+test('a party dials without its backoff when it has got a new pin', TIMEOUT, async () => {
+  const cluster = await four.moved();
+  const parties = listed(cluster, 'bob', 'zoe');
+  const bob = await TestNode.start(cluster, 'bob', { parties });
+  const zoe = await TestNode.start(cluster, 'zoe', {
+    parties: parties.map((each) => (each.name === 'bob' ? { ...each, publicKey: 'ab'.repeat(32) } : each)),
+    limits: { redialMillis: 3_600_000, redialMaxMillis: 3_600_000 },
+  });
+  await zoe.until(() => /does not match the public_key/.test(zoe.transport.problems.bob!));
+  await zoe.transport.change(parties);
+  await zoe.ready();
+  await closeAll(bob, zoe);
+});
+
 test('a party that cannot be dialled connects and reconnects, whatever its name', TIMEOUT, async () => {
   for (const [hidden, open] of [
     ['aaron', 'bob'],
