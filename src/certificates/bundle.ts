@@ -10,18 +10,19 @@
  * A bundle is not secret. The cluster file is the same in all bundles, so the parties can compare its SHA-256
  * to verify that nothing was replaced in transit.
  */
-import { createHash } from 'node:crypto';
-import { dirname, join, resolve } from 'node:path';
+import { createHash, type X509Certificate } from 'node:crypto';
+import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { type ClusterConfig, clusterParty, loadCluster, parseCluster, partiesOf } from '../config/cluster.js';
 import { parseFields, parseJson } from '../config/json-file.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import { fingerprintOf, keyFingerprint, pinOf } from '../network/certificate.js';
+import { evaluateCertificate, fingerprintOf, keyFingerprint, pinOf } from '../network/certificate.js';
 import { displayPath, exists, MAX_FILE_BYTES, PUBLIC, putInPlace, readText } from '../storage/files/files.js';
 import { type ClusterFile, clusterChanges, clusterJsonOf, policyChange } from './cluster-changes.js';
-import { asidePath, certificateIn, readCertificate } from './files.js';
-import { type InstalledCertificate, install } from './install.js';
+import { asidePath, certificateIn, nextKeyPath, readCertificate } from './files.js';
+import { certificateAt, type InstalledCertificate, install } from './install.js';
+import { installedBundles, noteInstalled } from './installed-bundles.js';
 import { unmarkRestored } from './restored.js';
 
 /** The schema of a `NAME.bundle` file. */
@@ -112,12 +113,23 @@ export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType =
 /** Whether the file holds a bundle, and not a certificate. */
 export const isBundle = (file: string): boolean => readText(file).trimStart().startsWith('{');
 
+function readBundle(file: string): z.output<typeof bundleSchema> {
+  const shown = displayPath(resolve(file));
+  return parseFields(bundleSchema, parseJson(readText(file), shown), shown, errorTexts);
+}
+
+/** Whether this very file has been installed for `self` before. */
+export const wasInstalled = (cluster: ClusterConfig, self: PartyName, file: string): boolean =>
+  installedBundles(cluster, self).some(({ hash }) => hash === sha256(readText(file)));
+
 /** Throws `CERTIFICATE` unless the cluster file in the bundle has this SHA-256. */
 export function checkBundle(file: string, clusterHash: string): void {
   const shown = displayPath(resolve(file));
-  const found = sha256(
-    parseFields(bundleSchema, parseJson(readText(file), shown), shown, errorTexts).cluster,
-  );
+  if (!isBundle(file))
+    throw new MpcError('USAGE', `${shown} is not a bundle, and so has no "Cluster" fingerprint`, {
+      hint: 'leave out --cluster to install a single certificate',
+    });
+  const found = sha256(readBundle(file).cluster);
   if (found === clusterHash.toLowerCase()) return;
   throw new MpcError('CERTIFICATE', `the "Cluster" fingerprint of ${shown} is ${found}, not the one given`, {
     hint: 'nothing was installed; give all 64 digits that `certs sign` has shown, or get the bundle again',
@@ -141,7 +153,8 @@ export interface InstalledBundle extends InstalledCertificate {
  * run this again after an interruption.
  *
  * Replaced files are kept with a timestamp in their names. The old cluster file is not kept if the new one
- * differs only in pins or formatting. The party's own address stays if it was edited on this machine.
+ * differs only in pins or formatting. The party's own address stays if it was edited on this machine, and
+ * so does a certificate that was renewed after the bundle was made.
  *
  * If the bundle is invalid, or belongs to another party or CA, changes nothing and throws `CONFIG`,
  * `CERTIFICATE` or `USAGE`.
@@ -153,7 +166,7 @@ export function installBundle(
   now = new Date(),
 ): InstalledBundle {
   const shown = displayPath(resolve(file));
-  const bundle = parseFields(bundleSchema, parseJson(readText(file), shown), shown, errorTexts);
+  const bundle = readBundle(file);
   const installedCluster = loadCluster(clusterPath);
   const old = { config: installedCluster, text: readText(installedCluster.path) };
   // Check the JSON syntax first, so that the error names the bundle. An error from `parseCluster` would name
@@ -185,13 +198,19 @@ export function installBundle(
           certificate: certificateIn(bundle.certificate, `the certificate in ${shown}`, RECREATE_HINT),
         };
   const next = withLocalAddress({ config: cluster, text: bundle.cluster }, installedCluster, bundle.party);
-  const { kept, ...installed } = install(cluster, bundle.party, { ...issued, authority }, now);
+  const certificate = laterOf(issued.certificate, certificateAt(cluster, certPath), cluster, authority, now);
+  const { kept, ...installed } = install(
+    cluster,
+    bundle.party,
+    { path: issued.path, certificate, authority, mayKeepKey: true },
+    now,
+  );
   const differsBeyondPins = withoutPins(old.text) !== withoutPins(next.text);
   const aside = differsBeyondPins ? asidePath(cluster.path, now) : undefined;
   if (old.text !== next.text) putInPlace(cluster.path, next.text, PUBLIC, aside);
   unmarkRestored(cluster.path);
   // Write this file last. Otherwise, after an interruption, the old address would look like a local edit.
-  putInPlace(addressPath(cluster, bundle.party), `${address}\n`, PUBLIC);
+  noteInstalled(cluster, bundle.party, { hash: sha256(readText(file)), address });
   const listening = clusterParty(next.config, bundle.party).address;
   return {
     ...installed,
@@ -199,13 +218,27 @@ export function installBundle(
     clusterHash: sha256(bundle.cluster),
     changes: clusterChanges(old, next),
     keptAddress: listening === address ? undefined : { listening, dialled: address },
-    warnings: warningsAbout(installedCluster, cluster, installed),
+    warnings: warningsAbout(installedCluster, cluster, installed, certificate !== issued.certificate),
   };
 }
 
-/** Returns the path of the file that holds the party's address as the last installed bundle gave it. */
-const addressPath = (cluster: ClusterConfig, party: PartyName): string =>
-  join(dirname(clusterParty(cluster, party).certPath), `${party}.address`);
+/**
+ * Returns the installed certificate if it is a valid renewal of the bundled one, and otherwise the bundled
+ * one. A renewal needs no bundle, so a bundle that has waited may have a certificate that is about to expire.
+ */
+function laterOf(
+  bundled: X509Certificate,
+  installed: X509Certificate | undefined,
+  { parties }: ClusterConfig,
+  authority: X509Certificate,
+  now: Date,
+): X509Certificate {
+  const isRenewal =
+    installed?.publicKey.equals(bundled.publicKey) &&
+    Date.parse(installed.validFrom) > Date.parse(bundled.validFrom) &&
+    evaluateCertificate(installed, [authority], parties, now).fault === undefined;
+  return isRenewal ? installed! : bundled;
+}
 
 /**
  * Returns the bundle's cluster file, but with the installed address of `self` unless that address came from a
@@ -213,8 +246,7 @@ const addressPath = (cluster: ClusterConfig, party: PartyName): string =>
  */
 function withLocalAddress(bundled: ClusterFile, installed: ClusterConfig, self: PartyName): ClusterFile {
   const { address } = clusterParty(installed, self);
-  const path = addressPath(installed, self);
-  const isFromBundle = exists(path) && readText(path).trim() === address;
+  const isFromBundle = installedBundles(installed, self).at(-1)?.address === address;
   if (isFromBundle || clusterParty(bundled.config, self).address === address) return bundled;
   const file = clusterJsonOf(bundled.text);
   const parties = file.parties.map((party) => (party.name === self ? { ...party, address } : party));
@@ -226,8 +258,17 @@ function warningsAbout(
   before: ClusterConfig,
   after: ClusterConfig,
   { party, fingerprint }: Pick<InstalledCertificate, 'party' | 'fingerprint'>,
+  isOutdated: boolean,
 ): string[] {
   const warnings: string[] = [];
+  if (isOutdated)
+    warnings.push(
+      `the bundle is older than the certificate of ${party}, which stays; check that no later bundle exists`,
+    );
+  if (exists(nextKeyPath(clusterParty(after, party))))
+    warnings.push(
+      `${party} still uses its old key: the one from \`certs request --new-key\` waits for a bundle that pins it`,
+    );
   if (policyChange(before, after) !== undefined)
     warnings.push(
       "the bundle has changed the signing policy; if you did not agree to that, create no key, and have cluster.json corrected on the CA's machine",

@@ -11,6 +11,7 @@ import type { Pkcs10CertificateRequest } from '@peculiar/x509';
 import { type ClusterConfig, type ClusterParty, clusterParty } from '../config/cluster.js';
 import { equalBytes } from '../core/bytes.js';
 import { sequenceOf } from '../core/der.js';
+import { DAY_MILLIS } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
 import { keyFingerprint } from '../network/certificate.js';
@@ -39,7 +40,6 @@ import {
 import {
   type CaSigner,
   createCsrPem,
-  DAY_MILLIS,
   isIpAddress,
   isP256,
   isPlainP256,

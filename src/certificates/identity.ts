@@ -11,6 +11,7 @@
  * - files.ts reads and checks the files.
  * - issue.ts builds certificates and certificate signing requests (CSRs).
  * - cluster-changes.ts describes what a bundle changes in the cluster file.
+ * - installed-bundles.ts remembers which bundles a party has installed.
  * - restored.ts marks a cluster file that comes from a backup.
  * - trial-ca.ts creates all keys and certificates on one machine.
  * - csr.ts, bundle.ts and install.ts are the alternative to trial-ca.ts: each party creates its key on its

@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { type ClusterConfig, type ClusterParty, clusterParty } from '../config/cluster.js';
+import { DAY_MILLIS } from '../core/duration.js';
 import type { PartyName } from '../core/errors.js';
 import {
   displayPath,
@@ -27,7 +28,6 @@ import {
   renewHint,
 } from './files.js';
 import { loadIdentity } from './identity.js';
-import { DAY_MILLIS } from './issue.js';
 
 export interface InstalledCertificate extends CertificateDetails {
   readonly key: string;
@@ -60,6 +60,11 @@ interface CertificateWithIssuer {
   readonly path: string;
   readonly certificate: X509Certificate;
   readonly authority: X509Certificate;
+  /**
+   * Whether the certificate may be for the key in use although a new key is waiting. A bundle must not be
+   * held up by that, because it may lock out a peer's stolen key.
+   */
+  readonly mayKeepKey?: boolean;
 }
 
 /**
@@ -69,7 +74,7 @@ interface CertificateWithIssuer {
 export function install(
   cluster: ClusterConfig,
   self: PartyName,
-  { path, certificate, authority }: CertificateWithIssuer,
+  { path, certificate, authority, mayKeepKey = false }: CertificateWithIssuer,
   now: Date,
 ): InstalledCertificate {
   const party = clusterParty(cluster, self);
@@ -81,7 +86,7 @@ export function install(
     );
   checkAuthority(cluster, authority, now);
   checkPartyCertificate(cluster, { ...party, certPath: path }, certificate, authority, now);
-  const keyPath = keyOf(cluster, party, certificate, path);
+  const keyPath = keyOf(cluster, party, certificate, path, mayKeepKey);
   const kept: (string | undefined)[] = [];
   makeFolder(dirname(party.certPath));
   if (isFirst) {
@@ -91,7 +96,7 @@ export function install(
   // Install the certificate before the key. Writing the certificate can fail on a full disk, while renaming
   // the key needs no space. In the opposite order, a full disk would leave the new key with the old
   // certificate.
-  if (!holdsAlready(party.certPath, certificate, cluster)) {
+  if (!certificateAt(cluster, party.certPath)?.raw.equals(certificate.raw)) {
     const aside = asidePath(party.certPath, now);
     kept.push(putInPlace(party.certPath, certificate.toString(), PUBLIC, aside));
   }
@@ -106,24 +111,28 @@ export function install(
 
 /**
  * Returns the path of the private key for `certificate`. That is the key from `certs request --new-key` if
- * there is one, and otherwise the key in use. Throws `CERTIFICATE` if the certificate is for another key.
+ * there is one, and otherwise the key in use. With `mayKeepKey` it is either. Throws `CERTIFICATE` if the
+ * certificate is for another key.
  */
 function keyOf(
   cluster: ClusterConfig,
   party: ClusterParty,
   certificate: X509Certificate,
   certPath: string,
+  mayKeepKey: boolean,
 ): string {
   const request = invocation(cluster, `certs request --self ${party.name}`);
   const next = nextKeyPath(party);
-  const path = [next, party.keyPath].find(exists);
+  const paths = [next, party.keyPath].filter(exists);
+  const [path] = paths;
   if (path === undefined)
     throw certificateError(
       `${displayPath(party.keyPath)} is not here`,
       `install the certificate where ${request} created its key`,
     );
-  const key = readPrivateKey(cluster, path, `create a new key: ${request.replace(/`$/, ' --new-key`')}`);
-  if (certificate.checkPrivateKey(key)) return path;
+  const hint = `create a new key: ${request.replace(/`$/, ' --new-key`')}`;
+  for (const each of mayKeepKey ? paths : [path])
+    if (certificate.checkPrivateKey(readPrivateKey(cluster, each, hint))) return each;
   throw certificateError(
     `${displayPath(certPath)} is not for the key ${displayPath(path)}`,
     path === next
@@ -132,14 +141,12 @@ function keyOf(
   );
 }
 
-/** Whether exactly this certificate is already stored at `path`. */
-function holdsAlready(path: string, certificate: X509Certificate, cluster: ClusterConfig): boolean {
+/** Returns the certificate at `path`, or undefined if the file is missing or invalid, and so to be replaced. */
+export function certificateAt(cluster: ClusterConfig, path: string): X509Certificate | undefined {
   try {
-    return exists(path) && readCertificate(cluster, path).raw.equals(certificate.raw);
+    return readCertificate(cluster, path);
   } catch {
-    // The file is not a valid certificate. The caller renames the file, and writes the new certificate in its
-    // place.
-    return false;
+    return undefined;
   }
 }
 

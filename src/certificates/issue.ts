@@ -7,10 +7,10 @@ import { type KeyObject, webcrypto, type X509Certificate } from 'node:crypto';
 import type { Extension } from '@peculiar/x509';
 import type { ClusterParty } from '../config/cluster.js';
 import { equalBytes, fromHex, randomBytes, toHex } from '../core/bytes.js';
+import { DAY_MILLIS } from '../core/duration.js';
 import type { PartyName } from '../core/errors.js';
 import { keyFingerprint, publicDer } from '../network/certificate.js';
 
-export const DAY_MILLIS = 24 * 60 * 60 * 1_000;
 const CA_DAYS = 3_650;
 /** How long a party's certificate is valid unless the user says otherwise. */
 export const PARTY_DAYS = 825;

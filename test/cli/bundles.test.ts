@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { signCsrs } from '#src/certificates/csr.js';
 import { loadIdentity } from '#src/certificates/identity.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { keyFingerprint } from '#src/network/certificate.js';
@@ -72,6 +73,12 @@ test('signs several CSRs together, and each party installs its bundle', async ()
   // Repeating the installation, as after an interruption, replaces nothing.
   const again = ['certs', 'install', 'bob.bundle', '--self', 'bob'];
   assert.match(await says('bob', ...again), /^installed /);
+  // A restart with the same command undoes no later change. Without a passphrase, the daemon does not start.
+  const restore = edit('bob', 'cluster.json', (text) => text.replace(':8001', ':9001'));
+  const { stdout } = await run('bob', 'serve', '--self=bob', '--bundle=bob.bundle', '--passphrase-file=none');
+  assert.match(stdout, /^bob\.bundle was installed before, and is skipped\n/);
+  assert.match(readFileSync(at('bob', 'cluster.json'), 'utf8'), /:9001/);
+  restore();
 });
 
 /** Edits a file of a party, and returns a function that restores it. */
@@ -139,6 +146,29 @@ test('a renewal changes no cluster file', async () => {
   assert.equal(JSON.parse(readFileSync(at('alice', 'alice.bundle'), 'utf8')).cluster, before);
   await says('bob', 'certs', 'install', at('alice', 'certs', 'bob-cert.pem'));
   assert.ok(loadIdentity(clusterOf('bob'), 'bob').expires.getTime() > Date.now() + 899 * 86_400_000);
+});
+
+test('a bundle that has waited does not undo a renewal', async () => {
+  const [renewed] = await signCsrs(
+    clusterOf('alice'),
+    [at('alice', 'bob.csr')],
+    { out: at('bob', 'renewed.pem') },
+    new Date(Date.now() + 60_000),
+  );
+  const restore = edit('bob', 'certs/bob-cert.pem', () => readFileSync(renewed!.certificate, 'utf8'));
+  const { stderr } = await run('bob', 'certs', 'install', at('alice', 'bob.bundle'));
+  assert.match(stderr, /^warning: the bundle is older than the certificate of bob, which stays/);
+  assert.equal(loadIdentity(clusterOf('bob'), 'bob').fingerprint, renewed!.fingerprint);
+  await refuses('bob', ['certs', 'install', 'renewed.pem', `--cluster=${'0'.repeat(64)}`], /is not a bundle/);
+  restore();
+});
+
+test("a waiting new key does not hold up a bundle, which may lock out a peer's stolen key", async () => {
+  await says('bob', 'certs', 'request', '--new-key');
+  const { status, stderr } = await run('bob', 'certs', 'install', at('alice', 'bob.bundle'));
+  assert.equal(status, 0, stderr);
+  assert.match(stderr, /^warning: bob still uses its old key/);
+  rmSync(at('bob', 'certs', 'bob-key.pem.new'));
 });
 
 test('certificates can be pinned for older versions, and one round of bundles pins the keys again', async () => {

@@ -5,6 +5,7 @@
  * needs.
  */
 
+import { resolve } from 'node:path';
 import {
   checkBundle,
   type InstalledBundle,
@@ -12,6 +13,7 @@ import {
   isBundle,
   makeBundles,
   type PinType,
+  wasInstalled,
 } from '../../certificates/bundle.js';
 import { createCsr, keepsKey, type SignedCertificate, signCsrs } from '../../certificates/csr.js';
 import { readCertificate } from '../../certificates/files.js';
@@ -196,6 +198,15 @@ export async function install(file: string, options: InstallOptions): Promise<vo
       result ? `the daemon of ${party} has reloaded its configuration` : `no daemon of ${party} is running`,
     );
   else if (result) printJson(result);
+}
+
+/**
+ * Installs the bundle of `serve --bundle`, but only the first time. That command is repeated for each start,
+ * and its bundle would bring back the pins and the parties that have been replaced since.
+ */
+export function installOnce(file: string, self: PartyName, options: SharedOptions): void {
+  if (!wasInstalled(loadCluster(options.config), self, file)) installFile(file, options);
+  else if (!options.json) printLine(`${displayPath(resolve(file))} was installed before, and is skipped`);
 }
 
 /** Installs a certificate or a bundle. Returns the party that the certificate belongs to. */

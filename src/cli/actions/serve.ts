@@ -18,7 +18,7 @@ interface ServeOptions extends SharedOptions {
 export async function serve(options: ServeOptions, context: CommandContext): Promise<void> {
   loadPino();
   const self = requireSelf(options);
-  if (options.bundle !== undefined) await (await import('./certs.js')).install(options.bundle, options);
+  if (options.bundle !== undefined) (await import('./certs.js')).installOnce(options.bundle, self, options);
   await asParty(self, options, async (emit, nameKeys) => {
     const read = () => readFiles(options, self);
     // Check the configuration files before the user is asked for a passphrase.

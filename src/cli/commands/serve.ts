@@ -22,7 +22,10 @@ export function serveCommand(context: CommandContext): Command {
         '`keys` and `status` go through the running daemon. On SIGTERM or Ctrl-C it finishes running operations ' +
         'and exits; a second signal stops it immediately.',
     )
-    .option('--bundle <file>', 'first install this bundle, as `certs install` does')
+    .option(
+      '--bundle <file>',
+      'first install this bundle, as `certs install` does, unless it was installed before',
+    )
     .action(async (_options, self: Command) =>
       (await import('../actions/serve.js')).serve(self.optsWithGlobals(), context),
     );

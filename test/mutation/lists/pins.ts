@@ -31,6 +31,13 @@ export const mutants: readonly Mutant[] = [
     named: 'reports missing, mistyped and unsupported values with their field',
   },
   {
+    name: 'each start of a daemon brings back the pins of its first bundle',
+    file: 'cli/actions/certs',
+    edits: [['!wasInstalled(', 'true || !wasInstalled(']],
+    test: 'cli/bundles',
+    named: 'signs several CSRs together, and each party installs its bundle',
+  },
+  {
     name: 'a late hello from the earlier name replaces a connection',
     file: 'network/handshake',
     edits: [['isBusy = link.up', 'isBusy = false']],
