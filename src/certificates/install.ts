@@ -141,7 +141,7 @@ function keyOf(
   );
 }
 
-/** Returns the certificate at `path`, or undefined if the file is missing or invalid, and so to be replaced. */
+/** Returns the certificate at `path`, or undefined if the file is missing or invalid. */
 export function certificateAt(cluster: ClusterConfig, path: string): X509Certificate | undefined {
   try {
     return readCertificate(cluster, path);

@@ -59,7 +59,8 @@ export async function handleRequest<N extends OperationName>(
   //    will.
   const build = () => operation.requestOf(params, requesterContextOf(parts, client, asking.note, requester));
   // A new certificate or pin replaces connections. A call in that moment waits for them, instead of failing.
-  const end = context.clock.millis() + (context.reconnectingMillis?.() ?? 0);
+  const waitMillis = Math.min(context.reconnectingMillis?.() ?? 0, asking.connectTimeout ?? Infinity);
+  const end = context.clock.millis() + waitMillis;
   while (context.clock.millis() < end && lacksPeers(build))
     await pause(context.clock, RECONNECT_POLL_MILLIS, limits.signal);
   const content = build();
