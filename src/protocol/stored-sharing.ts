@@ -90,7 +90,7 @@ export const recordOf = (sharing: Sharing): Uint8Array =>
  * {@link sharingOfRecord}.
  */
 export const isSameSharing = (a: Sharing, b: Sharing): boolean =>
-  equalBytes(a.shid, b.shid) && equalBytes(recordOf(a), recordOf(b));
+  a === b || (equalBytes(a.shid, b.shid) && equalBytes(recordOf(a), recordOf(b)));
 
 /**
  * Decodes the record of a sharing. Throws {@link UndecodableError} unless the record is valid, which requires

@@ -449,7 +449,7 @@ export function describeBackupStatus(
     daemon,
   }: {
     readonly context: Pick<DaemonContext, 'self' | 'store' | 'backups'>;
-    readonly daemon: Pick<Daemon, 'coverage' | 'backups' | 'epochs'>;
+    readonly daemon: Pick<Daemon, 'coverage' | 'backups' | 'configuration' | 'epochs'>;
   },
   keys: readonly ListedKey[],
 ): Status['backups'] {
@@ -469,6 +469,9 @@ export function describeBackupStatus(
   const hints = [
     ...backupHints(self, concerned, (party) => coverage.folderOf(party)),
     ...refreshHints(store, keys),
+    ...(daemon.configuration.isBehind
+      ? ['the configuration is still being written to the backup folder: wait before you copy the folder']
+      : []),
   ];
   return {
     ...describeBackups(missing, keys.length),

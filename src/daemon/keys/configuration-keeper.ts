@@ -12,10 +12,13 @@ import type { DaemonContext } from '../context.js';
 import { configurationText } from './configuration-file.js';
 import { savedProhibitions } from './configuration-prohibitions.js';
 
-/** The number of manifests that are rewritten before the daemon does other work. */
-const MANIFESTS_AT_ONCE = 8;
+/** The daemon does other work after this many manifests, or on a slow disk after this time. */
+const AT_ONCE = { manifests: 8, millis: 10 } as const;
 
-/** How long the answer to a command waits for the configuration file. */
+/**
+ * How long the answers to commands wait for the configuration file. The time counts from the start of the
+ * writing, so that a script which freezes many keys waits once, and not for each key.
+ */
 const WAIT_MILLIS = 2_000;
 
 export class ConfigurationKeeper {
@@ -24,6 +27,7 @@ export class ConfigurationKeeper {
   #hasChanged = false;
   #isDue = false;
   #saving: Promise<void> | undefined;
+  #waitUntil = 0;
 
   /**
    * `checkFolder` reports the problems of the backup folder, and resolves to whether the folder can be used.
@@ -50,22 +54,28 @@ export class ConfigurationKeeper {
     this.#saving ??= this.#saveWhileDue();
   }
 
+  /** Whether the folder is still being written, although commands no longer wait for that. */
+  get isBehind(): boolean {
+    return this.#saving !== undefined && this.#context.clock.millis() >= this.#waitUntil;
+  }
+
   /**
    * Resolves when the folder has the current configuration, so that the operator can copy it. With many keys
    * or a slow folder, resolves earlier. Never rejects.
    */
   async saved(): Promise<void> {
-    const saving = this.#saving;
-    if (saving === undefined) return;
+    const [saving, { clock }] = [this.#saving, this.#context];
+    if (saving === undefined || this.isBehind) return;
     await new Promise<void>((resolve) => {
-      const timer = this.#context.clock.after(WAIT_MILLIS, resolve);
+      const timer = clock.after(Math.ceil(this.#waitUntil - clock.millis()), resolve);
       void saving.then(resolve).then(() => timer[Symbol.dispose]());
     });
   }
 
   async #saveWhileDue(): Promise<void> {
-    const { store, signal } = this.#context;
+    const { store, clock, signal } = this.#context;
     const manifests = manifestsOf(store);
+    this.#waitUntil = clock.millis() + WAIT_MILLIS;
     // Yield first, because the caller may be in the middle of a change.
     await Promise.resolve();
     while (this.#isDue && !signal.aborted) {
@@ -94,8 +104,11 @@ export class ConfigurationKeeper {
     }
     if (!(await this.#checkFolder()) || signal.aborted) return;
     if (backups.auto !== undefined) recoveryStateOf(store).setSource(backups.auto.folder, false);
-    let count = 0;
-    for (const _ of manifests.saveConfiguration())
-      if (++count % MANIFESTS_AT_ONCE === 0) await pause(clock, 1, signal);
+    let [count, since] = [0, clock.millis()];
+    for (const _ of manifests.saveConfiguration()) {
+      if (++count < AT_ONCE.manifests && clock.millis() - since < AT_ONCE.millis) continue;
+      await pause(clock, 1, signal);
+      [count, since] = [0, clock.millis()];
+    }
   }
 }

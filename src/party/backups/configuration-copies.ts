@@ -10,10 +10,18 @@
  * 3. Every manifest vouches only for the new file, so that nobody can put the old one back.
  */
 import { createHash } from 'node:crypto';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
-import { isPlainFile, PUBLIC, putInPlace, readBytes, unlessFileFails } from '../../storage/files/files.js';
+import {
+  isPlainFile,
+  PUBLIC,
+  putInPlace,
+  readBytes,
+  unlessFileFails,
+  withFile,
+} from '../../storage/files/files.js';
 
 /** The maximum size of the file. It has room for the largest approval policy and thousands of freezes. */
 const MAX_BYTES = 64 * 1024 * 1024;
@@ -22,7 +30,8 @@ export const configurationName = (party: PartyName): string => `${party}.configu
 
 export const isConfigurationName = (name: string): boolean => /\.configuration$/i.test(name);
 
-export const sha256Of = (text: string): string => createHash('sha256').update(text).digest('hex');
+export const sha256Of = (content: string | Uint8Array): string =>
+  createHash('sha256').update(content).digest('hex');
 
 /** Reads a configuration file, in any supported encoding. Throws `FILE` if it cannot be read. */
 export const readConfigurationText = (file: string): string => savedText(readBytes(file, {}, MAX_BYTES));
@@ -37,19 +46,19 @@ export class ConfigurationCopies {
    * have written any other file, so no manifest must vouch for it.
    */
   readonly #own = new Set<string>();
+  /**
+   * The hash of each folder's file, and the file's metadata when it was read. The file can have megabytes, and
+   * every manifest needs its hash.
+   */
+  readonly #seen = new Map<string, { readonly stamp: string; readonly hash: string }>();
 
   constructor(party: PartyName) {
     this.#party = party;
   }
 
-  /** The hash of the current configuration. Undefined in a command that does not know the configuration. */
-  get hash(): string | undefined {
-    return this.#current?.hash;
-  }
-
   use(text: string): void {
     const hash = sha256Of(text);
-    this.isPending ||= hash !== (this.hash ?? hash);
+    this.isPending ||= hash !== (this.#current?.hash ?? hash);
     this.#current = { text, hash };
     this.#own.add(hash);
   }
@@ -60,7 +69,7 @@ export class ConfigurationCopies {
    */
   hashesFor(folder: string, vouched: readonly string[]): string[] {
     for (const hash of vouched) this.#own.add(hash);
-    const hashes = [this.#hashIn(folder), this.hash].flatMap((hash) =>
+    const hashes = [this.#hashIn(folder), this.#current?.hash].flatMap((hash) =>
       hash !== undefined && this.#own.has(hash) ? hash : [],
     );
     this.isPending ||= hashes.length === 0;
@@ -76,10 +85,13 @@ export class ConfigurationCopies {
   }
 
   isOutdatedIn(folder: string): boolean {
-    return this.#current !== undefined && this.#hashIn(folder) !== this.hash;
+    // Read the file again, because a disk can damage it without changing its metadata.
+    this.#seen.delete(folder);
+    return this.#current !== undefined && this.#hashIn(folder) !== this.#current.hash;
   }
 
   write(folder: string): void {
+    this.#seen.delete(folder);
     putInPlace(this.fileIn(folder), this.#current!.text, PUBLIC);
   }
 
@@ -90,6 +102,13 @@ export class ConfigurationCopies {
   #hashIn(folder: string): string | undefined {
     const file = this.fileIn(folder);
     // Read only a regular file, because reading a named pipe could block forever.
-    return isPlainFile(file) ? unlessFileFails(() => sha256Of(readConfigurationText(file))) : undefined;
+    if (!isPlainFile(file)) return undefined;
+    return unlessFileFails(() => {
+      const { dev, ino, size, ctimeMs } = withFile(file, 'check the backup folder', () => statSync(file));
+      const stamp = [dev, ino, size, ctimeMs].join();
+      if (this.#seen.get(folder)?.stamp !== stamp)
+        this.#seen.set(folder, { stamp, hash: sha256Of(readConfigurationText(file)) });
+      return this.#seen.get(folder)!.hash;
+    });
   }
 }

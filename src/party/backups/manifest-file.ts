@@ -160,8 +160,12 @@ export function readManifest(file: string): BackupManifest {
       siblings.length + configurations.length === 0
     : isSigned(fields, sharing);
   if (!isProved) throw invalid('its signature is wrong');
-  return isConfirmed(manifest) ? manifest : { ...manifest, confirmation: null };
+  return asRead(manifest);
 }
+
+/** Returns the manifest as {@link readManifest} would: without a confirmation that proves nothing. */
+export const asRead = (manifest: BackupManifest): BackupManifest =>
+  isConfirmed(manifest) ? manifest : { ...manifest, confirmation: null };
 
 const contextOf = (
   fields: BackupManifestFields,

@@ -48,8 +48,7 @@ export function trustedManifest<M extends BackupManifest>(
   const newest = manifests.reduce((a, b) =>
     isNewer(b, a) || (!isNewer(a, b) && b.written > a.written) ? b : a,
   );
-  const isSame = (sharing: Sharing): boolean =>
-    sharing === newest.sharing || isSameSharing(sharing, newest.sharing);
+  const isSame = (sharing: Sharing): boolean => isSameSharing(sharing, newest.sharing);
   const isEarlier = (sharing: Sharing): boolean =>
     sharing.epoch < newest.sharing.epoch && !lacksChainCodeOf(sharing, newest.sharing);
   const isTrusted = isConfirmed(newest)

@@ -9,12 +9,12 @@
 
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { equalBytes, toHex } from '../../core/bytes.js';
+import { equalBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { withHint } from '../../core/with-hint.js';
 import { printId } from '../../protocol/key-share.js';
-import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
+import { isSameSharing } from '../../protocol/stored-sharing.js';
 import {
   displayPath,
   exists,
@@ -22,13 +22,15 @@ import {
   isTransient,
   PUBLIC,
   putInPlace,
+  readBytes,
 } from '../../storage/files/files.js';
 import { effectiveRevisionOf, nameOf } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { inForce } from '../sharings.js';
-import { ConfigurationCopies } from './configuration-copies.js';
+import { ConfigurationCopies, sha256Of } from './configuration-copies.js';
 import { recoveryStateOf } from './losses.js';
 import {
+  asRead,
   type BackupManifest,
   confirmedEpoch,
   hasLeft,
@@ -59,6 +61,11 @@ export class BackupManifestWriter {
   readonly #revisions = new Map<string, string>();
   /** The folders with a manifest that could not be updated while the configuration file is being replaced. */
   readonly #lagging = new Set<string>();
+  /**
+   * The manifest that was last written to each file or verified in it, with the hash of its text. Verifying a
+   * manifest costs several times as much as signing one, and a change of the configuration reads all of them.
+   */
+  readonly #known = new Map<string, { readonly hash: string; readonly manifest: BackupManifest }>();
 
   constructor(store: Keystore) {
     this.#store = store;
@@ -67,12 +74,11 @@ export class BackupManifestWriter {
 
   /**
    * Brings the configuration file of each folder up to date, in the steps that configuration-copies.ts
-   * describes. Yields after each key, so that a daemon can do other work in between. If the configuration
-   * changes meanwhile, the caller must call this method again.
+   * describes. Yields after each key, so that a daemon can do other work in between. The caller must not
+   * change the configuration meanwhile.
    */
   *saveConfiguration(): Generator<void> {
     const { configuration } = this;
-    const { hash } = configuration;
     const current = this.#store
       .list()
       .flatMap((key) => key.backups.filter(({ shid }) => equalBytes(shid, inForce(key).sharing.shid)));
@@ -81,7 +87,6 @@ export class BackupManifestWriter {
     if (configuration.isPending || outdated().length > 0) {
       this.#lagging.clear();
       yield* this.#updateAll();
-      if (configuration.hash !== hash) return;
       configuration.isPending = false;
     }
     const toReplace = outdated();
@@ -192,7 +197,7 @@ export class BackupManifestWriter {
   #writeInto(folder: string, manifest: BackupManifest): void {
     const { party, written, sharing } = manifest;
     const file = join(folder, manifestName(party, sharing.keyId));
-    const existing = validManifest(file);
+    const existing = validManifest(file, () => this.#read(file));
     const isReplaced = this.#shouldOverwrite(manifest, existing, file);
     if (hasLeft(manifest)) return void (isReplaced && putInPlace(file, manifestText(manifest), PUBLIC));
     const signedNow =
@@ -205,7 +210,16 @@ export class BackupManifestWriter {
     const configurations = this.configuration.hashesFor(folder, signedNow?.configurations ?? []);
     if (!isReplaced && isDeepStrictEqual(configurations, content.configurations)) return;
     using share = this.#store.loadShare(sharing.keyId, sharing.shid);
-    putInPlace(file, manifestText({ ...content, written, configurations }, share), PUBLIC);
+    const updated = { ...content, sharing, written, configurations };
+    const text = manifestText(updated, share);
+    putInPlace(file, text, PUBLIC);
+    this.#known.set(file, { hash: sha256Of(text), manifest: asRead(updated) });
+  }
+
+  #read(file: string): BackupManifest {
+    const hash = sha256Of(readBytes(file));
+    if (this.#known.get(file)?.hash !== hash) this.#known.set(file, { hash, manifest: readManifest(file) });
+    return this.#known.get(file)!.manifest;
   }
 
   /**
@@ -217,7 +231,8 @@ export class BackupManifestWriter {
     const key = this.#store.key(keyId);
     const own = key && inForce(key);
     if (existing?.party !== manifest.party || !equalBytes(existing.sharing.keyId, keyId)) return true;
-    if (isDeepStrictEqual(contentOf(existing), contentOf(manifest))) return false;
+    const isSame = isSameSharing(existing.sharing, manifest.sharing);
+    if (isSame && isDeepStrictEqual(contentOf(existing), contentOf(manifest))) return false;
     if (existing.confirmation !== null && manifest.confirmation === null) {
       if (!own?.confirmed) return false;
       throw new MpcError('BACKUP', 'the sharing in force has no confirmation', {
@@ -233,9 +248,7 @@ export class BackupManifestWriter {
       attributes === null ? -1 : effectiveRevisionOf(attributes, this.#store.clock);
     // Compare the revision numbers of the attributes only if both manifests have the same sharing. A manifest
     // for another sharing may be forged, and its author could have chosen any number.
-    const revisionDifference = isSameSharing(existing.sharing, manifest.sharing)
-      ? revisionNumberOf(existing) - revisionNumberOf(manifest)
-      : 0;
+    const revisionDifference = isSame ? revisionNumberOf(existing) - revisionNumberOf(manifest) : 0;
     const ahead = confirmedEpoch(existing) - confirmedEpoch(manifest) || revisionDifference;
     // Overwrite the file if it is behind. On a tie, overwrite it too, unless this party's attributes are
     // still missing or unverified after a recovery.
@@ -247,14 +260,14 @@ export class BackupManifestWriter {
 }
 
 const contentOf = (manifest: BackupManifest): unknown[] => {
-  const { sharing, attributes, pending, siblings } = manifest;
-  return [toHex(recordOf(sharing)), confirmedEpoch(manifest), attributes, pending, siblings];
+  const { attributes, pending, siblings } = manifest;
+  return [confirmedEpoch(manifest), attributes, pending, siblings];
 };
 
 /** Reads a manifest. Returns undefined if the file is missing or invalid. Transient errors are thrown. */
-export function validManifest(file: string): BackupManifest | undefined {
+export function validManifest(file: string, read = readManifest): BackupManifest | undefined {
   try {
-    return exists(file) && isPlainFile(file) ? readManifest(file) : undefined;
+    return exists(file) && isPlainFile(file) ? read(file) : undefined;
   } catch (error) {
     if (error instanceof MpcError && !isTransient(error)) return undefined;
     throw error;

@@ -125,7 +125,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the number of a forged manifest keeps the real one out of the folder',
     file: 'party/backups/manifests',
-    edits: [['isSameSharing(existing.sharing, manifest.sharing)', 'true']],
+    edits: [['revisionDifference = isSame', 'revisionDifference = true']],
     test: forgeries,
     named: 'a running party…superseded sibling',
   },
