@@ -8,13 +8,16 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { findConfiguration } from '#src/cli/actions/backup-configuration.js';
-import { verifyFolders } from '#src/cli/actions/backup-drill.js';
+import { runDrill, verifyFolders } from '#src/cli/actions/backup-drill.js';
+import { findInFolders } from '#src/cli/actions/backup-export.js';
 import { readBackupFolder } from '#src/cli/actions/backup-folder.js';
 import { formOf } from '#src/cli/exported-key.js';
 import { savedSettings } from '#src/config/saved-settings.js';
 import { loadSettings } from '#src/config/settings.js';
-import { Secret } from '#src/core/bytes.js';
+import { randomBytes, Secret } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { emptyEntry } from '#src/daemon/statements/prohibition-entry.js';
+import { backupStem } from '#src/party/backups/auto-backup.js';
 import { sha256Of } from '#src/party/backups/configuration-copies.js';
 import { manifestName, readManifest } from '#src/party/backups/manifest-file.js';
 import { manifestsOf } from '#src/party/backups/manifests.js';
@@ -23,6 +26,7 @@ import { KeyRing } from '#src/party/key-ring.js';
 import type { BackupSubject } from '#src/protocol/backup/backup-file.js';
 import { printId } from '#src/protocol/key-share.js';
 import { backUpAll } from '#src/service/backup-all.js';
+import { describeBackupStatus } from '#src/service/describe.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { policyWith } from '../support/approvals/people.js';
 import {
@@ -35,11 +39,13 @@ import {
   REAL,
   recoverFolder,
 } from '../support/backups/folders.js';
+import { TestClock } from '../support/daemons/clock.js';
 import { HOLDERS, HoldersOfKey } from '../support/daemons/holders.js';
 import { clusterJson } from '../support/processes/cluster-folder.js';
 import { command, unfolded } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { newRecoveryKey } from '../support/protocol/backups.js';
+import { settled } from '../support/settled.js';
 import { PASSPHRASE } from '../support/storage/stored-keys.js';
 import { until } from '../support/until.js';
 
@@ -189,6 +195,44 @@ test('an invented key cannot vouch for a configuration alone', async () => {
   assert.match(unfolded(ended), new RegExp(`no manifest of the key ${id.slice(0, 8)} vouches for it`));
 });
 
+test('--epoch does not bring in a key that does not vouch for the configuration', async () => {
+  const forged = read(live.alice!, NAME).replace('"policy"', '"auto"');
+  // Without its current backup, the real key is recovered only by the command that the drill prints.
+  const real = newKey();
+  const folder = folderOf({
+    [NAME]: forged,
+    ...(await inventedKey(forged)),
+    'real.backup': await backupFile(real(0), recipient),
+    'real.manifest': manifestFile(real(1), { configurations: [sha256Of(read(live.alice!, NAME))] }),
+  });
+  const [cwd, digits] = [folderOf(), printId(real(0).sharing.keyId).slice(0, 8)];
+  const ended = await recover(cwd, folder, ` --yes --epoch ${digits}=0`);
+  assert.deepEqual([ended.status, fs.readdirSync(cwd)], [5, []]);
+  assert.match(unfolded(ended), new RegExp(`no manifest of the key ${digits} vouches for it`));
+});
+
+test('a stray key is moved away for the configuration, and can be recovered afterwards', async () => {
+  const [cwd, folder] = [folderOf(), copyOf('alice', await inventedKey('an earlier file'))];
+  assert.equal((await recover(cwd, copyOf('alice'), ' --yes')).status, 0);
+  const again = await recover(cwd, folder, ' --self alice');
+  assert.equal(again.status, 0, again.stderr);
+  assert.match(unfolded(again), /does not count.*restores no freeze and no suspension/);
+  assert.match(again.stdout, /Recovered 1 of 2 keys .* 1 there already/);
+});
+
+test('a relayed suspension is shown, unless it is overruled or lifted', async () => {
+  const configuration = JSON.parse(read(live.alice!, NAME));
+  const relayed = (subject: string, isOverruled = false) => ({
+    ...emptyEntry('suspension', subject, 'bob'),
+    relayed: [{ author: 'dave', number: 5, isOverruled }],
+  });
+  const lifted = { ...emptyEntry('suspension', 'cleo', 'dave'), lifted: 5 };
+  configuration.prohibitions.statements = [relayed('ann'), relayed('ben', true), relayed('cleo'), lifted];
+  const text = JSON.stringify(configuration);
+  const saved = found(folderOf({ [NAME]: text, ...(await inventedKey(text)) }));
+  assert.deepEqual(saved.state === 'valid' && saved.facts.suspended, ['ann']);
+});
+
 test('a deleted or unfinished key need not vouch, and is then not recovered', async () => {
   const deleted = { ...REAL, state: 'pending-deletion', deletedAt: '2026-01-01T00:00:00.000Z' };
   for (const fields of [{ attributes: deleted }, { pending: 'keygen' }]) {
@@ -211,6 +255,46 @@ test('the file counts at every step of its replacement, and no manifest vouches 
   assert.deepEqual([later, read(live.alice!, NAME)], [['damaged', 'valid'], text]);
 });
 
+test('the writer verifies a manifest again only if its text has changed', (t) => {
+  const [manifests, file] = [manifestsOf(alice.keystore), join(live.alice!, manifestName('alice', keyId))];
+  const text = read(file);
+  const decoded = t.mock.method(holders.sharing.curve, 'point');
+  manifests.update(keyId);
+  assert.deepEqual([decoded.mock.callCount(), read(file)], [0, text]);
+  fs.writeFileSync(file, text.replace('"written": "2', '"written": "1'));
+  manifests.update(keyId);
+  assert.equal(readManifest(file).party, 'alice');
+});
+
+test('on a slow disk the daemon pauses after each manifest, commands wait once, and status says so', async (t) => {
+  const [clock, folder] = [new TestClock(), folderOf()];
+  const slow = await shared.start({}, []);
+  await slow.daemons.start('alice', { clock, policy, files, backup: { to: join(safe, 'pub.pem'), folder } });
+  const { daemon, context, keystore } = slow.at('alice');
+  const finish = (isDone: () => boolean): Promise<unknown> =>
+    until(() => {
+      clock.pass(1);
+      return isDone();
+    }, 'the configuration');
+  await finish(() => fs.readdirSync(folder).length === 3);
+  await settled();
+  const manifests = manifestsOf(keystore);
+  const update = manifests.update.bind(manifests);
+  t.mock.method(manifests, 'update', (key: Uint8Array) => {
+    clock.pass(2_000);
+    update(key);
+  });
+  context.keys.freezer.freeze(id, new Date());
+  await settled();
+  await daemon.configuration.saved();
+  const isHinted = (): boolean =>
+    /still being written/.test(String(describeBackupStatus({ context, daemon }, []).hints));
+  assert.ok(isHinted());
+  await finish(() => !isHinted());
+  const saved = found(folder);
+  assert.deepEqual(saved.state === 'valid' && saved.facts.frozen, [id]);
+});
+
 test('a recovered party does not write into the folder that it was recovered from', async () => {
   const [store, copy] = [Keystore.inMemory('alice'), copyOf('alice')];
   const before = contentOf(copy);
@@ -228,6 +312,8 @@ test('the drill says whether the configuration is there, and that one recovery k
     output(),
     /one recovery key .* opens the shares of alice, bob.*configuration of alice is missing.*✓ the configuration of bob is there/,
   );
+  await verifyFolders([live.alice!, live.bob!], {});
+  assert.match(output(), new RegExp(`of alice is there [^✓]* frozen keys: ${id.slice(0, 8)} suspended: ann`));
 });
 
 test('with copies of two days, the drill names the common epoch, and its command and an export use it', async (t) => {
@@ -257,6 +343,36 @@ test('with copies of two days, the drill names the common epoch, and its command
   await exported(`--out key.pem --key ${id.slice(0, 8)}`);
   const { d } = createPrivateKey(read(cwd, 'key.pem')).export({ format: 'jwk' });
   assert.equal(read(cwd, 'key.hex'), `${Buffer.from(d!, 'base64url').toString('hex')}\n`);
+});
+
+test('a configuration whose manifests are older than the backups gets a warning', async (t) => {
+  // A tool that never overwrites a file has copied the new backup, but not the freeze.
+  const folder = copyOf('alice', firstDay);
+  const warning = new RegExp(`may be outdated or forged.* of the key ${id.slice(0, 8)}`);
+  assert.match(unfolded(await recover(folderOf(), folder, ' --yes')), warning);
+  const output = captureOutput(t);
+  await verifyFolders([folder, live.bob!], {});
+  assert.match(output(), warning);
+});
+
+test('neither the drill nor an export of derived keys uses an earlier import with another chain code', async () => {
+  const sharingAt = newKey();
+  const [other, common, current] = [sharingAt(5, { chainCode: randomBytes(32) }), sharingAt(0), sharingAt(1)];
+  const folders = [];
+  for (const [party, last] of Object.entries({ alice: common, bob: current })) {
+    const content = { 'key.manifest': manifestFile(last, { party }) };
+    for (const known of new Set([other, common, last]))
+      Object.assign(content, {
+        [`${backupStem(party, known.sharing)}.backup`]: await backupFile(known, recipient, {
+          party,
+          hasProof: true,
+        }),
+      });
+    folders.push(folderOf(content));
+  }
+  assert.equal((await runDrill(folders, {})).keys[0]!.earlier?.epoch, 0);
+  const paths = await findInFolders(folders, undefined, [privateKey], true, new AbortController().signal);
+  assert.equal(paths[0]!.backup.subject.epoch, 0);
 });
 
 test('WIF has the network of the key, and is only for the curve of Bitcoin', async () => {

@@ -8,16 +8,24 @@ import { join } from 'node:path';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { type Configuration, parseConfiguration } from '../../daemon/keys/configuration-file.js';
-import { isProhibitionInForce } from '../../daemon/statements/prohibition-entry.js';
+import {
+  covers,
+  entryKey,
+  isProhibitionInForce,
+  type ProhibitionEntry,
+} from '../../daemon/statements/prohibition-entry.js';
 import {
   configurationName,
   readConfigurationText,
   sha256Of,
 } from '../../party/backups/configuration-copies.js';
+import type { BackupManifest } from '../../party/backups/manifest-file.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
+import { printId } from '../../protocol/key-share.js';
 import { displayPath, isPlainFile } from '../../storage/files/files.js';
-import type { BackupFolder, KeyBackups } from './backup-folder.js';
+import { listed } from './backup-files.js';
+import { type BackupFolder, epochOf, type KeyBackups } from './backup-folder.js';
 
 export interface ValidConfiguration {
   readonly state: 'valid';
@@ -26,6 +34,8 @@ export interface ValidConfiguration {
   readonly facts: ConfigurationFacts;
   /** The folder, without the keys that must not be recovered together with this configuration. */
   readonly found: BackupFolder;
+  /** Says why the file may be outdated or forged, although it counts. */
+  readonly warning: string | undefined;
 }
 
 export interface UnusableConfiguration {
@@ -51,11 +61,14 @@ function checkFile(file: string, party: PartyName, found: BackupFolder): FoundCo
   try {
     const text = readConfigurationText(file);
     const hash = sha256Of(text);
-    const others = found.keys.filter(({ manifest }) => !manifest?.configurations?.includes(hash));
+    // Use the newest manifest even for a key of which an earlier epoch is recovered.
+    const manifests = new Map(found.manifests.map((each) => [printId(each.sharing.keyId), each]));
+    const hashesOf = ({ keyId }: KeyBackups): readonly string[] => manifests.get(keyId)?.configurations ?? [];
+    const others = found.keys.filter((key) => !hashesOf(key).includes(hash));
     const isVouchedFor = others.length < found.keys.length;
-    if (!isVouchedFor && others.some(({ manifest }) => manifest?.configurations?.length))
+    if (!isVouchedFor && others.some((key) => hashesOf(key).length > 0))
       return { state: 'damaged', file, reason: 'it is not the configuration that the manifests vouch for' };
-    const needed = others.filter((key) => !isRetired(key));
+    const needed = others.filter((key) => !isRetired(key.manifest));
     if (!isVouchedFor || needed.length > 0) return { state: 'unvouched', file, reason: whyUnvouched(needed) };
     const configuration = parseConfiguration(text, file);
     if (configuration.party !== party)
@@ -65,7 +78,8 @@ function checkFile(file: string, party: PartyName, found: BackupFolder): FoundCo
     const keys = found.keys.filter((key) => !others.includes(key));
     const skipped = others.map(({ keyId, manifest }) => ({ file: manifest!.file, keyId, reason: RETIRED }));
     const rest = { ...found, keys, skipped: [...found.skipped, ...skipped], ignored: found.ignored - 1 };
-    return { state: 'valid', file, configuration, facts: factsOf(configuration), found: rest };
+    const warning = whyDoubtful(file, keys);
+    return { state: 'valid', file, configuration, facts: factsOf(configuration), found: rest, warning };
   } catch (error) {
     if (!(error instanceof MpcError)) throw error;
     return { state: 'damaged', file, reason: error.message };
@@ -76,16 +90,30 @@ function checkFile(file: string, party: PartyName, found: BackupFolder): FoundCo
  * Whether the manifest says that the key is deleted or was never finished. The party erases the share of such
  * a key, and can then not sign a manifest for a later configuration.
  */
-const isRetired = ({ manifest }: KeyBackups): boolean =>
+export const isRetired = (manifest: BackupManifest | undefined): boolean =>
   Boolean(manifest?.pending ?? manifest?.attributes?.deletedAt);
 
 const RETIRED = 'its key was deleted or never finished; to recover it anyway, name its backup file';
 
-function whyUnvouched(keys: readonly KeyBackups[]): string {
-  if (keys.length === 0) return 'no manifest vouches for it';
-  const ids = keys.slice(0, 10).map(({ keyId }) => keyId.slice(0, 8));
-  const named = `${ids.join(', ')}${keys.length > ids.length ? ', and more' : ''}`;
-  return `no manifest of the ${keys.length === 1 ? 'key' : 'keys'} ${named} vouches for it; copy the folder again, or move away the files of keys that are not in use`;
+const named = (keys: readonly KeyBackups[]): string =>
+  `the ${keys.length === 1 ? 'key' : 'keys'} ${listed(keys.map(({ keyId }) => keyId.slice(0, 8)))}`;
+
+const whyUnvouched = (keys: readonly KeyBackups[]): string =>
+  keys.length === 0
+    ? 'no manifest vouches for it'
+    : `no manifest of ${named(keys)} vouches for it; copy the folder again, or move away the files of keys that are not in use`;
+
+/**
+ * Returns a warning if a key has a later backup than its manifest. A failed refresh leaves that behind, so the
+ * file must count. But so does a copying tool that never overwrites a file, and so does a thief who has signed
+ * the manifest with an old share.
+ */
+function whyDoubtful(file: string, keys: readonly KeyBackups[]): string | undefined {
+  const ahead = keys.filter(({ manifest, newest }) =>
+    newest.some((each) => epochOf(each) > (manifest?.sharing.epoch ?? Infinity)),
+  );
+  if (ahead.length === 0) return undefined;
+  return `${displayPath(file)} may be outdated or forged: the folder has later backups than manifests of ${named(ahead)}. A failed refresh explains that; otherwise copy the folder again, and overwrite existing files`;
 }
 
 /** Says why a recovery cannot use the configuration. */
@@ -106,8 +134,15 @@ export interface ConfigurationFacts {
 function factsOf(configuration: Configuration): ConfigurationFacts {
   const { settings, cluster, approvalPolicy, recoveryKey, prohibitions } = configuration;
   const { operator, standing } = prohibitions.freezes;
+  const entries = new Map(prohibitions.statements.map((each) => [entryKey(each), each]));
+  // A suspension from before a new CA, or by a party that has left, may be known only as a relayed one.
+  const isRelayed = (entry: ProhibitionEntry): boolean =>
+    entry.relayed.some(({ author, number, isOverruled }) => {
+      const original = entries.get(entryKey({ ...entry, author }));
+      return !isOverruled && !(original && covers(original, number));
+    });
   const suspensions = prohibitions.statements.filter(
-    (each) => each.of === 'suspension' && isProhibitionInForce(each),
+    (each) => each.of === 'suspension' && (isProhibitionInForce(each) || isRelayed(each)),
   );
   return {
     approval: typeof settings.approval === 'string' ? settings.approval : 'manual',

@@ -23,7 +23,8 @@ import { displayPath } from '../../storage/files/files.js';
 import { isDeletionDue } from '../../storage/keystore/attributes.js';
 import { printJson, printLine } from '../ui.js';
 import { findConfiguration, whyUnusable } from './backup-configuration.js';
-import { BackupEpochs, type CopiedBackup, isQuorum, verified } from './backup-epochs.js';
+import { BackupEpochs, type CopiedBackup, isOfOtherImport, isQuorum, verified } from './backup-epochs.js';
+import { listed } from './backup-files.js';
 import {
   allOf,
   type BackupFolder,
@@ -72,6 +73,9 @@ interface ConfigurationResult {
   readonly restores: boolean;
   readonly approval?: string;
   readonly policyHash?: string | undefined;
+  readonly frozen?: readonly string[];
+  readonly suspended?: readonly string[];
+  readonly warning?: string | undefined;
   readonly reason?: string;
 }
 
@@ -149,11 +153,17 @@ export async function verifyFolders(
 }
 
 function configurationLines(configurations: readonly ConfigurationResult[]): string[] {
-  const lines = configurations.map(({ party, restores, approval, policyHash, reason }) =>
-    restores
-      ? `✓ the configuration of ${party} is there (approval mode ${approval}, approval policy ${policyHash?.slice(0, 8) ?? 'none'})`
-      : `warning: the configuration of ${party} is missing, so a recovery needs other files: ${reason}`,
-  );
+  const lines = configurations.flatMap((each) => {
+    const { party, restores, approval, policyHash, frozen = [], suspended = [], warning, reason } = each;
+    if (!restores)
+      return `warning: the configuration of ${party} is missing, so a recovery needs other files: ${reason}`;
+    return [
+      `✓ the configuration of ${party} is there (approval mode ${approval}, approval policy ${policyHash?.slice(0, 8) ?? 'none'})`,
+      ...(frozen.length > 0 ? [`  frozen keys: ${listed(frozen.map((key) => key.slice(0, 8)))}`] : []),
+      ...(suspended.length > 0 ? [`  suspended: ${listed(suspended)}`] : []),
+      ...(warning === undefined ? [] : [`  warning: ${warning}`]),
+    ];
+  });
   const policies = new Set(
     configurations.flatMap(({ restores, policyHash }) => (restores ? [policyHash] : [])),
   );
@@ -215,9 +225,6 @@ const commandsOf = ({ fallbacks }: DrillRun): string[] =>
 const labelOf = ({ name, keyId }: DrillResult): string =>
   name === undefined ? keyId.slice(0, 8) : `${name} (${keyId.slice(0, 8)})`;
 
-export const listed = (items: readonly string[]): string =>
-  `${items.slice(0, 10).join(', ')}${items.length > 10 ? `, and ${items.length - 10} more` : ''}`;
-
 /**
  * Reads the files of every party in each folder, in the same way as `backup recover`, and groups them by key.
  */
@@ -267,8 +274,8 @@ function checkConfiguration(
   const { file } = saved;
   if (saved.state === 'damaged') run.problems.set(file, { file, reason: saved.reason });
   if (saved.state !== 'valid') return { party, file, restores: false, reason: whyUnusable(saved) };
-  const { approval, policyHash } = saved.facts;
-  return { party, file, restores: true, approval, policyHash };
+  const { approval, policyHash, frozen, suspended } = saved.facts;
+  return { party, file, restores: true, approval, policyHash, frozen, suspended, warning: saved.warning };
 }
 
 async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
@@ -323,7 +330,8 @@ async function evaluateKey(key: FoundKey, run: DrillRun): Promise<DrillResult> {
     };
   }
   const failed = { ...verdict, reason: reason ?? 'no backup of its current shares is valid' };
-  const earlier = await run.epochs().newestQuorum(keyId, run);
+  const isUsable = (file: BackupFile): boolean => !isOfOtherImport(file, newest?.sharing);
+  const earlier = await run.epochs().newestQuorum(keyId, { ...run, isUsable });
   if (earlier === undefined) return failed;
   noteFallback(earlier, key, run);
   return { ...failed, earlier: { epoch: epochOf(earlier[0]!), parties: partiesOf(earlier) } };

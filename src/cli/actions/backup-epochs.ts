@@ -6,14 +6,15 @@ import { setImmediate } from 'node:timers/promises';
 import { randomBytes, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
+import { lacksChainCodeOf } from '../../party/backups/manifest-rank.js';
 import type { BackupFile } from '../../party/backups/restore.js';
 import { verifyBackup } from '../../protocol/backup/backup.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
-import { printId } from '../../protocol/key-share.js';
+import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { recordOf } from '../../protocol/stored-sharing.js';
-import { displayPath, isPlainFile } from '../../storage/files/files.js';
-import { readBackup } from './backup-files.js';
+import { displayPath } from '../../storage/files/files.js';
+import { readIfBackup } from './backup-files.js';
 import type { BackupFolder } from './backup-folder.js';
 import { filesIn, partsOfName } from './backup-listing.js';
 
@@ -87,6 +88,13 @@ export class BackupEpochs {
   }
 }
 
+/**
+ * Whether the backup has another chain code than `current`, the sharing of the key's manifest. It then belongs
+ * to another import of the key, whose epochs say nothing about its age, and whose derived keys differ.
+ */
+export const isOfOtherImport = ({ backup: { subject } }: BackupFile, current: Sharing | undefined): boolean =>
+  current !== undefined && subject.history !== undefined && lacksChainCodeOf(subject, current);
+
 /** Whether the parties of these backups, which belong to one sharing, satisfy its signing policy. */
 export const isQuorum = (files: readonly BackupFile[]): boolean =>
   files.length > 0 &&
@@ -111,16 +119,6 @@ export async function verified<F extends BackupFile>(
     }
   }
   return valid;
-}
-
-function readIfBackup(file: string): BackupFile['backup'] | undefined {
-  try {
-    // Read only a regular file, because reading a named pipe could block forever.
-    return isPlainFile(file) ? readBackup(file) : undefined;
-  } catch (error) {
-    if (error instanceof MpcError) return undefined;
-    throw error;
-  }
 }
 
 function partsOfContent(file: string): ReturnType<typeof partsOfName> {

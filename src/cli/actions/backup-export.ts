@@ -20,7 +20,7 @@ import { Answers } from '../answers.js';
 import { formOf, type KeyFormat } from '../exported-key.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
-import { BackupEpochs } from './backup-epochs.js';
+import { BackupEpochs, isOfOtherImport } from './backup-epochs.js';
 import { areFolders, inFile, onlyBackups, readBackup, readRecoveryKey } from './backup-files.js';
 import { allOf, readBackupFolder } from './backup-folder.js';
 import { openWithTrustees } from './backup-open.js';
@@ -42,7 +42,7 @@ export async function exportKey(
   const keys = recoveryKey.map((key) => readRecoveryKey(key));
   const named = onlyBackups(paths);
   const found = areFolders(named)
-    ? await findInFolders(named, wanted, keys, signal)
+    ? await findInFolders(named, wanted, keys, xprv || format === 'xprv', signal)
     : await readFiles(named, wanted);
   const [files, backups] = [found.map(({ file }) => file), found.map(({ backup }) => backup)];
   const quorum = quorumOf(backups);
@@ -85,26 +85,34 @@ async function readFiles(files: readonly string[], wanted: string | undefined): 
 
 /**
  * Returns a quorum's backups of the newest epoch that the recovery keys open. Every epoch gives the same key,
- * so the copies may be from different days.
+ * so the copies may be from different days. An earlier import of the key has other derived keys, so it is left
+ * out if `needsChainCode` is set.
  */
-async function findInFolders(
+export async function findInFolders(
   folders: readonly string[],
   wanted: string | undefined,
   keys: readonly RecipientPrivateKey[],
+  needsChainCode: boolean,
   signal: AbortSignal,
 ): Promise<BackupFile[]> {
-  const keyId = chooseKey(keysIn(folders), wanted);
+  const manifests = keysIn(folders);
+  const keyId = chooseKey(
+    new Map(Array.from(manifests, ([id, manifest]) => [id, manifest?.attributes?.name ?? undefined])),
+    wanted,
+  );
   const epochs = new BackupEpochs(folders);
+  const current = needsChainCode ? manifests.get(keyId)?.sharing : undefined;
+  const quorumAmong = (isUsable: (file: BackupFile) => boolean): Promise<BackupFile[] | undefined> =>
+    epochs.newestQuorum(keyId, {
+      signal,
+      isUsable: (each) => isUsable(each) && !isOfOtherImport(each, current),
+    });
   const given = keys.map(({ recipient }) => fingerprint(recipient));
   const opens = ({ backup }: BackupFile): boolean => given.includes(fingerprint(backup.recipient));
   const found =
-    (await epochs.newestQuorum(keyId, { signal, isUsable: opens })) ??
-    (await epochs.newestQuorum(keyId, {
-      signal,
-      isUsable: (each) => opens(each) || isTrusteeBackup(each.backup),
-    }));
+    (await quorumAmong(opens)) ?? (await quorumAmong((each) => opens(each) || isTrusteeBackup(each.backup)));
   if (found !== undefined) return found;
-  if ((await epochs.newestQuorum(keyId, { signal })) !== undefined)
+  if ((await quorumAmong(() => true)) !== undefined)
     throw new MpcError('BACKUP', `the recovery keys open too few backups of the key ${keyId.slice(0, 8)}`, {
       hint: 'name the recovery keys of a quorum with --recovery-key',
     });
@@ -117,8 +125,8 @@ async function findInFolders(
   );
 }
 
-/** Returns the name of each key that has backups in the folders, by key id in hex. */
-function keysIn(folders: readonly string[]): Map<string, string | undefined> {
+/** Returns the trusted manifest of each key that has backups in the folders, by key id in hex. */
+function keysIn(folders: readonly string[]): Map<string, BackupManifest | undefined> {
   const keys = new Map<string, { readonly manifests: BackupManifest[]; readonly files: BackupFile[] }>();
   for (const folder of folders)
     for (const party of readBackupFolder(folder, '').others)
@@ -135,7 +143,7 @@ function keysIn(folders: readonly string[]): Map<string, string | undefined> {
         manifests,
         files.map(({ backup }) => backup.subject),
       );
-      return [keyId, newest?.attributes?.name ?? undefined];
+      return [keyId, newest];
     }),
   );
 }

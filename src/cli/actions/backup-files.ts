@@ -61,9 +61,24 @@ export function areFolders(paths: readonly string[]): boolean {
   });
 }
 
+/** Joins the first ten items, and counts the rest. */
+export const listed = (items: readonly string[]): string =>
+  `${items.slice(0, 10).join(', ')}${items.length > 10 ? `, and ${items.length - 10} more` : ''}`;
+
 /** Reads and parses a backup file. Does not verify that the backup really contains the share. */
 export function readBackup(file: string): Backup {
   return parseBackup(readText(file));
+}
+
+/** Like {@link readBackup}, but returns undefined if the file is damaged, or is no backup. */
+export function readIfBackup(file: string): Backup | undefined {
+  try {
+    // Read only a regular file, because reading a named pipe could block forever.
+    return isPlainFile(file) ? readBackup(file) : undefined;
+  } catch (error) {
+    if (error instanceof MpcError) return undefined;
+    throw error;
+  }
 }
 
 /** Prints the result of verifying or opening a backup. */

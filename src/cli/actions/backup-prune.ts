@@ -9,27 +9,24 @@
 import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { randomBytes } from '../../core/bytes.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { defaultBackupFolder } from '../../party/backups/auto-backup.js';
-import { confirmedEpoch, hasLeft, isManifestName } from '../../party/backups/manifest-file.js';
+import { confirmedEpoch, hasLeft } from '../../party/backups/manifest-file.js';
 import { lacksChainCodeOf } from '../../party/backups/manifest-rank.js';
-import { verifyBackup } from '../../protocol/backup/backup.js';
-import type { BackupSubject } from '../../protocol/backup/backup-file.js';
-import { inlineCompute } from '../../protocol/compute/inline.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
-import { displayPath, folderIdentity, isPlainFile, syncFolder, withFile } from '../../storage/files/files.js';
+import { displayPath, folderIdentity, syncFolder, withFile } from '../../storage/files/files.js';
 import { isDeletionDue } from '../../storage/keystore/attributes.js';
 import { keyLabel } from '../brief.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { readFiles } from '../party-files.js';
 import { printJson, printLine } from '../ui.js';
-import { listed, type RebuiltKey, runDrill } from './backup-drill.js';
-import { isFolder, readBackup } from './backup-files.js';
+import { type RebuiltKey, runDrill } from './backup-drill.js';
+import { verified } from './backup-epochs.js';
+import { isFolder, listed, readIfBackup } from './backup-files.js';
 import { type BackupFolder, type ManifestFile, noBackups, readBackupFolder } from './backup-folder.js';
 import { filesIn } from './backup-listing.js';
 import { onlyParty } from './backup-trustees.js';
@@ -124,7 +121,7 @@ export async function pruneFolder(job: PruneJob): Promise<PrunedKey[]> {
     await setImmediate();
     throwIfAborted(signal);
     // The content decides, because a name can be wrong. So a damaged file is never deleted.
-    const subject = subjectOf(file);
+    const subject = readIfBackup(file)?.subject;
     if (subject?.party !== party) continue;
     const keyId = printId(subject.keyId);
     const manifest = manifests.get(keyId);
@@ -181,15 +178,6 @@ async function drillCopies({ copies, compute, signal }: PruneJob): Promise<Map<s
   return new Map([...rebuilt, ...(await runDrill(copies, { compute, signal, isWanted })).rebuilt]);
 }
 
-function subjectOf(file: string): BackupSubject | undefined {
-  try {
-    return isManifestName(file) || !isPlainFile(file) ? undefined : readBackup(file).subject;
-  } catch (error) {
-    if (error instanceof MpcError) return undefined;
-    throw error;
-  }
-}
-
 function untouched(keyId: string, manifest: ManifestFile): PrunedKey {
   const { attributes, sharing } = manifest;
   const inUse = !hasLeft(manifest) && !(attributes !== null && isDeletionDue(attributes, new Date()));
@@ -219,18 +207,12 @@ function whyNotCopied(manifest: ManifestFile, copy: RebuiltKey | undefined): str
 async function whyIncomplete(
   manifest: ManifestFile,
   { keys }: BackupFolder,
-  { compute = inlineCompute(randomBytes) }: PruneJob,
+  job: PruneJob,
 ): Promise<string | undefined> {
   if (hasLeft(manifest)) return undefined;
-  for (const { backup } of keys.find((key) => key.manifest === manifest)?.newest ?? []) {
-    if (!isSameSharing(backup.subject, manifest.sharing)) continue;
-    try {
-      await verifyBackup(compute, backup);
-      return undefined;
-    } catch (error) {
-      if (!(error instanceof MpcError)) throw error;
-    }
-  }
+  const files = keys.find((key) => key.manifest === manifest)?.newest ?? [];
+  const current = files.filter(({ backup }) => isSameSharing(backup.subject, manifest.sharing));
+  if ((await verified(current, job)).length > 0) return undefined;
   return `this folder has no valid backup of epoch ${manifest.sharing.epoch}`;
 }
 

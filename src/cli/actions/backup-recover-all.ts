@@ -45,6 +45,7 @@ import { programVersion } from '../version.js';
 import {
   type ConfigurationFacts,
   findConfiguration,
+  isRetired,
   type UnusableConfiguration,
   whyUnusable,
 } from './backup-configuration.js';
@@ -110,9 +111,10 @@ export async function recoverFolder(
   const isNamedByFolder = check || (!hasCluster && options.selfDoubt === undefined);
   const party = isNamedByFolder ? (options.self ?? onlyParty(folder, '--self')) : requireSelf(options);
   const whole = readBackupFolder(folder, party);
-  const saved = findConfiguration(folder, party, whole);
-  const usable = saved.state === 'valid' ? saved.found : whole;
-  const found = options.epoch ? withEpochs(folder, party, usable, options.epoch) : usable;
+  // Choose the epochs first. That can add a key, which must then vouch for the configuration, too.
+  const chosen = options.epoch ? withEpochs(folder, party, whole, options.epoch) : whole;
+  const saved = findConfiguration(folder, party, chosen);
+  const found = saved.state === 'valid' ? saved.found : chosen;
   if (found.keys.length === 0) throw noBackups(folder, party, found);
   const key = recoveryKey === undefined ? undefined : readRecoveryKey(recoveryKey, decryptWith);
   // If no backup can be opened, fail now, before the command asks for a passphrase and creates a state
@@ -149,6 +151,7 @@ export async function recoverFolder(
   const job = { folder, found, key, signal: context.signal, tell: report };
   const used = recoveryKeysUsed(found, key);
   if (saved.state !== 'valid') reportUnusable(saved, options, hasCluster || check);
+  else if (saved.warning !== undefined) warn(saved.warning);
   if (check) {
     const configuration = saved.state === 'valid' ? saved.facts : undefined;
     if (configuration !== undefined) showConfiguration(configuration, used);
@@ -202,13 +205,17 @@ function reportUnusable(saved: UnusableConfiguration, { config }: RecoverOptions
         hint: `use a current copy of the folder, or provide ${files} yourself; see docs/operate/recovery.md`,
       },
     );
-  warn(`${whyUnusable(saved)}; so ${files} must come from elsewhere`);
+  warn(
+    `${whyUnusable(saved)}; so it restores no freeze and no suspension, and ${files} must come from elsewhere`,
+  );
 }
 
 /** Throws `BACKUP` if the state folder has a share that supersedes an epoch which --epoch names. */
 function checkEpochsUsable(store: Keystore, { keys }: BackupFolder, { epoch }: RecoverOptions): void {
   for (const [digits, wanted] of epoch ?? []) {
-    const { keyId, newest } = keys.find((key) => key.keyId.startsWith(digits))!;
+    const key = keys.find(({ keyId }) => keyId.startsWith(digits));
+    if (key === undefined) continue;
+    const { keyId, newest } = key;
     const stored = store.key(newest[0]!.backup.subject.keyId)?.sharings ?? [];
     const later = stored.find(({ sharing, confirmed }) => confirmed && sharing.epoch > wanted);
     if (later === undefined) continue;
@@ -395,9 +402,7 @@ async function recoverAll(
  * Deleted and half-created (`pending`) keys come last. Otherwise the key with the newer manifest comes first.
  */
 function byClaimToName({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups): number {
-  const isUnused = (manifest: BackupManifest | undefined): number =>
-    Number(Boolean(manifest?.pending ?? manifest?.attributes?.deletedAt));
-  return isUnused(a) - isUnused(b) || (b?.written ?? '').localeCompare(a?.written ?? '');
+  return Number(isRetired(a)) - Number(isRetired(b)) || (b?.written ?? '').localeCompare(a?.written ?? '');
 }
 
 /**

@@ -19,6 +19,27 @@ export const mutants: readonly Mutant[] = [
     named: 'a deleted or unfinished key need not vouch',
   },
   {
+    name: 'a key that --epoch adds need not vouch for the configuration',
+    file: 'cli/actions/backup-recover-all',
+    edits: [['findConfiguration(folder, party, chosen)', 'findConfiguration(folder, party, whole)']],
+    test,
+    named: '--epoch does not bring in a key',
+  },
+  {
+    name: 'manifests of old shares vouch for a configuration without a warning',
+    file: 'cli/actions/backup-configuration',
+    edits: [['ahead.length === 0', 'true']],
+    test,
+    named: 'older than the backups gets a warning',
+  },
+  {
+    name: 'an altered manifest is taken for the one that was written',
+    file: 'party/backups/manifests',
+    edits: [['this.#known.get(file)?.hash !== hash', '!this.#known.has(file)']],
+    test,
+    named: 'verifies a manifest again only if its text has changed',
+  },
+  {
     name: 'a manifest vouches for whatever file is in the folder',
     file: 'party/backups/configuration-copies',
     edits: [['&& this.#own.has(hash)', '']],

@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a deleted key takes the name of a key in use',
     file: 'cli/actions/backup-recover-all',
-    edits: [['isUnused(a) - isUnused(b)', '0']],
+    edits: [['Number(isRetired(a)) - Number(isRetired(b))', '0']],
     test: 'cli/backup-manifests',
     named: 'if two manifests claim the same name, a key in use gets it first, and then the key with',
   },

@@ -21,6 +21,7 @@ import { asMpcError, MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { restoreProhibitions } from '#src/daemon/keys/configuration-prohibitions.js';
 import type { RefreshSchedule } from '#src/daemon/keys/refresh-schedule.js';
+import { readConfigurationText, sha256Of } from '#src/party/backups/configuration-copies.js';
 import { NO_LOG } from '#src/party/key-log.js';
 import { fingerprint, privateKeyFromPem, type RecipientPrivateKey } from '#src/protocol/backup/recipient.js';
 import { Clients } from '#src/service/clients/clients.js';
@@ -365,7 +366,9 @@ export class Site {
    */
   #restoreConfiguration(folder: string, found: BackupFolder): BackupFolder {
     const { name: party, machine } = this;
-    const saved = findConfiguration(folder, party, found);
+    const first = findConfiguration(folder, party, found);
+    const saved =
+      first.state === 'unvouched' ? findConfiguration(folder, party, vouchingIn(found, first.file)) : first;
     if (saved.state !== 'valid') {
       if (this.isLost)
         this.#cluster.note({ type: 'configured', party, policy: undefined, failure: saved.reason });
@@ -386,7 +389,8 @@ export class Site {
         backup: this.#backupSetting(this.#recoveryKeys.indexOf(facts.recoveryKey!)),
       };
     this.#hasSettings = true;
-    return saved.found;
+    // The operator puts back the files that they have moved away, and repeats the command.
+    return saved === first ? saved.found : found;
   }
 
   get #offSiteFolder(): string {
@@ -462,4 +466,10 @@ export class Disconnected extends MpcError {
   constructor() {
     super('UNREACHABLE', 'the daemon is down');
   }
+}
+
+/** Returns the folder after its operator has moved away the keys that do not vouch for the configuration. */
+function vouchingIn(found: BackupFolder, file: string): BackupFolder {
+  const hash = sha256Of(readConfigurationText(file));
+  return { ...found, keys: found.keys.filter(({ manifest }) => manifest?.configurations?.includes(hash)) };
 }

@@ -99,21 +99,20 @@ export const knows = (trace: Trace, at: Moment, prohibition: Fact<'prohibited'>)
  * Whether the recovery from `loss` must bring back what the party has stored at `stored`. The daemon must
  * have had a moment to write its backup folder, and the operator must use that folder and not an old copy.
  *
- * The folder must also pass the drill. It may not if it has files of a key that the party has left, because
- * the party cannot sign that key's manifest any more.
+ * The party must also hold a key, whose manifest can vouch for the configuration. It may have left all of them.
  */
 export function isSaved(trace: Trace, stored: Moment, loss: Fact<'lost'>): boolean {
   const { party, n, time } = loss;
   const since = Math.max(stored.time, trace.last('started', { party }, n)?.time ?? 0);
   const next = trace.all('lost', { party }).find((each) => each.n > n);
-  const isRecovered = trace.all('configured', { party }, next?.n).some((each) => each.n > n);
+  const configured = trace.all('configured', { party }, next?.n).find((each) => each.n > n);
   return (
     loss.hasBackups &&
     loss.isCurrent &&
-    isRecovered &&
+    configured !== undefined &&
     time - since >= 1000 &&
     !trace.last('step', { party, action: 'lose-and-restore-stale' }, next?.n) &&
-    !trace.last('erased', { party, why: 'left' }, n)
+    !(configured.failure !== undefined && trace.last('erased', { party, why: 'left' }, n))
   );
 }
 
