@@ -104,9 +104,9 @@ const whyUnvouched = (keys: readonly KeyBackups[]): string =>
     : `no manifest of ${named(keys)} vouches for it; copy the folder again, or move away the files of keys that are not in use`;
 
 /**
- * Returns a warning if a key has a later backup than its manifest. A failed refresh leaves that behind, so the
- * file must count. But so does a copying tool that never overwrites a file, and so does a thief who has signed
- * the manifest with an old share.
+ * Returns a warning if a key has a later backup than its manifest. A failed refresh leaves that behind, so
+ * the file must count. But so does a copying tool that never overwrites a file, and so does a thief who has
+ * signed the manifest with an old share.
  */
 function whyDoubtful(file: string, keys: readonly KeyBackups[]): string | undefined {
   const ahead = keys.filter(({ manifest, newest }) =>

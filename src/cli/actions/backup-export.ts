@@ -85,8 +85,8 @@ async function readFiles(files: readonly string[], wanted: string | undefined): 
 
 /**
  * Returns a quorum's backups of the newest epoch that the recovery keys open. Every epoch gives the same key,
- * so the copies may be from different days. An earlier import of the key has other derived keys, so it is left
- * out if `needsChainCode` is set.
+ * so the copies may be from different days. An earlier import of the key has other derived keys, so it is
+ * left out if `needsChainCode` is set.
  */
 export async function findInFolders(
   folders: readonly string[],

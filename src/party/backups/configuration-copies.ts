@@ -10,17 +10,16 @@
  * 3. Every manifest vouches only for the new file, so that nobody can put the old one back.
  */
 import { createHash } from 'node:crypto';
-import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
 import {
+  fileStamp,
   isPlainFile,
   PUBLIC,
   putInPlace,
   readBytes,
   unlessFileFails,
-  withFile,
 } from '../../storage/files/files.js';
 
 /** The maximum size of the file. It has room for the largest approval policy and thousands of freezes. */
@@ -47,8 +46,8 @@ export class ConfigurationCopies {
    */
   readonly #own = new Set<string>();
   /**
-   * The hash of each folder's file, and the file's metadata when it was read. The file can have megabytes, and
-   * every manifest needs its hash.
+   * The hash of each folder's file, and the file's metadata when it was read. The file can have megabytes,
+   * and every manifest needs its hash.
    */
   readonly #seen = new Map<string, { readonly stamp: string; readonly hash: string }>();
 
@@ -104,8 +103,7 @@ export class ConfigurationCopies {
     // Read only a regular file, because reading a named pipe could block forever.
     if (!isPlainFile(file)) return undefined;
     return unlessFileFails(() => {
-      const { dev, ino, size, ctimeMs } = withFile(file, 'check the backup folder', () => statSync(file));
-      const stamp = [dev, ino, size, ctimeMs].join();
+      const stamp = fileStamp(file);
       if (this.#seen.get(folder)?.stamp !== stamp)
         this.#seen.set(folder, { stamp, hash: sha256Of(readConfigurationText(file)) });
       return this.#seen.get(folder)!.hash;

@@ -380,6 +380,12 @@ export function folderIdentity(folder: string): string {
   return `${dev}:${ino}`;
 }
 
+/** Returns a string that changes when the file is written or replaced. Throws `FILE` on failure. */
+export function fileStamp(file: string): string {
+  const { dev, ino, size, ctimeMs } = withFile(file, 'check its folder', () => fs.statSync(file));
+  return [dev, ino, size, ctimeMs].join();
+}
+
 /**
  * Resolves when the file system of `folder` responds, even with an error. The call is asynchronous, so a
  * hanging mount blocks only a worker thread and not the whole process.

@@ -53,14 +53,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the backup that remains is not verified',
     file,
-    edits: [['await verifyBackup(compute, backup);', ';']],
+    edits: [['(await verified(current, job)).length', 'current.length']],
     test,
     named: incomplete,
   },
   {
     name: 'the backup of a failed refresh stands in for the current one',
     file,
-    edits: [['!isSameSharing(backup.subject, manifest.sharing)', 'false']],
+    edits: [['isSameSharing(backup.subject, manifest.sharing)', 'true']],
     test,
     named: incomplete,
   },
