@@ -89,8 +89,10 @@ export const recordOf = (sharing: Sharing): Uint8Array =>
  * Whether two sharings are the same in every field. Equal shids do not show that: see
  * {@link sharingOfRecord}.
  */
-export const isSameSharing = (a: Sharing, b: Sharing): boolean =>
-  a === b || (equalBytes(a.shid, b.shid) && equalBytes(recordOf(a), recordOf(b)));
+export function isSameSharing(a: Sharing, b: Sharing): boolean {
+  if (a === b) return true;
+  return equalBytes(a.shid, b.shid) && equalBytes(recordOf(a), recordOf(b));
+}
 
 /**
  * Decodes the record of a sharing. Throws {@link UndecodableError} unless the record is valid, which requires

@@ -90,7 +90,7 @@ export class BackupEpochs {
 
 /**
  * Whether the backup has another chain code than `current`, the sharing of the key's manifest. It then
- * belongs to another import of the key, whose epochs say nothing about its age, and whose derived keys differ.
+ * belongs to another import of the key, with its own epochs and other derived keys.
  */
 export const isOfOtherImport = ({ backup: { subject } }: BackupFile, current: Sharing | undefined): boolean =>
   current !== undefined && subject.history !== undefined && lacksChainCodeOf(subject, current);
