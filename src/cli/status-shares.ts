@@ -5,7 +5,7 @@
  * - shares that are missing, outdated or restored from a backup
  * - key attributes that differ between parties
  * - stuck Ethereum transactions
- * - a failing notification webhook
+ * - messages that a webhook has not taken
  * - scheduled refreshes
  */
 import { formatPeriod } from '../core/duration.js';
@@ -27,6 +27,7 @@ export function shareLines(status: Status): ShareStatusLine[] {
     ...differentAttributes.map(({ message, hint }): ShareStatusLine => ['Attributes', `${message}: ${hint}`]),
     ...(status.outboxProblems ?? []).map((text): ShareStatusLine => ['Outbox', text]),
     ...(status.notifications?.problem ? [['Webhook', status.notifications.problem] as const] : []),
+    ...(status.webhookProblems ?? []).map((text): ShareStatusLine => ['Webhook', text]),
     ...recovery.map((text): ShareStatusLine => ['Recovery', text]),
     ...(refresh === undefined ? [] : [refreshText(refresh), ...refresh.problems]).map(
       (text): ShareStatusLine => ['Refresh', text],

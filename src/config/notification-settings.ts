@@ -20,6 +20,10 @@ export const EVENTS = [
 ] as const;
 export type NotificationEvent = (typeof EVENTS)[number];
 
+/** The forms of the posted body. `slack` also suits Mattermost, and programs that read the fields. */
+export const CHAT_FORMATS = ['slack', 'teams', 'google-chat', 'discord'] as const;
+export type ChatFormat = (typeof CHAT_FORMATS)[number];
+
 export const eventsField = z.array(z.enum(EVENTS)).optional();
 
 export const notificationsSchema = (folder: string) =>
@@ -28,6 +32,12 @@ export const notificationsSchema = (folder: string) =>
     events: eventsField.describe(
       `the events to post; by default all: ${EVENTS.map((name) => `\`${name}\``).join(', ')}`,
     ),
+    format: z
+      .enum(CHAT_FORMATS)
+      .optional()
+      .describe(
+        'the form of the body: `slack` (also for Mattermost and your own programs), `teams`, `google-chat` or `discord`; by default chosen by the host of the URL',
+      ),
     ca: pathField(folder)
       .optional()
       .describe('the CA certificates to trust for the webhook, PEM; by default those of Node.js'),
@@ -39,7 +49,7 @@ export type NotificationSettings = SchemaOutput<typeof notificationsSchema>;
  * `https://`.
  */
 export const looksLikeUrl = (text: string): boolean =>
-  /:\/\/|\w\.[a-z]+(:\d+)?\/(services|hooks)\/\w{8}/i.test(text);
+  /:\/\/|\w\.[a-z]+(:\d+)?\/((services|hooks|api\/webhooks)\/\w{8}|\S+[?&](sig|token)=)/i.test(text);
 
 const hasUrl = (value: unknown, depth = 3): boolean =>
   typeof value === 'string'

@@ -171,7 +171,7 @@ export const settingsSchema = (folder: string) =>
     notifications: notificationsSchema(folder)
       .optional()
       .describe(
-        'a Slack or Mattermost webhook. `notifications setup` writes this setting; see docs/approvals/notifications.md',
+        'the webhook of a chat service. `notifications setup` writes this setting; see docs/approvals/notifications.md',
       ),
     requestTimeout: durationField
       .prefault('24h')

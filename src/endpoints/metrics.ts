@@ -149,7 +149,7 @@ export class Metrics implements Disposable {
       };
     gauge('capacity_used', 'How much of a limited resource is in use', ['resource'], capacity('used'));
     gauge('capacity_limit', 'The usage at which a resource is full', ['resource'], capacity('limit'));
-    gauge('notifications_failing', 'Whether the last post to the chat webhook failed', [], (status, set) =>
+    gauge('notifications_failing', 'Whether a notification is undelivered', [], (status, set) =>
       set(status.notifications?.problem ? 1 : 0, {}),
     );
     gauge('webhooks_pending', 'Undelivered webhooks', [], ({ webhooksPending = 0 }, set) =>

@@ -388,8 +388,10 @@ class DaemonServer implements ServiceControl {
       approval: settings.approval.by,
       schedule: this.#schedule,
     });
+    const webhookProblems = this.#webhooks?.problems ?? [];
     return {
       ...status,
+      webhookProblems: webhookProblems.length > 0 ? webhookProblems : undefined,
       notifications: settings.notifications && { problem: this.#notifications?.problem },
       certificateProblems: this.#certificateProblems(),
     };

@@ -102,7 +102,13 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
     await daemon.backups.checkFolder();
     const whole = await status();
     if (limits) return whole;
-    return { ...whole, limitProblems: undefined, certificateProblems: undefined, diskProblems: undefined };
+    return {
+      ...whole,
+      limitProblems: undefined,
+      certificateProblems: undefined,
+      diskProblems: undefined,
+      webhookProblems: undefined,
+    };
   },
   requests: ({ context, daemon }, { from, limits }) => ({
     event: 'requests',

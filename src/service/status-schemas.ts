@@ -171,8 +171,13 @@ export const status = z.strictObject({
    */
   diskProblems: z.array(z.string()).optional(),
   /**
-   * The state of chat notifications. Missing if no chat webhook is configured, and never shown to clients. If
-   * the last post to the webhook failed, `problem` says why.
+   * Messages that name the clients whose webhooks have not taken all results. Missing if there are none. Sent
+   * only with `limits`, and never to clients.
+   */
+  webhookProblems: z.array(z.string()).optional(),
+  /**
+   * The state of chat notifications. Missing if no chat webhook is configured, and never shown to clients.
+   * While a notification is undelivered, `problem` says so.
    */
   notifications: z.strictObject({ problem: z.string().optional() }).optional(),
   /** The backups, as the parties report them. */

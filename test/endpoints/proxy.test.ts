@@ -52,7 +52,13 @@ function proxyOf(proxy: unknown): HttpProxy {
 }
 const withPassword = (url: string) => proxyOf({ url, user: 'alice', passwordFile: 'proxy.password' });
 const postTo = (host: string, proxy: HttpProxy, ca: string | null = authority.cert, ending = signal) =>
-  post({ url: `https://${host}:${port}/hook?token=t`, ca }, { id: '1', body: '{}' }, clock, ending, proxy);
+  post(
+    { url: `https://${host}:${port}/hook?token=t`, ca },
+    { id: '1', body: '{}' },
+    clock,
+    ending,
+    proxy,
+  ).then((result) => (typeof result === 'string' ? result : result.status));
 
 test('through a proxy, a webhook needs its own certificate, and no redirect is followed', async () => {
   using mocked = await MockProxy.start();

@@ -11,7 +11,6 @@ import { z } from 'zod';
 import { Secret } from '#src/core/bytes.js';
 import type { Clock } from '#src/core/clock.js';
 import type { Payment } from '#src/core/payment.js';
-import { RetrySchedule } from '#src/endpoints/webhooks/backlog.js';
 import { ATTEMPT_MILLIS, post } from '#src/endpoints/webhooks/post.js';
 import { postPaymentEnd } from '#src/endpoints/webhooks/start-webhooks.js';
 import { Webhooks } from '#src/endpoints/webhooks/webhooks.js';
@@ -73,7 +72,7 @@ function newDaemon() {
       return time.after(millis, act);
     },
   };
-  const ends = new Map<string, number>();
+  const ends = new Set<string>();
   const warnings: string[] = [];
   const start = (synced = async (): Promise<void> => {}) => {
     const journal = openJournal(disk.on({ write: (change) => change(), later: () => turn() }));
@@ -82,8 +81,7 @@ function newDaemon() {
     const webhooks = new Webhooks({
       context: { journal, synced, clock, signal: end.signal },
       clients,
-      find: (id) =>
-        ends.has(id) ? { body: JSON.stringify({ id, note: 'Zoë 💸' }), at: ends.get(id)! } : undefined,
+      find: (id) => (ends.has(id) ? JSON.stringify({ id, note: 'Zoë 💸' }) : undefined),
       warn: (client, reason) => warnings.push(`${client}: ${reason}`),
     });
     const kill = (): void => {
@@ -97,7 +95,7 @@ function newDaemon() {
       webhooks,
       add: (name: string, webhook?: string) => clients.add({ name, keys: [], may: ['keygen'], webhook }),
       end({ accessKeyId }: Client, id: string): void {
-        ends.set(id, clock.now().getTime());
+        ends.add(id);
         webhooks.enqueue(accessKeyId, id, undefined);
       },
       owed: (): number => journal.table('webhooks', z.null()).keys().length,
@@ -201,23 +199,35 @@ test('a result is retried with growing pauses and the same id until it is accept
   time.pass(5_000);
   const second = start();
   await until(() => pauses.length === 4, 'a pause after the restart');
-  assert.deepEqual(pauses, [1_000, 2_000, 4_000, 8_000]);
+  assert.deepEqual(pauses, [1_000, 2_000, 4_000, 1_000]);
+  assert.deepEqual(second.webhooks.problems, [
+    '1 result is not delivered to the client shop yet: status 500',
+  ]);
   status = 204;
-  time.pass(8_000);
+  time.pass(1_000);
   await got(5);
   await until(() => second.owed() === 0, 'the end of the delivery');
+  assert.deepEqual(second.webhooks.problems, []);
   for (const each of posts)
     assert.deepEqual([each.headers['webhook-id'], verified(shop, each)], ['one', verified(shop, posts[0]!)]);
   assert.equal(new Set(posts.map(({ headers }) => headers['webhook-timestamp'])).size, 5);
   assert.deepEqual(warnings, Array(2).fill('shop: status 500: the daemon tries again'));
 });
 
-test('no pause is longer than an hour, and new results are posted before retries', () => {
-  const backlog = new RetrySchedule();
-  backlog.repeat('old', 6 * 86_400_000, 0);
-  assert.deepEqual([backlog.due, backlog.take(3_599_999)], [3_600_000, undefined]);
-  backlog.add('new');
-  assert.deepEqual([backlog.take(3_600_000), backlog.take(3_600_000), backlog.due], ['new', 'old', Infinity]);
+test('results that a receiver refuses are kept, and do not delay the others', async () => {
+  const { start } = newDaemon();
+  const daemon = start();
+  const { url, posts, got } = await newReceiver((post) =>
+    answers(Number(post.headers['webhook-id']!.slice(0, 3)))(post),
+  );
+  const shop = daemon.add('shop', url);
+  for (const [index, id] of ['500', '200-a', '400-a', '404-b', '400-c', '204-b'].entries()) {
+    daemon.end(shop, id);
+    await got(index + 1);
+    await settled();
+  }
+  await until(() => daemon.owed() === 4, 'both deliveries');
+  assert.equal(posts.length, 6);
 });
 
 test('delivery is abandoned after status 410, or when the result has expired', async () => {
@@ -236,7 +246,7 @@ test('delivery is abandoned after status 410, or when the result has expired', a
 });
 
 test('receivers that never respond get few connections, time out, and do not delay other clients', async () => {
-  const { start, time } = newDaemon();
+  const { start, time, warnings } = newDaemon();
   const daemon = start();
   const [slow, quick] = [await newReceiver(never), await newReceiver()];
   for (let client = 0; client < 18; client += 1) {
@@ -249,23 +259,40 @@ test('receivers that never respond get few connections, time out, and do not del
   await quick.got(10);
   assert.equal(slow.posts.length, 66);
   time.pass(ATTEMPT_MILLIS);
-  await until(() => slow.posts.length >= 66 + 18, 'the next attempts');
   await until(
     () => slow.posts.slice(0, 66).every(({ response }) => response.destroyed),
     'closed connections',
   );
+  await until(() => warnings.length === 18, 'a failure at each client');
+  await settled();
+  time.pass(1_000);
+  await slow.got(66 + 18);
 });
 
-test('pauses between attempts when a receiver is down', async () => {
+test('a receiver that is down gets one attempt for each pause, and none before its Retry-After', async () => {
   const { start, time, pauses } = newDaemon();
   const daemon = start();
-  const { url, posts, got } = await newReceiver(answers(503));
+  let [status, headers]: [number, Record<string, string>] = [503, {}];
+  const { url, posts, got } = await newReceiver(({ response }) => response.writeHead(status, headers).end());
   const shop = daemon.add('shop', url);
-  for (let count = 0; count < 100; count += 1) daemon.end(shop, `end-${count}`);
-  await until(() => pauses.length === 4, 'a rest of each attempt');
-  assert.equal(posts.length, 20);
+  for (let count = 0; count < 30; count += 1) daemon.end(shop, `end-${count}`);
+  await until(() => pauses.length === 4, 'the answers to the first attempts');
+  for (let round = 1; round <= 8; round += 1) {
+    if (round === 8) [status, headers] = [429, { 'retry-after': '90' }];
+    time.pass(pauses.at(-1)!);
+    await until(() => pauses.length === 4 + round, 'a pause');
+    assert.equal(posts.length, 4 + round);
+  }
+  assert.deepEqual(
+    pauses.slice(3).map((millis) => millis / 1_000),
+    [1, 2, 4, 8, 16, 32, 60, 60, 90],
+  );
+  status = 200;
+  time.pass(89_000);
+  daemon.end(shop, 'new');
+  assert.equal(pauses.at(-1), 1_000);
   time.pass(1_000);
-  await got(24);
+  await got(12 + 31);
 });
 
 test('nothing is posted for a removed client, not even to a later client with the same name', async () => {
@@ -287,8 +314,31 @@ test('nothing is posted for a removed client, not even to a later client with th
   assert.deepEqual([start().owed(), attempts(), posts.length], [0, 2, 2]);
 });
 
-const postTo = (url: string, ca?: string) =>
+const resultOf = (url: string, ca?: string) =>
   post(newWebhook(url, ca)!, { id: 'one', body: '{}' }, new TestClock(), new AbortController().signal);
+const postTo = (url: string, ca?: string) =>
+  resultOf(url, ca).then((result) => (typeof result === 'string' ? result : result.status));
+
+test("Retry-After is read as seconds or as a date, and so is Discord's retry_after", async () => {
+  const date = 'Sun, 06 Nov 1994 08:49:07 GMT';
+  const cases: [string | undefined, string, number | undefined][] = [
+    ['120', '', 120_000],
+    ['Sun, 06 Nov 1994 08:49:37 GMT', '', 30_000],
+    ['Sunday, 06-Nov-94 08:49:37 GMT', '', 30_000],
+    ['Sun Nov  6 08:49:37 1994', '', 30_000],
+    ['Sun, 06 Nov 1994 08:00:00 GMT', '', undefined],
+    ['soon', 'null', undefined],
+    [undefined, '{"retry_after": 6.5}', 6_500],
+    ['1500', '{"retry_after": 1.5}', 1_500],
+    [undefined, '{"retry_after": 1, "retry_after": 2}', undefined],
+  ];
+  const { url, posts } = await newReceiver(({ response }) => {
+    const [header, body] = cases[posts.length - 1]!;
+    response.writeHead(429, { date, ...(header && { 'retry-after': header }) }).end(body);
+  });
+  for (const [, body, retryAfterMillis] of cases)
+    assert.deepEqual(await resultOf(url), { status: 429, retryAfterMillis, body });
+});
 
 test('does not follow a redirect, and cuts off an endless response', async () => {
   const elsewhere = await newReceiver();

@@ -5,14 +5,20 @@
 import { randomUUID } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { setAt } from '../../approvals/json-edits.js';
-import { looksLikeUrl, type NotificationSettings } from '../../config/notification-settings.js';
+import {
+  type ChatFormat,
+  looksLikeUrl,
+  type NotificationSettings,
+} from '../../config/notification-settings.js';
 import { loadSetting, loadSettings, SETTINGS_FILE, type SettingsSource } from '../../config/settings.js';
 import { systemClock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { readProxy } from '../../endpoints/configured-proxy.js';
 import { isDaemonRunning, runCommand } from '../../endpoints/control/client.js';
-import { bodyOf } from '../../endpoints/notifications/message.js';
+import { chatText } from '../../endpoints/notifications/message.js';
 import { ChatWebhook } from '../../endpoints/notifications/receiver.js';
+import { attemptOf, failureOf } from '../../endpoints/webhooks/delivery-queue.js';
+import type { PostResult } from '../../endpoints/webhooks/post.js';
 import {
   displayPath,
   MAX_FILE_BYTES,
@@ -29,17 +35,23 @@ import { editSettings } from '../settings-file.js';
 import { printJson, printLine } from '../ui.js';
 
 /** Reads the webhook URL from `file`. If `file` is `-`, reads it from the terminal or from standard input. */
-export async function askForWebhook(file: string, signal: AbortSignal, ca?: string): Promise<ChatWebhook> {
+export async function askForWebhook(
+  file: string,
+  signal: AbortSignal,
+  ca?: string,
+  format?: ChatFormat,
+): Promise<ChatWebhook> {
   if (looksLikeUrl(file))
     throw new MpcError('USAGE', 'the webhook URL is a secret, and other users can see arguments', {
       hint: 'name a file that contains the URL, or give - to enter it',
     });
-  if (file !== '-') return new ChatWebhook(readText(file), displayPath(file), ca);
+  if (file !== '-') return new ChatWebhook(readText(file), displayPath(file), ca, format);
   using typed = await terminalPrompt(signal)?.('Webhook URL');
   return new ChatWebhook(
     new TextDecoder().decode(typed?.bytes ?? readBounded(0, MAX_FILE_BYTES)),
     'the input',
     ca,
+    format,
   );
 }
 
@@ -51,7 +63,7 @@ export function saveWebhook(
   { url, ca }: ChatWebhook,
   path: string,
   self: PartyName,
-  events?: NotificationSettings['events'],
+  { events, format }: Partial<Pick<NotificationSettings, 'events' | 'format'>> = {},
 ): string {
   const save = (name: string, contents: string | Uint8Array): string => {
     putInPlace(resolve(dirname(path), name), contents, SECRET);
@@ -61,9 +73,29 @@ export function saveWebhook(
     urlFile: save(`webhook-${self}.url`, url.bytes),
     ...(ca === null ? {} : { ca: save(`webhook-${self}-ca.pem`, ca) }),
     ...(events && { events }),
+    ...(format && { format }),
   };
   editSettings(path, (text) => setAt(text, ['notifications'], setting));
   return resolve(dirname(path), setting.urlFile);
+}
+
+/** A message counts as delivered only if the service confirms that it has posted it. */
+const OUTCOMES = {
+  delivered: 'Test message delivered',
+  accepted:
+    'Test message accepted. The service does not confirm that it was posted, so look for it in the channel',
+} as const;
+
+function hintFor(result: PostResult): string {
+  if (typeof result === 'string')
+    return 'check the URL, the firewall and the setting `proxy`; for a private CA, run `ecdsa-mpc notifications setup --ca FILE`';
+  if (attemptOf(result, () => false).outcome === 'unavailable') {
+    const { retryAfterMillis: millis } = result;
+    return `the service is busy or down: try again ${millis ? `in ${Math.ceil(millis / 1_000)} s` : 'later'}`;
+  }
+  return result.status === 400
+    ? "check the URL; if it has another host than the service's own, name the service with `ecdsa-mpc notifications setup --format FORMAT`"
+    : 'check that the webhook exists and needs no sign-in, and give its URL to `ecdsa-mpc notifications setup`';
 }
 
 async function postTest(
@@ -71,28 +103,30 @@ async function postTest(
   party: PartyName,
   source: SettingsSource,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<keyof typeof OUTCOMES> {
   using proxy = readProxy(loadSetting(source, 'proxy'));
-  const body = bodyOf({ event: 'test', party, time: systemClock.now().toISOString() });
-  const failure = await webhook.post({ id: randomUUID(), body }, systemClock, signal, proxy);
+  const notification = { event: 'test', party, time: systemClock.now().toISOString() } as const;
+  const message = { text: chatText(notification), ...notification };
+  const result = await webhook.post(randomUUID(), message, systemClock, signal, proxy);
   throwIfAborted(signal);
-  if (failure !== undefined)
-    throw new MpcError('CONFIG', `the webhook did not accept the test message: ${failure}`, {
-      hint: 'check the URL, the firewall and the setting `proxy`; for a private CA, run `ecdsa-mpc notifications setup --ca FILE`',
+  if (typeof result === 'string' || result.status < 200 || result.status >= 300)
+    throw new MpcError('CONFIG', `the webhook did not accept the test message: ${failureOf(result)}`, {
+      hint: hintFor(result),
     });
+  return result.status === 200 && webhook.service.confirms(result.body) ? 'delivered' : 'accepted';
 }
 
 export async function setup(
   file: string | undefined,
-  options: SharedOptions & { readonly ca?: string },
+  options: SharedOptions & { readonly ca?: string; readonly format?: ChatFormat },
   { signal }: CommandContext,
 ): Promise<void> {
   const self = requireSelf(options);
   const source = settingsSource(options, self);
   const { path = resolve(source.stateFolder, SETTINGS_FILE), control, notifications } = loadSettings(source);
-  using webhook = await askForWebhook(file ?? '-', signal, options.ca);
-  await postTest(webhook, self, source, signal);
-  saveWebhook(webhook, path, self, notifications?.events);
+  using webhook = await askForWebhook(file ?? '-', signal, options.ca, options.format);
+  const outcome = await postTest(webhook, self, source, signal);
+  saveWebhook(webhook, path, self, { events: notifications?.events, format: options.format });
   const reloaded = await isDaemonRunning(control);
   try {
     if (reloaded) await runCommand({ socket: control, signal }, 'reload', {});
@@ -108,9 +142,9 @@ export async function setup(
     });
   }
   if (options.json)
-    return printJson({ event: 'result', party: self, command: 'notifications setup', reloaded });
+    return printJson({ event: 'result', party: self, command: 'notifications setup', reloaded, outcome });
   printLine(
-    `✓ Test message delivered. ${self} posts notifications ${reloaded ? 'from now on' : 'once its daemon starts'}`,
+    `✓ ${OUTCOMES[outcome]}. ${self} posts notifications ${reloaded ? 'from now on' : 'once its daemon starts'}`,
   );
 }
 
@@ -121,7 +155,7 @@ export async function test(options: SharedOptions, { signal }: CommandContext): 
   if (settings === undefined)
     throw new MpcError('CONFIG', `${self} has no webhook`, { hint: 'run: ecdsa-mpc notifications setup' });
   using webhook = ChatWebhook.read(settings);
-  await postTest(webhook, self, source, signal);
-  if (options.json) printJson({ event: 'result', party: self, command: 'notifications test' });
-  else printLine('✓ Test message delivered');
+  const outcome = await postTest(webhook, self, source, signal);
+  if (options.json) printJson({ event: 'result', party: self, command: 'notifications test', outcome });
+  else printLine(`✓ ${OUTCOMES[outcome]}`);
 }

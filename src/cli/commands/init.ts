@@ -30,7 +30,7 @@ export function initCommand(context: CommandContext): Command {
     )
     .option(
       '--webhook-file <file>',
-      'post notifications to the Slack or Mattermost webhook whose URL is in this file; - asks for it',
+      'post notifications to the chat webhook whose URL is in this file; - asks for it',
     )
     .option(
       '--console <url>',

@@ -1,11 +1,12 @@
 /** Flags and help of `ecdsa-mpc notifications`. */
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
+import { CHAT_FORMATS } from '../../config/notification-settings.js';
 import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
 
 export const notificationsCommand = (context: CommandContext): Command =>
   new Command('notifications')
-    .summary('post requests and incidents to Slack or Mattermost')
+    .summary('post requests and incidents to a chat')
     .description('Post waiting requests, rejections, freezes, suspensions and failed backups to a webhook.')
     .addCommand(
       addExamples(new Command('setup'), '  $ ecdsa-mpc notifications setup --self alice')
@@ -15,6 +16,12 @@ export const notificationsCommand = (context: CommandContext): Command =>
         )
         .argument('[file]', 'a file with the URL (default: ask for it, or read standard input)')
         .option('--ca <file>', 'trust only these CA certificates for the webhook, PEM')
+        .addOption(
+          new Option(
+            '--format <format>',
+            'the form of the body (default: chosen by the host of the URL)',
+          ).choices(CHAT_FORMATS),
+        )
         .action(async (file: string | undefined, _options, self: Command) =>
           (await import('../actions/notifications.js')).setup(file, self.optsWithGlobals(), context),
         ),

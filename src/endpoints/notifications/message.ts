@@ -1,4 +1,4 @@
-/** The fields of a notification, and its text for Slack and Mattermost. */
+/** The fields of a notification, and its text. `formats.ts` wraps the text for each chat service. */
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
@@ -126,6 +126,3 @@ export function chatText(notification: Notification): string {
   ];
   return lines.filter(Boolean).join('\n');
 }
-
-export const bodyOf = (notification: Notification): string =>
-  JSON.stringify({ text: chatText(notification), ...notification });

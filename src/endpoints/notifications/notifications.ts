@@ -4,7 +4,8 @@
  * the failure.
  *
  * This folder implements notifications for approvers and operators. `events.ts` derives the events,
- * `message.ts` formats them, `queue.ts` retries undelivered messages, and `receiver.ts` posts them.
+ * `message.ts` words them, `queue.ts` holds them until they are delivered, `formats.ts` builds the body for
+ * each chat service, and `receiver.ts` posts it.
  */
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
@@ -12,6 +13,7 @@ import { EVENTS, type NotificationEvent } from '../../config/notification-settin
 import type { Settings } from '../../config/settings.js';
 import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
 import type { Payment } from '../../core/payment.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import { Notifier } from '../../daemon/approvals/notify.js';
@@ -19,6 +21,7 @@ import type { CurrentProxy } from '../../network/http-proxy.js';
 import type { TransportLogger } from '../../network/log.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
+import type { PostResult } from '../webhooks/post.js';
 import { endIdOf } from '../webhooks/start-webhooks.js';
 import {
   eventOf,
@@ -28,7 +31,8 @@ import {
   paymentEvent,
   waitingEvent,
 } from './events.js';
-import { bodyOf, chatText, type Notification } from './message.js';
+import type { ChatMessage } from './formats.js';
+import { chatText, type Notification } from './message.js';
 import { GIVE_UP_MILLIS, NotificationQueue, type QueuedNotification } from './queue.js';
 import type { ChatWebhook } from './receiver.js';
 
@@ -55,12 +59,10 @@ export const storedNotification = z
   .nullable();
 
 export class Notifications implements Disposable {
-  /** Why the last post failed, if it did. */
-  problem: string | undefined;
   readonly #source: NotificationSource;
   readonly #logger: TransportLogger;
   readonly #stored: JournalTable<z.output<typeof storedNotification>>;
-  readonly #queues = new Map<NotificationEvent, NotificationQueue>();
+  readonly #queue: NotificationQueue;
   readonly #scripts = new Map<NotificationEvent, Notifier>();
   readonly #rejected = new Set<string>();
   readonly #proxy: CurrentProxy | undefined;
@@ -80,20 +82,27 @@ export class Notifications implements Disposable {
     for (const event of EVENTS) {
       const failed = (reason: string): void => logger.warn({ reason }, 'the program of `notify`');
       this.#scripts.set(event, new Notifier(undefined, { failed, signal }));
-      const send = (message: QueuedNotification): Promise<boolean> => this.#send(message);
-      const summary = (omitted: number): QueuedNotification => this.#message({ event, omitted });
-      this.#queues.set(
-        event,
-        new NotificationQueue({ clock, signal: AbortSignal.any([signal]), send, summary }),
-      );
     }
+    this.#queue = new NotificationQueue({
+      clock,
+      signal,
+      post: (id, message) => this.#post(id, message),
+      summary: (event, omitted) => this.#message({ event, omitted }),
+      warn: (reason) => logger.warn({ reason }, 'notifications'),
+    });
     this.use(receiver);
     for (const id of this.#stored.keys()) {
       const stored = this.#stored.getIfIntact(id);
-      if (stored)
-        this.#queues
-          .get(stored.event)!
-          .add({ id, at: stored.at, body: () => stored.body, done: () => this.#forget(id) });
+      if (!stored) continue;
+      const message = jsonOf(stored.body, 'a stored notification', 'FILE') as ChatMessage;
+      const done = (): void => this.#forget(id);
+      this.#queue.add({
+        id,
+        at: stored.at,
+        about: { ...message, event: stored.event },
+        message: () => message,
+        done,
+      });
     }
     statements.prohibitions.frozenByPeer = (key, operator) =>
       this.#runAndLogErrors(() => this.#announce({ event: 'frozen', key, operator }));
@@ -124,10 +133,9 @@ export class Notifications implements Disposable {
     const { notify, notifyEvents = ['waiting'] } = this.#source.settings;
     this.#receiver?.[Symbol.dispose]();
     this.#receiver = receiver;
-    this.problem = undefined;
     for (const [event, script] of this.#scripts)
       script.program = notifyEvents.includes(event) ? notify : undefined;
-    for (const queue of this.#queues.values()) queue.retry();
+    this.#queue.retry();
   }
 
   /**
@@ -146,13 +154,13 @@ export class Notifications implements Disposable {
       const script = this.#scripts.get('waiting')!;
       if (script.program) script.notify(request, over.signal, () => scriptFields(notification()));
       const mark = `${context.policyApprovals.waitsForPeople(request) ? 'policy' : 'user'} ${request.id}`;
-      const queue = this.#queueOf('waiting');
-      if (queue === undefined || this.#stored.has(mark)) return;
+      if (!this.#isPosted('waiting') || this.#stored.has(mark)) return;
       const [id, until] = [randomUUID(), at + settings.requestTimeoutMillis];
       const done = (): void =>
         this.#runAndLogErrors(() => over.signal.aborted || this.#stored.put(mark, null, until));
-      if (queue.add({ id, at, body: () => bodyOf(notification()), done }))
-        over.signal.addEventListener('abort', () => queue.delete(id));
+      const about = { event: 'waiting', id: request.id } as const;
+      if (this.#queue.add({ id, at, about, message: () => withText(notification()), done }))
+        over.signal.addEventListener('abort', () => this.#queue.delete(id));
     });
   }
 
@@ -198,17 +206,22 @@ export class Notifications implements Disposable {
     return this.#receiver;
   }
 
+  /** Says which messages are undelivered, and why. */
+  get problem(): string | undefined {
+    return this.#queue.problem;
+  }
+
   get #now(): number {
     return this.#source.context.clock.now().getTime();
   }
 
-  #queueOf(event: NotificationEvent): NotificationQueue | undefined {
+  #isPosted(event: NotificationEvent): boolean {
     const events = this.#source.settings.notifications?.events ?? EVENTS;
-    return this.#receiver && events.includes(event) ? this.#queues.get(event) : undefined;
+    return this.#receiver !== undefined && events.includes(event);
   }
 
   #isWanted(event: NotificationEvent): boolean {
-    return this.#queueOf(event) !== undefined || this.#scripts.get(event)!.program !== undefined;
+    return this.#isPosted(event) || this.#scripts.get(event)!.program !== undefined;
   }
 
   #message(details: NotificationDetails): QueuedNotification {
@@ -216,35 +229,31 @@ export class Notifications implements Disposable {
     return {
       id,
       at,
-      body: () => bodyOf(notificationOf(this.#source, details, at)),
+      about: details,
+      message: () => withText(notificationOf(this.#source, details, at)),
       done: () => this.#forget(id),
     };
   }
 
   #announce(details: NotificationDetails): void {
     const { event } = details;
-    const message = this.#message(details);
-    const { id, at } = message;
+    const queued = this.#message(details);
+    const { id, at } = queued;
     this.#scripts
       .get(event)!
       .notify(undefined, undefined, () => scriptFields(notificationOf(this.#source, details, at)));
-    if (this.#queueOf(event)?.add(message))
-      this.#stored.put(id, { event, at, body: message.body() }, at + GIVE_UP_MILLIS);
+    if (this.#isPosted(event) && this.#queue.add(queued))
+      this.#stored.put(id, { event, at, body: JSON.stringify(queued.message()) }, at + GIVE_UP_MILLIS);
   }
 
-  async #send({ id, body }: QueuedNotification): Promise<boolean> {
+  async #post(id: string, message: ChatMessage): Promise<PostResult | undefined> {
     const { clock, signal } = this.#source.context;
     const receiver = this.#receiver;
-    const attempt = async (): Promise<string | undefined> =>
-      await receiver?.post({ id, body: body() }, clock, signal, this.#proxy?.());
-    // Report only the code of an unexpected error, because its message could contain the secret URL.
-    const failure = await attempt().catch((error: unknown) => `error ${asMpcError(error).code}`);
-    if (signal.aborted || receiver !== this.#receiver) return failure === undefined;
-    const problem = failure && `the last notification was not delivered: ${failure}`;
-    if (problem !== undefined && problem !== this.problem)
-      this.#logger.warn({ reason: problem }, 'notifications');
-    this.problem = problem;
-    return failure === undefined;
+    const result = await receiver?.post(id, message, clock, signal, this.#proxy?.());
+    // After a reload, the answer of the earlier webhook must neither drop the message nor start a pause.
+    const isOutdated = receiver !== this.#receiver && !signal.aborted;
+    if (isOutdated && (typeof result !== 'object' || result.status >= 300)) return this.#post(id, message);
+    return result;
   }
 
   /**
@@ -287,6 +296,11 @@ export class Notifications implements Disposable {
     }
   }
 }
+
+const withText = (notification: Notification): ChatMessage => ({
+  text: chatText(notification),
+  ...notification,
+});
 
 /**
  * Returns the input of the `notify` script. The chat message is in the field `chatText`. It cannot be in

@@ -2,7 +2,7 @@
  * The webhook of the chat service that receives notifications. Its URL is secret, so no error from this
  * module contains any part of the URL.
  */
-import type { NotificationSettings } from '../../config/notification-settings.js';
+import type { ChatFormat, NotificationSettings } from '../../config/notification-settings.js';
 import { Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
@@ -10,21 +10,25 @@ import type { HttpProxy } from '../../network/http-proxy.js';
 import { certificatesIn, checkedUrl } from '../../service/clients/webhook.js';
 import { displayPath, readPem, readText } from '../../storage/files/files.js';
 import { checkPrivateFile } from '../../storage/files/private.js';
-import { post, type WebhookMessage } from '../webhooks/post.js';
+import { type PostResult, post } from '../webhooks/post.js';
+import { type ChatMessage, type ChatService, serviceOf } from './formats.js';
 
 export class ChatWebhook implements Disposable {
   readonly url: Secret;
   readonly ca: string | null;
+  readonly service: ChatService;
 
   /**
    * `text` contains the URL. `source` says where the text came from, for error messages. Throws `CONFIG` or
    * `FILE`.
    */
-  constructor(text: string, source: string, caFile?: string) {
+  constructor(text: string, source: string, caFile?: string, format?: ChatFormat) {
     try {
       this.ca = caFile === undefined ? null : certificatesIn(readPem(caFile));
       // Reject whitespace inside the URL, because the URL parser would silently join several lines into one.
-      this.url = Secret.own(new TextEncoder().encode(checkedUrl(/^\s*(\S+)\s*$/.exec(text)?.[1] ?? '').href));
+      const url = checkedUrl(/^\s*(\S+)\s*$/.exec(text)?.[1] ?? '');
+      this.service = serviceOf(url, format);
+      this.url = Secret.own(new TextEncoder().encode(url.href));
     } catch (error) {
       const { code, message } = asMpcError(error);
       if (code !== 'USAGE') throw error;
@@ -34,22 +38,23 @@ export class ChatWebhook implements Disposable {
     }
   }
 
-  static read({ urlFile, ca }: NotificationSettings): ChatWebhook {
+  static read({ urlFile, ca, format }: NotificationSettings): ChatWebhook {
     checkPrivateFile(urlFile, 'store the URL again: ecdsa-mpc notifications setup');
-    return new ChatWebhook(readText(urlFile), displayPath(urlFile), ca);
+    return new ChatWebhook(readText(urlFile), displayPath(urlFile), ca, format);
   }
 
-  /** Posts a message. Resolves to undefined on success, and otherwise to the reason for the failure. */
-  async post(
-    message: WebhookMessage,
+  /** Posts a message in the form that the service expects. */
+  post(
+    id: string,
+    message: ChatMessage,
     clock: Clock,
     signal: AbortSignal,
     proxy?: HttpProxy,
-  ): Promise<string | undefined> {
-    const url = new TextDecoder().decode(this.url.bytes);
-    const outcome = await post({ url, ca: this.ca }, message, clock, signal, proxy);
-    if (typeof outcome === 'string') return outcome;
-    return outcome >= 200 && outcome < 300 ? undefined : `status ${outcome}`;
+  ): Promise<PostResult> {
+    const url = new URL(new TextDecoder().decode(this.url.bytes));
+    this.service.adjust?.(url);
+    const body = JSON.stringify(this.service.bodyOf(message));
+    return post({ url: url.href, ca: this.ca }, { id, body }, clock, signal, proxy);
   }
 
   [Symbol.dispose](): void {

@@ -26,10 +26,7 @@ export function startWebhooks(
     find(id) {
       const request = durable.find(id);
       if (request?.end === undefined) return undefined;
-      return {
-        body: asciiJson(describeDurable(context.self, request, { isForClient: true })),
-        at: request.end.at,
-      };
+      return asciiJson(describeDurable(context.self, request, { isForClient: true }));
     },
     warn: (client, reason) => logger.warn({ client, reason }, 'webhook'),
   });
@@ -54,7 +51,6 @@ export function postPaymentEnd(
   payment: Payment,
   owner: string,
 ): void {
-  const at = clock.now().getTime();
   const body = asciiJson({ event: 'payment', party: self, payment });
-  webhooks.enqueue(owner, endIdOf(payment), at + settings.keepResultsMillis, { body, at });
+  webhooks.enqueue(owner, endIdOf(payment), clock.now().getTime() + settings.keepResultsMillis, body);
 }

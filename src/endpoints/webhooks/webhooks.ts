@@ -7,17 +7,17 @@
  * a restart, although the receiver may then get a result twice.
  *
  * This folder implements that delivery. `start-webhooks.ts` connects it to the daemon's requests,
- * `backlog.ts` schedules retries, and `post.ts` sends one signed message.
+ * `delivery-queue.ts` schedules the attempts, and `post.ts` sends one signed message. The chat's notifications
+ * use the last two as well.
  */
 import { z } from 'zod';
 import { anyOf, type CombinedSignal, whenAborted } from '../../core/abort-signal.js';
-import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { CurrentProxy } from '../../network/http-proxy.js';
 import type { Client, Clients } from '../../service/clients/clients.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
-import { RetrySchedule } from './backlog.js';
+import { type Attempt, attemptOf, DeliveryQueue, failureOf } from './delivery-queue.js';
 
 /**
  * Limits on concurrent delivery attempts: for one client, and for all clients together. Each client may run
@@ -26,12 +26,8 @@ import { RetrySchedule } from './backlog.js';
 const MAX_ATTEMPTS_PER_CLIENT = 4;
 const MAX_TOTAL_ATTEMPTS = 64;
 
-/**
- * After more than this many consecutive failures, each attempt is followed by a pause of `REST_MILLIS`. The
- * daemon then spends few resources on a receiver that is down.
- */
-const MAX_FAILURES = 16;
-const REST_MILLIS = 1_000;
+/** `status` names at most this many clients. */
+const MAX_LISTED_PROBLEMS = 20;
 
 /** The minimum time between two log warnings about the same client. */
 const WARNING_MILLIS = 60_000;
@@ -39,42 +35,33 @@ const WARNING_MILLIS = 60_000;
 /** The HTTP status with which a receiver asks for no further attempts. */
 const GONE = 410;
 
-/** The final result of a request or a payment. */
-export interface WebhookResult {
-  /** The JSON body that is posted to the client. */
-  readonly body: string;
-  /** When it ended, in milliseconds since 1970. */
-  readonly at: number;
-}
-
-/** An undelivered result in the journal. That of a request is null, because `find` has it. */
-export const undeliveredSchema = z.strictObject({ body: z.string(), at: z.number() }).nullable();
+/** The body of an undelivered result in the journal. That of a request is null, because `find` has it. */
+export const undeliveredSchema = z.string().nullable();
 
 export interface WebhooksOptions {
   readonly context: Pick<PublicContext, 'journal' | 'synced' | 'clock' | 'signal'>;
   readonly clients: Pick<Clients, 'withId' | 'removalOf'>;
-  /** Returns the result of the request `id`, or undefined if the result has expired. */
-  readonly find: (id: string) => WebhookResult | undefined;
+  /** Returns the body for the request `id`, or undefined if the result has expired. */
+  readonly find: (id: string) => string | undefined;
   readonly warn: (client: string, reason: string) => void;
   readonly proxy?: CurrentProxy | undefined;
 }
 
 interface WebhookLane {
   readonly client: Client;
-  readonly backlog: RetrySchedule;
+  readonly queue: DeliveryQueue;
   /** Aborted when the client is removed or the daemon stops. */
   readonly ending: CombinedSignal;
-  running: number;
-  failures: number;
+  /** Why the last attempt that failed did so. */
+  failure: string | undefined;
   warnedAt: number;
-  timer: Disposable | undefined;
 }
 
 const keyOf = (owner: string, id: string): string => `${owner} ${id}`;
 
 export class Webhooks {
   readonly #options: WebhooksOptions;
-  readonly #undelivered: JournalTable<WebhookResult | null>;
+  readonly #undelivered: JournalTable<string | null>;
   /**
    * The lanes, indexed by the client's `accessKeyId`. The client's name would not do, because a new client
    * can reuse the name of a removed one.
@@ -92,27 +79,40 @@ export class Webhooks {
       const [owner = '', id = ''] = key.split(' ');
       const lane = this.#laneOf(owner);
       if (lane === undefined) this.#undelivered.delete(key);
-      else lane.backlog.add(id);
+      // The receiver may have refused these results all along, so they must not delay new ones.
+      else lane.queue.add(id, true);
     }
-    for (const lane of this.#lanes.values()) this.#advance(lane);
+    for (const lane of this.#lanes.values()) lane.queue.advance();
   }
 
   /**
    * Queues the result of the request `id` for delivery, if its client has a webhook. `owner` is the client's
    * `accessKeyId`, and `until` is when the result expires. Call this after the result has been put into the
-   * journal, or else give the `result` itself.
+   * journal, or else give its `body`.
    */
-  enqueue(owner: string, id: string, until: number | undefined, result: WebhookResult | null = null): void {
+  enqueue(owner: string, id: string, until: number | undefined, body: string | null = null): void {
     const lane = this.#laneOf(owner);
     if (lane === undefined || this.#undelivered.has(keyOf(owner, id))) return;
-    this.#undelivered.put(keyOf(owner, id), result, until);
-    lane.backlog.add(id);
-    this.#advance(lane);
+    if (lane.queue.size === 0) lane.failure = undefined;
+    this.#undelivered.put(keyOf(owner, id), body, until);
+    lane.queue.add(id);
+    lane.queue.advance();
   }
 
   /** The number of results that have not been delivered yet. */
   get pending(): number {
-    return [...this.#lanes.values()].reduce((sum, { backlog }) => sum + backlog.size, this.#running);
+    return [...this.#lanes.values()].reduce((sum, { queue }) => sum + queue.size, 0);
+  }
+
+  /** A message for each client whose webhook has failed, and has not caught up since. */
+  get problems(): string[] {
+    return [...this.#lanes.values()]
+      .filter(({ queue, failure }) => failure !== undefined && queue.size > 0)
+      .slice(0, MAX_LISTED_PROBLEMS)
+      .map(({ client, queue: { size }, failure }) => {
+        const results = size === 1 ? '1 result is' : `${size} results are`;
+        return `${results} not delivered to the client ${client.name} yet: ${failure}`;
+      });
   }
 
   #laneOf(owner: string): WebhookLane | undefined {
@@ -121,62 +121,44 @@ export class Webhooks {
     if (!client?.webhook) return undefined;
     const known = this.#lanes.get(owner);
     if (known !== undefined) return known;
+    const ending = anyOf(context.signal, clients.removalOf(client));
+    const queue = new DeliveryQueue({
+      clock: context.clock,
+      signal: ending.signal,
+      send: (id) => this.#send(lane, id),
+      hasRoom: (running) => running < MAX_ATTEMPTS_PER_CLIENT && this.#running < MAX_TOTAL_ATTEMPTS,
+    });
     const lane: WebhookLane = {
       client,
-      backlog: new RetrySchedule(),
-      ending: anyOf(context.signal, clients.removalOf(client)),
-      running: 0,
-      failures: 0,
+      queue,
+      ending,
+      failure: undefined,
       warnedAt: Number.NEGATIVE_INFINITY,
-      timer: undefined,
     };
     this.#lanes.set(owner, lane);
     // The journal entries of a removed client are not deleted here. They expire, or are dropped at the next
     // start.
     whenAborted(lane.ending.signal, () => {
-      lane.timer?.[Symbol.dispose]();
       lane.ending[Symbol.dispose]();
       this.#lanes.delete(owner);
     });
     return lane;
   }
 
-  /** Starts the attempts that are due, within the concurrency limits, and sets a timer for the next one. */
-  #advance(lane: WebhookLane): void {
-    const { clock } = this.#options.context;
-    lane.timer?.[Symbol.dispose]();
-    if (lane.ending.signal.aborted) return;
-    while (
-      lane.running === 0 ||
-      (lane.running < MAX_ATTEMPTS_PER_CLIENT && this.#running < MAX_TOTAL_ATTEMPTS)
-    ) {
-      const id = lane.backlog.take(clock.millis());
-      if (id === undefined) {
-        const millis = Math.ceil(lane.backlog.due - clock.millis());
-        if (Number.isFinite(millis)) lane.timer = clock.after(millis, () => this.#advance(lane));
-        return;
-      }
-      void this.#run(lane, id);
-    }
-  }
-
-  async #run(lane: WebhookLane, id: string): Promise<void> {
-    const { signal } = lane.ending;
-    lane.running += 1;
+  async #send(lane: WebhookLane, id: string): Promise<Attempt> {
     this.#running += 1;
     try {
-      await this.#attempt(lane, id);
-      if (lane.failures > MAX_FAILURES) await pause(this.#options.context.clock, REST_MILLIS, signal);
+      return await this.#attempt(lane, id);
     } catch (error) {
       // The journal could not be read or written. The delivery is retried at the next start.
-      if (!signal.aborted) this.#warn(lane, asMpcError(error).message);
+      if (!lane.ending.signal.aborted) this.#warn(lane, asMpcError(error).message);
+      return { outcome: 'dropped' };
+    } finally {
+      this.#running -= 1;
     }
-    lane.running -= 1;
-    this.#running -= 1;
-    this.#advance(lane);
   }
 
-  async #attempt(lane: WebhookLane, id: string): Promise<void> {
+  async #attempt(lane: WebhookLane, id: string): Promise<Attempt> {
     const { context, find } = this.#options;
     const { clock } = context;
     const { signal } = lane.ending;
@@ -186,24 +168,25 @@ export class Webhooks {
     // reported.
     await context.synced();
     signal.throwIfAborted();
-    const ended = this.#undelivered.getIfIntact(keyOf(lane.client.accessKeyId, id)) ?? find(id);
-    const outcome =
-      ended &&
-      (await post(lane.client.webhook!, { id, body: ended.body }, clock, signal, this.#options.proxy?.()));
+    const key = keyOf(lane.client.accessKeyId, id);
+    const giveUp = (reason: string): Attempt => {
+      this.#undelivered.delete(key);
+      this.#warn(lane, `the end of ${id} is given up: ${reason}`);
+      return { outcome: 'dropped' };
+    };
+    const body = this.#undelivered.getIfIntact(key) ?? find(id);
+    if (body === undefined) return giveUp('it has expired');
+    const result = await post(lane.client.webhook!, { id, body }, clock, signal, this.#options.proxy?.());
     signal.throwIfAborted();
-    const isAccepted = typeof outcome === 'number' && outcome >= 200 && outcome < 300;
-    if (ended === undefined || isAccepted || outcome === GONE) {
-      this.#undelivered.delete(keyOf(lane.client.accessKeyId, id));
-      if (isAccepted) lane.failures = 0;
-      else this.#warn(lane, `the end of ${id} is given up: ${ended ? `status ${GONE}` : 'it has expired'}`);
-      return;
+    if (typeof result !== 'string' && result.status === GONE) return giveUp(failureOf(result));
+    // A refused result is sent again, because the receiver may only lack the right secret or an update.
+    const attempt = attemptOf(result, (status) => status >= 400 && status < 500);
+    if (attempt.outcome === 'accepted') this.#undelivered.delete(key);
+    else {
+      lane.failure = failureOf(result);
+      this.#warn(lane, `${lane.failure}: the daemon tries again`);
     }
-    lane.failures += 1;
-    lane.backlog.repeat(id, clock.now().getTime() - ended.at, clock.millis());
-    this.#warn(
-      lane,
-      `${typeof outcome === 'number' ? `status ${outcome}` : outcome}: the daemon tries again`,
-    );
+    return attempt;
   }
 
   #warn(lane: WebhookLane, reason: string): void {

@@ -22,12 +22,13 @@ const TOKEN = 'Xq7zTOKENzq9';
 const posts: Post[] = [];
 let answer: number | 'never' = 200;
 let hanging = 0;
+let answerBody: string | undefined;
 const server = createServer(async (request, response) => {
   const post = (await json(request)) as Post;
   assert.equal(request.url, `/hooks/${TOKEN}`);
   if (answer === 200) posts.push(post);
   if (answer === 'never') hanging += 1;
-  else response.writeHead(answer).end(request.url);
+  else response.writeHead(answer).end(answerBody ?? request.url);
 });
 let team: Team;
 let url: string;
@@ -95,6 +96,21 @@ test('setup takes the URL from a file, and stores it only if the webhook works',
   for (const self of ['alice', 'bob']) await run(self, 0, 'notifications', 'setup', 'url');
   await run('alice', 0, 'notifications', 'test');
   assert.equal(all('alice', 'test').length, 2);
+});
+
+test('a test message counts as delivered only if the service confirms it', async () => {
+  const settings = settingsOf('alice');
+  [answer, answerBody] = [202, ''];
+  const output = await run('alice', 0, 'notifications', 'setup', 'url', '--format=teams');
+  assert.match(output, /Test message accepted/);
+  assert.doesNotMatch(output, /delivered/);
+  answer = 200;
+  assert.equal(JSON.parse(await run('alice', 0, 'notifications', 'test', '--json')).outcome, 'accepted');
+  assert.deepEqual(Object.keys(posts.at(-1)!), ['type', 'attachments']);
+  await configure('alice', settings);
+  answerBody = 'ok';
+  assert.match(await run('alice', 0, 'notifications', 'test'), /Test message delivered/);
+  answerBody = undefined;
 });
 
 test('init configures the webhook of a new party', async () => {
@@ -171,7 +187,10 @@ test('a hanging or failing webhook delays neither a freeze nor a shutdown, is re
   answer = 500;
   server.closeAllConnections();
   await team.daemons.startAll();
-  await until(async () => (await team.daemons.status('alice')).notifications?.problem, 'the post has failed');
+  await until(
+    async () => (await team.daemons.status('alice')).notifications?.problem?.includes('500'),
+    'the post has failed',
+  );
   assert.match(await run('alice', 0, 'status'), /Webhook: .*status 500/);
   answer = 200;
   for (const party of ['alice', 'bob']) {

@@ -3,10 +3,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { NotificationSource } from '#src/endpoints/notifications/events.js';
-import { chatText, type Notification } from '#src/endpoints/notifications/message.js';
+import type { ChatMessage } from '#src/endpoints/notifications/formats.js';
+import { chatText } from '#src/endpoints/notifications/message.js';
 import { Notifications } from '#src/endpoints/notifications/notifications.js';
 import { MAX_QUEUED } from '#src/endpoints/notifications/queue.js';
 import type { ChatWebhook } from '#src/endpoints/notifications/receiver.js';
+import type { WebhookAnswer } from '#src/endpoints/webhooks/post.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { KEY } from '../../support/storage/audit-logs.js';
 
@@ -20,11 +22,11 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
     keys: () => [...stored.keys()],
   };
   const state = {
-    failure: undefined as string | undefined,
+    answer: (_: ChatMessage): Omit<WebhookAnswer, 'body'> => ({ status: 200 }),
     problems: [] as string[],
     limits: [] as string[],
   };
-  const [posts, warnings]: [Notification[], unknown[]] = [[], []];
+  const [posts, warnings]: [(ChatMessage & { status: number; second: number })[], unknown[]] = [[], []];
   const source = {
     settings: { requestTimeoutMillis: 1e9, notifications: { events } },
     daemon: {
@@ -42,14 +44,14 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
       policyApprovals: { file: {}, decides: () => false, waitsForPeople: () => false },
     },
   };
-  const post: ChatWebhook['post'] = async ({ body }) => {
-    posts.push(JSON.parse(body));
-    return state.failure;
+  const post: ChatWebhook['post'] = async (_, message) => {
+    const answer = state.answer(message);
+    posts.push({ ...message, status: answer.status, second: clock.millis() / 1_000 });
+    return { ...answer, body: '' };
   };
   const logger = { ...console, warn: (fields: unknown) => warnings.push(fields) };
-  const notifications = new Notifications(source as unknown as NotificationSource, logger, {
-    post,
-  } as ChatWebhook);
+  const receiver = () => ({ post, [Symbol.dispose]() {} }) as unknown as ChatWebhook;
+  const notifications = new Notifications(source as unknown as NotificationSource, logger, receiver());
   const pass = async (steps: number, millis = 1_000): Promise<void> => {
     for (let step = 0; step < steps; step += 1) {
       clock.pass(millis);
@@ -62,7 +64,9 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
     return over;
   };
   const freeze = (): void => notifications.onAuditRecord({ event: 'freeze', key: KEY, by: 'operator' });
-  return { notifications, stored, state, posts, warnings, pass, wait, freeze };
+  const reload = (): void => notifications.use(receiver());
+  const accepted = () => posts.filter(({ status }) => status === 200).map(({ event, id }) => id ?? event);
+  return { reload, accepted, notifications, stored, state, posts, warnings, pass, wait, freeze };
 }
 
 test('the end of a payment is posted once, with its hash, unless the settings leave its event out', async () => {
@@ -103,10 +107,10 @@ test('a burst of 10,000 requests produces a few messages and a summary, and does
   const { posts, pass, wait, freeze, stored } = start();
   for (let id = 0; id < 10_000; id += 1) wait(String(id));
   freeze();
-  await pass(1);
+  await pass(2);
   assert.deepEqual(
     posts.map(({ event }) => event),
-    ['waiting', 'frozen'],
+    ['frozen', 'waiting'],
   );
   await pass(200);
   assert.equal(posts.length, MAX_QUEUED + 2);
@@ -137,14 +141,126 @@ test('a request is announced again after an approval has lapsed, and not once it
   );
 });
 
-test('a failing webhook is retried with growing pauses for a day, and causes one warning', async () => {
+test('a failing webhook is retried for a day, and then the message is reported as lost for another', async () => {
   const { notifications, state, posts, warnings, pass, freeze, stored } = start();
-  state.failure = 'status 429';
+  state.answer = () => ({ status: 404 });
   freeze();
-  await pass(26 * 60, 60_000);
-  assert.ok(posts.length > 20 && posts.length < 40, String(posts.length));
-  assert.match(notifications.problem!, /status 429/);
-  assert.deepEqual([warnings.length, stored.size], [1, 0]);
+  await pass(23, 3_600_000);
+  assert.equal(notifications.problem, '1 notification is not delivered yet: status 404');
+  await pass(5, 3_600_000);
+  assert.match(notifications.problem!, /^1 notification was not delivered.*"frozen".*for a day \(status 404/);
+  assert.deepEqual([posts.length, warnings.length, stored.size], [24, 2, 0]);
+  await pass(24, 3_600_000);
+  assert.equal(notifications.problem, undefined);
+});
+
+test('after an outage a freeze goes first, a late message shows its time, and a problem lasts until all are sent', async () => {
+  const { notifications, state, posts, pass, wait, freeze, accepted } = start();
+  state.answer = () => ({ status: 503 });
+  for (const id of ['a', 'b']) wait(id);
+  await pass(5);
+  freeze();
+  await pass(195);
+  assert.deepEqual(
+    posts.map(({ second }) => second),
+    [1, 2, 4, 8, 16, 32, 64, 124, 184],
+  );
+  assert.equal(notifications.problem, '3 notifications are not delivered yet: status 503');
+  state.answer = () => ({ status: 200 });
+  await pass(42);
+  wait('c');
+  await pass(2);
+  assert.deepEqual(
+    [accepted(), notifications.problem],
+    [['frozen'], '3 notifications are not delivered yet'],
+  );
+  await pass(3);
+  assert.deepEqual([accepted(), notifications.problem], [['frozen', 'a', 'b', 'c'], undefined]);
+  const { text, time } = posts.at(-4)!;
+  assert.equal(
+    text.split('\n')[1],
+    `This message is late. It happened at: \`${time.slice(0, 10)} ${time.slice(11, 19)} UTC\``,
+  );
+  assert.doesNotMatch(posts.at(-1)!.text, /late/);
+});
+
+test('a freeze also goes first after an outage with status 500', async () => {
+  const { state, pass, wait, freeze, accepted } = start();
+  state.answer = () => ({ status: 500 });
+  freeze();
+  await pass(40);
+  state.answer = () => ({ status: 200 });
+  wait('a');
+  await pass(2);
+  assert.deepEqual(accepted(), ['frozen', 'a']);
+});
+
+test('nothing is posted before Retry-After, not even a freeze, but the wait is at most an hour', async () => {
+  for (const [asked, waited] of [
+    [100, 100],
+    [1e9, 3_600],
+  ] as const) {
+    const { state, posts, pass, wait, freeze } = start();
+    state.answer = () => ({ status: 429, retryAfterMillis: asked * 1_000 });
+    wait('a');
+    await pass(1);
+    freeze();
+    await pass(10, waited * 100);
+    assert.deepEqual(
+      posts.map(({ event, second }) => [event, second]),
+      [
+        ['waiting', 1],
+        ['frozen', 1 + waited],
+      ],
+    );
+  }
+});
+
+test('a message that is refused for good is sent once, blocks nothing, and is reported until a reload', async () => {
+  const { notifications, state, posts, pass, wait, freeze, accepted, reload, stored } = start();
+  state.answer = ({ event }) => ({ status: event === 'frozen' ? 400 : 200 });
+  freeze();
+  wait('a');
+  await pass(100);
+  assert.deepEqual([posts.length, accepted(), [...stored.keys()]], [2, ['a'], ['user a']]);
+  assert.match(notifications.problem!, /not be sent again: the webhook refused "frozen" with status 400/);
+  reload();
+  assert.equal(notifications.problem, undefined);
+});
+
+test('messages that keep failing hold up only later messages about the same request', async () => {
+  const { notifications, state, pass, wait, freeze, posts } = start();
+  state.answer = ({ event, id }) => ({
+    status: event === 'frozen' || (event === 'waiting' && id === 'a') ? 500 : 200,
+  });
+  freeze();
+  for (const id of ['a', 'b']) {
+    wait(id);
+    const request = { id, from: 'bob', operation: 'sign', person: 'ann', reason: 'no' } as const;
+    notifications.onAuditRecord({ event: 'rejection', ...request } as never);
+  }
+  const accepted = () =>
+    posts.filter(({ status }) => status === 200).map(({ event, id = '' }) => `${event} ${id}`);
+  await pass(30);
+  assert.deepEqual(accepted(), ['waiting b', 'rejected b']);
+  state.answer = () => ({ status: 200 });
+  await pass(65);
+  assert.deepEqual(accepted().slice(2), ['frozen ', 'waiting a', 'rejected a']);
+});
+
+test('the undelivered messages of release 0.4 are sent with their own text and fields', async () => {
+  const time = new Date(Date.now() - 3_600_000);
+  const entry = (event: string) => {
+    const body = JSON.stringify({ text: `${event} at \`alice\``, party: 'alice', time, event, key: KEY });
+    return [event, { event, at: time.getTime(), body }] as const;
+  };
+  const { posts, pass, stored } = start(new Map<string, unknown>(['backup-failed', 'frozen'].map(entry)));
+  await pass(2);
+  assert.deepEqual(
+    [posts.map(({ event }) => event), posts[0]!.key, stored.size],
+    [['frozen', 'backup-failed'], KEY, 0],
+  );
+  assert.match(posts[0]!.text, /^frozen at `alice`\nThis message is late/);
 });
 
 test('failing backups are reported once, even across a restart, and again if they fail after recovering', async () => {

@@ -204,6 +204,13 @@ export const mutants: readonly Mutant[] = [
     named: 'untrusted text cannot become a mention, a link or a separate line',
   },
   {
+    name: 'a note becomes a date in Teams',
+    file: 'endpoints/notifications/formats',
+    edits: [["replaceAll('{{',", "replaceAll('{{{',"]],
+    test: 'endpoints/notifications/formats',
+    named: 'Teams gets an Adaptive Card in which',
+  },
+  {
     name: 'a domain becomes a link in the chat',
     file: 'endpoints/notifications/message',
     edits: [['DECIMAL.test(word)', 'true']],

@@ -1,0 +1,92 @@
+// Tests the bodies for Teams, Google Chat and Discord against the rules and limits in their documentation.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { ChatFormat } from '#src/config/notification-settings.js';
+import { type ChatMessage, serviceOf } from '#src/endpoints/notifications/formats.js';
+import { chatText, type Notification } from '#src/endpoints/notifications/message.js';
+
+// Nothing is posted to these URLs.
+const DISCORD = 'https://discord.com/api/webhooks/1/token';
+const GOOGLE = 'https://chat.googleapis.com/v1/spaces/A/messages?key=k&token=t';
+const WORKFLOW = 'https://a.b.environment.api.powerplatform.com/powerautomate/automations?sig=s';
+const OTHER = 'https://chat.example/hooks/token';
+const link = 'https://alice.example/#/requests/ab';
+
+function messageOf(fields: Partial<Notification>): ChatMessage {
+  const notification = {
+    event: 'waiting',
+    party: 'alice',
+    time: '',
+    summary: 'pay 5 ETH',
+    link,
+    ...fields,
+  } as const;
+  return { text: chatText(notification), ...notification };
+}
+const sent = (url: string, message: ChatMessage, format?: ChatFormat) =>
+  JSON.parse(JSON.stringify(serviceOf(new URL(url), format).bodyOf(message)));
+
+const plain = messageOf({
+  note: '@everyone <users/all> <at>Ann</at> **[x](y)** {{DATE(2017-02-14T06:08:39Z)}}',
+});
+
+test('the host chooses the format unless the settings name one, and other receivers get the fields', () => {
+  for (const url of [OTHER, `${DISCORD}/slack`, 'https://notdiscord.com/api/webhooks/1/token'])
+    assert.deepEqual(sent(url, plain), plain);
+  assert.deepEqual(sent(WORKFLOW, plain, 'slack'), plain);
+  assert.deepEqual(sent(GOOGLE, plain), { text: plain.text });
+  assert.deepEqual(sent(DISCORD, plain), { content: plain.text, allowed_mentions: { parse: [] }, flags: 4 });
+  assert.deepEqual(sent(OTHER, plain, 'discord'), sent(DISCORD, plain));
+  for (const url of [WORKFLOW, 'https://prod-1.westus.logic.azure.com/workflows/1'])
+    assert.deepEqual(sent(url, plain), { ...plain, ...sent(url, plain, 'teams') });
+  assert.doesNotMatch(plain.text, /[@<>]/);
+});
+
+test("Teams gets an Adaptive Card in which users' text is neither Markdown nor a function", () => {
+  const { attachments, ...envelope } = sent(OTHER, plain, 'teams');
+  const [{ contentType, content }] = attachments;
+  assert.deepEqual(
+    [envelope, contentType, content.type],
+    [{ type: 'message' }, 'application/vnd.microsoft.card.adaptive', 'AdaptiveCard'],
+  );
+  assert.deepEqual(content.actions, [{ type: 'Action.OpenUrl', title: 'Open the console', url: link }]);
+  const blocks: { type: string; inlines: { text: string }[] }[] = content.body;
+  assert.ok(blocks.every(({ type }) => type === 'RichTextBlock'));
+  const lines = blocks.map(({ inlines }) => inlines.map(({ text }) => text).join(''));
+  assert.deepEqual(lines.slice(0, 2), ['Approval needed at alice', 'Request: pay 5 ETH']);
+  assert.match(lines.at(-1)!, /＠everyone.*\*\*［x］\(y\)\*\* ｛｛DATE/);
+});
+
+test('a long message is cut to the limit of each service, and keeps its short values and its link', () => {
+  const long = '請💸.'.repeat(200);
+  const some = messageOf({ note: long, reason: long, keyName: long, client: long, approvers: [long] });
+  const lines = (count: number): ChatMessage => ({
+    ...some,
+    text: some.text.replace(/\nReason.*/, (line) => line.repeat(count)),
+  });
+  for (const message of [some, lines(40), lines(400)]) {
+    const [discord, google, teams] = [
+      sent(DISCORD, message),
+      sent(GOOGLE, message),
+      sent(OTHER, message, 'teams'),
+    ];
+    assert.ok(discord.content.length <= 2_000);
+    assert.ok(Buffer.byteLength(JSON.stringify(google)) <= 32_000);
+    assert.ok(Buffer.byteLength(JSON.stringify(teams)) <= 28_000);
+    for (const text of [discord.content, google.text] as string[]) {
+      assert.ok(text.includes('Request: `pay 5 ETH`') && text.endsWith(`\n${link}`));
+      assert.doesNotMatch(text, /\p{Cs}|^[^`\n]*`[^`\n]*$/mu);
+    }
+  }
+});
+
+test('Discord is asked to confirm a message, and only a confirmation counts as one', () => {
+  const url = new URL(`${DISCORD}?thread_id=7&wait=false`);
+  serviceOf(url).adjust!(url);
+  assert.equal(url.href, 'https://discord.com/api/v10/webhooks/1/token?thread_id=7&wait=true');
+  const answers = ['', 'ok', '{"id":"1"}', '{"name":"spaces/A/messages/B"}', '<html>ok</html>'];
+  assert.deepEqual(
+    [OTHER, DISCORD, GOOGLE, WORKFLOW].map((each) => answers.filter(serviceOf(new URL(each)).confirms)),
+    [[answers[1]], [answers[2]], [answers[3]], []],
+  );
+});
