@@ -96,6 +96,15 @@ test('reports stored results and pending webhooks, and frees results after a rel
   await post('sign', { key: 'k', items: [{ message: btoa('pay') }], idempotencyKey: 'first' }, [200, 202]);
   assert.deepEqual(await usage('results'), [1, 250_000]);
   await until(async () => (await metric('webhooks_pending')) === 1, 'a pending webhook');
+  await until(
+    async () => (await daemons.call('alice', 'status', { limits: true })).webhookProblems,
+    'a failure',
+  );
+  assert.match(
+    (await daemons.run('alice', 'status')).stdout,
+    /Webhook: +1 result is not delivered to the client shop/,
+  );
+  assert.equal((await daemons.call('alice', 'status', {})).webhookProblems, undefined);
   hookStatus = 204;
   await until(async () => (await metric('webhooks_pending')) === 0, 'the delivery');
   daemons.configure('alice', { ...SETTINGS, keepResults: '1ms' });

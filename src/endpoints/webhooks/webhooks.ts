@@ -7,8 +7,8 @@
  * a restart, although the receiver may then get a result twice.
  *
  * This folder implements that delivery. `start-webhooks.ts` connects it to the daemon's requests,
- * `delivery-queue.ts` schedules the attempts, and `post.ts` sends one signed message. The chat's notifications
- * use the last two as well.
+ * `delivery-queue.ts` schedules the attempts, and `post.ts` sends one signed message. The chat's
+ * notifications use the last two as well.
  */
 import { z } from 'zod';
 import { anyOf, type CombinedSignal, whenAborted } from '../../core/abort-signal.js';

@@ -1,9 +1,15 @@
 // Tests the bodies for Teams, Google Chat and Discord against the rules and limits in their documentation.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
 import { test } from 'node:test';
-import type { ChatFormat } from '#src/config/notification-settings.js';
+import { type ChatFormat, looksLikeUrl } from '#src/config/notification-settings.js';
 import { type ChatMessage, serviceOf } from '#src/endpoints/notifications/formats.js';
 import { chatText, type Notification } from '#src/endpoints/notifications/message.js';
+import { ChatWebhook } from '#src/endpoints/notifications/receiver.js';
+import { TestClock } from '../../support/daemons/clock.js';
 
 // Nothing is posted to these URLs.
 const DISCORD = 'https://discord.com/api/webhooks/1/token';
@@ -89,4 +95,24 @@ test('Discord is asked to confirm a message, and only a confirmation counts as o
     [OTHER, DISCORD, GOOGLE, WORKFLOW].map((each) => answers.filter(serviceOf(new URL(each)).confirms)),
     [[answers[1]], [answers[2]], [answers[3]], []],
   );
+});
+
+test('a mock of Discord gets its body with wait=true', async (t) => {
+  const server = createServer(async (request, response) =>
+    response.end(JSON.stringify([request.url, await json(request)])),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/api/webhooks/1/token`;
+  using webhook = new ChatWebhook(url, 'the URL', undefined, 'discord');
+  assert.deepEqual(await webhook.post('1', plain, new TestClock(), new AbortController().signal), {
+    status: 200,
+    retryAfterMillis: undefined,
+    body: JSON.stringify(['/api/webhooks/1/token?wait=true', sent(DISCORD, plain)]),
+  });
+});
+
+test("the services' URLs are recognised as secrets even without their scheme", () => {
+  for (const url of [DISCORD.replace('/1/', '/1234567890/'), GOOGLE, WORKFLOW])
+    assert.ok(looksLikeUrl(url.replace('https://', '')), url);
 });

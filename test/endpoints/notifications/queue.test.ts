@@ -6,7 +6,7 @@ import type { NotificationSource } from '#src/endpoints/notifications/events.js'
 import type { ChatMessage } from '#src/endpoints/notifications/formats.js';
 import { chatText } from '#src/endpoints/notifications/message.js';
 import { Notifications } from '#src/endpoints/notifications/notifications.js';
-import { MAX_QUEUED } from '#src/endpoints/notifications/queue.js';
+import { MAX_QUEUED, NotificationQueue } from '#src/endpoints/notifications/queue.js';
 import type { ChatWebhook } from '#src/endpoints/notifications/receiver.js';
 import type { WebhookAnswer } from '#src/endpoints/webhooks/post.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -182,6 +182,36 @@ test('after an outage a freeze goes first, a late message shows its time, and a 
     `This message is late. It happened at: \`${time.slice(0, 10)} ${time.slice(11, 19)} UTC\``,
   );
   assert.doesNotMatch(posts.at(-1)!.text, /late/);
+});
+
+test('a freeze does not overtake an earlier unfreeze of its key', async () => {
+  const [clock, sent]: [TestClock, string[]] = [new TestClock(), []];
+  const queue = new NotificationQueue({
+    clock,
+    signal: new AbortController().signal,
+    async post(id) {
+      sent.push(id);
+      return { status: 200, body: '' };
+    },
+    summary: () => assert.fail(),
+    warn: assert.fail,
+  });
+  for (const id of ['paid a', 'unfrozen b', 'unfrozen a', 'frozen a']) {
+    const [event, key] = id.split(' ');
+    const message = () => ({}) as ChatMessage;
+    queue.add({
+      id,
+      at: clock.now().getTime(),
+      about: { event: event as 'frozen', key },
+      message,
+      done() {},
+    });
+  }
+  for (let second = 0; second < 4; second += 1) {
+    clock.pass(1_000);
+    await setImmediate();
+  }
+  assert.deepEqual(sent, ['unfrozen a', 'frozen a', 'paid a', 'unfrozen b']);
 });
 
 test('a freeze also goes first after an outage with status 500', async () => {
