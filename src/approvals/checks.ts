@@ -247,7 +247,7 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
       hint: 'add the party that the client belongs to: only that party can identify it',
     };
   if (approvals === 0 && operation === 'approvals')
-    yield { what: `${field}.approvals is 0`, hint: 'require at least one approval for changes to this file' };
+    yield { what: `${field}.approvals is 0`, hint: 'require at least one approval for policy changes' };
   if (approvals === 0 && (of !== undefined || consoles !== undefined))
     yield {
       what: `${field} names ${of === undefined ? 'consoles' : 'approvers'}, and approvals is 0`,

@@ -251,9 +251,9 @@ export function allowedText(allowed: readonly string[], lists: NamedLists): stri
     return shownAll(allowed);
   const wordsOf = (text: string): string =>
     text.startsWith('@') ? `on the list ${shown(text.slice(1))}` : shown(text);
-  return allowed
-    .map((text) => (meansOwn(text, lists) ? "the sender's own address" : wordsOf(text)))
-    .join(' or ');
+  // The sender's own address is named only if nothing else is allowed, because it is rarely what was meant.
+  const others = allowed.filter((text) => !meansOwn(text, lists));
+  return others.length === 0 ? "the sender's own address" : others.map(wordsOf).join(' or ');
 }
 
 /**

@@ -77,7 +77,7 @@ export function firstDraft(
     rules: [...SIGN_RULES, ...OPERATION_NAMES.flatMap(draftRulesOf)],
     tests: [
       {
-        name: 'bare digests are never signed',
+        name: 'raw digests are never signed',
         request: { operation: 'sign', from: party, kind: 'digest' },
         expect: 'rejected',
       },

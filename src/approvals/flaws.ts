@@ -34,11 +34,17 @@ export function* flawsOf(policy: ApprovalPolicy): Generator<ConfigProblem> {
   yield* checksumProblems(policy);
   for (const [index, test] of policy.tests.entries()) {
     const { decision, rule, verdicts } = evaluateTest(policy, test);
+    const lacksKind = test.request.operation === 'sign' && test.request.kind === undefined;
     if (decision !== test.expect)
-      yield {
-        what: `tests[${index}] ("${test.name}") expects ${test.expect}, and the rules say ${decision}`,
-        hint: `correct the test or the rules: ${rule === undefined ? explained(policy, verdicts, test.request.operation) : `"${rule}" allows the request`}`,
-      };
+      yield lacksKind
+        ? {
+            what: `tests[${index}] ("${test.name}") needs request.kind`,
+            hint: 'add the message type, such as "kind": "ethereum"; without it, every rule refuses the request',
+          }
+        : {
+            what: `tests[${index}] ("${test.name}") expects ${test.expect}, and the rules say ${decision}`,
+            hint: `correct the test or the rules: ${rule === undefined ? explained(policy, verdicts, test.request.operation) : `"${rule}" allows the request`}`,
+          };
   }
 }
 

@@ -74,7 +74,7 @@ export function* lostSeatWarnings(
 ): Generator<string> {
   const lost = bypassedBy(rule, after, seatsOf(old, before));
   const withPeople = (entry: string): string =>
-    joinedAbridged(lost.find((each) => each.entry === entry)!.people);
+    `${entry} (${joinedAbridged(lost.find((each) => each.entry === entry)!.people)})`;
   if (lost.length > 0)
     yield `${titled(rule.name)} no longer needs the approval of ${entriesText(
       lost.map(({ entry }) => entry),

@@ -3,16 +3,28 @@
  * the *attached coin*, which is the native coin (such as ETH) that is sent along with a contract call.
  */
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
+import type { Catalog } from '../content/catalog.js';
+import { coinName } from '../content/ethereum/assets.js';
 import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
 import { amount, timeZone } from './fields.js';
 import type { Period } from './limits.js';
-import { hasCoin, isForCoin, type SummedField } from './parts.js';
+import { hasCoin, isForCoin, type RuleViewFields, type SummedField } from './parts.js';
+import { word } from './wording.js';
 
 const TITLES: Readonly<Record<SummedField, string>> = {
   amount: 'amount',
   fee: 'fee',
   value: 'attached coin',
 };
+
+/** Returns the unit in which the amounts, the fees or the attached coin of a rule are given. */
+export const unitOf = (rule: RuleViewFields, catalog: Pick<Catalog, 'chains'>, sum: SummedField): string =>
+  sum !== 'amount' && rule.chain !== undefined ? coinName(rule.chain, catalog) : word(rule.asset ?? 'coins');
+
+function withUnit(units: bigint, sum: SummedField, judged: ConditionContext): string {
+  const { asset, chain = judged.parts[0]?.facts.chain } = judged.rule;
+  return `${decimal(units, MAX_DECIMALS)} ${unitOf({ asset, chain }, judged, sum)}`;
+}
 
 const coversAmount = (wide: string | undefined, narrow: string | undefined): boolean =>
   wide === undefined || (narrow !== undefined && unitsOf(narrow) <= unitsOf(wide));
@@ -25,7 +37,8 @@ function* mustNotExceed(
   if (limit === undefined) return;
   const sum = judged.totals()[fact];
   if (sum === undefined) yield `the ${TITLES[fact]} is not known`;
-  else if (sum > unitsOf(limit)) yield `the ${TITLES[fact]} ${decimal(sum, MAX_DECIMALS)} is above ${limit}`;
+  else if (sum > unitsOf(limit))
+    yield `the ${TITLES[fact]} ${withUnit(sum, fact, judged)} exceeds the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
 }
 
 /** Defines a condition that limits the total amount or fee of one request. */
@@ -43,8 +56,9 @@ export const limitedSum = <K extends TotalName>(fact: K, description: string) =>
 export const periodSum = (fact: TotalName, period: Period, description: string) =>
   condition({
     schema: amount.optional().describe(description),
-    *refusals(limit, { rule, parts, totals, spent }) {
+    *refusals(limit, judged) {
       if (limit === undefined) return;
+      const { rule, parts, totals, spent } = judged;
       const { [fact]: sum, counted } = totals();
       if (sum === undefined) yield `the ${fact} is not known`;
       else {
@@ -56,7 +70,7 @@ export const periodSum = (fact: TotalName, period: Period, description: string) 
         const total = alone.filter((each) => each <= sum).reduce(larger, added);
         const when = period === 'day' ? 'in 24 hours' : `in this month (${rule.monthZone ?? 'UTC'})`;
         if (total > unitsOf(limit))
-          yield `the ${fact} ${decimal(sum, MAX_DECIMALS)} would make ${decimal(total, MAX_DECIMALS)} ${when}, above ${limit}`;
+          yield `the ${fact} ${withUnit(sum, fact, judged)} would make ${withUnit(total, fact, judged)} ${when}, above the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
       }
     },
     // `covers` says whether one rule allows everything that a second rule allows. `wide` is the first rule's

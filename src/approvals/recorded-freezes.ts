@@ -21,7 +21,7 @@ export function problemOfFreeze(
   // `parties` is set if the party that wrote the log could not verify this freeze. It then trusted the
   // reports of the peers in `parties`. Such a freeze cannot be verified here either.
   if (record.event === 'freeze' && record.parties !== undefined) return undefined;
-  if (policy === undefined) return `is ${record.event} by people, and no approval policy is in force`;
+  if (policy === undefined) return `is ${record.event} by approvers, and no approval policy is in force`;
   return record.event === 'freeze' ? problemOfSignature(policy, record) : problemOfLifting(policy, record);
 }
 
@@ -32,7 +32,7 @@ function problemOfSignature(
   const { key, freeze: id, person, policy, credential, authenticatorData, clientData, signature } = record;
   const signed = { key, id, person, policy, credential, authenticatorData, clientData, signature };
   const { data: freeze } = approverFreezeSchema.safeParse(signed);
-  if (freeze === undefined) return 'is the freeze of a person, and lacks the signature';
+  if (freeze === undefined) return 'is the freeze of an approver, and lacks the signature';
   checkFreeze(inForce, freeze);
   return undefined;
 }

@@ -362,7 +362,7 @@ function* refusals(rule: Rule, asked: EvaluationCase): Generator<ConditionFailur
   if (rule.operation !== 'sign' || asked.request.operation !== 'sign') return;
   // Refuse a request without messages explicitly, because every condition on the content would be trivially
   // true for it.
-  if (judged.parts.length === 0) yield { field: 'kind', reason: 'there is nothing to sign' };
+  if (judged.parts.length === 0) yield { field: 'kind', reason: 'the request has no message' };
   yield* contentRefusals(rule, judged);
 }
 

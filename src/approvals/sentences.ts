@@ -6,7 +6,7 @@
 import type { RuleOperation } from '../config/operations.js';
 import { normalizedAddress } from '../content/addresses.js';
 import { CLOCK_TOLERANCE, durationText } from '../content/duration.js';
-import { chainText, coinName } from '../content/ethereum/assets.js';
+import { chainText } from '../content/ethereum/assets.js';
 import { shownName } from '../content/names.js';
 import type { RiskFlag } from '../content/risk-flags.js';
 import { ANY } from './call-conditions.js';
@@ -15,9 +15,18 @@ import { itemsOf, meansOwn } from './comparisons.js';
 import type { ConditionName } from './conditions.js';
 import type { Hours } from './fields.js';
 import { entriesText, seatsOf } from './including.js';
+import { unitOf } from './limit-conditions.js';
 import { isPattern } from './name-patterns.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
-import { capital, counted, joined, joinedAbridged, withThousandsSeparators, word } from './wording.js';
+import {
+  capital,
+  counted,
+  joined,
+  joinedAbridged,
+  someOf,
+  withThousandsSeparators,
+  word,
+} from './wording.js';
 
 /** A rule together with the policy that contains it. */
 interface RuleInPolicy {
@@ -116,10 +125,6 @@ const matchesName =
   (texts: readonly string[], context: RuleInPolicy): string =>
     is(subject)(texts, context) +
     (itemsOf(texts, context.policy.lists).some(isPattern) ? ' (* is one label)' : '');
-
-/** Returns the unit in which the amounts or the fees of a rule are given. */
-export const unitOf = (rule: Rule, policy: ApprovalPolicy, sum: 'amount' | 'fee'): string =>
-  sum === 'fee' && rule.chain !== undefined ? coinName(rule.chain, policy) : word(rule.asset ?? 'coins');
 
 const money = (amount: string, { rule, policy }: RuleInPolicy, sum: 'amount' | 'fee'): string =>
   `${withThousandsSeparators(amount)} ${unitOf(rule, policy, sum)}`;
@@ -230,16 +235,16 @@ function peopleOf({ rule, policy }: RuleInPolicy, hasMembers: boolean): string {
   if (approvals === 0) return 'no human approval';
   const who = of?.map((name) => (name.startsWith('@') ? `the group ${word(name.slice(1))}` : word(name)));
   const isNamed = of !== undefined && !of.some((name) => name.startsWith('@'));
-  const members =
-    hasMembers && !isNamed ? ` (${joinedAbridged(approversOf({ of }, policy)) || 'nobody'})` : '';
+  const membersText = (names: readonly string[]): string =>
+    hasMembers ? ` (${joinedAbridged(names) || 'none is listed yet'})` : '';
+  const members = isNamed ? '' : membersText(approversOf({ of }, policy));
   const consoles = consolesOf(rule);
   const consolesText = consoles === 1 ? 'at any console' : `at ${consoles} different consoles`;
+  const anybody = approvals === 1 ? 'any approver' : `any ${approvals} approvers`;
   const many =
-    who === undefined ? `any ${counted(approvals, 'person', 'people')}` : `${approvals} of ${joined(who)}`;
-  const groupText = (entry: string): string => {
-    const people = joinedAbridged(seatsOf(rule, policy).find((seat) => seat.entry === entry)!.people);
-    return `the group ${word(entry.slice(1))}${hasMembers ? ` (${people || 'nobody'})` : ''}`;
-  };
+    who === undefined ? anybody : isNamed ? someOf(approvals, who) : `${approvals} of ${joined(who)}`;
+  const groupText = (entry: string): string =>
+    `the group ${word(entry.slice(1))}${membersText(seatsOf(rule, policy).find((seat) => seat.entry === entry)!.people)}`;
   const required = including === undefined ? '' : `, including ${entriesText(including, groupText)}`;
   return `the approval of ${many}${members}${required}, ${consolesText}`;
 }

@@ -79,10 +79,10 @@ function* lockOutWarnings(policy: ApprovalPolicy, known: Surroundings): Generato
   // A policy without approvers has a warning of its own, and is usually about to get them.
   if (policy.people.size === 0) return;
   if (!policy.rules.some(({ operation }) => operation === 'approvals'))
-    yield 'no rule allows changes of this file: they need the operators of all parties';
+    yield 'no rule allows policy changes: they need the operators of all parties';
   const obstacles = obstaclesToChange(policy, known);
   if (obstacles.length > 0)
-    yield `nobody can change this file again, except the operators of all parties together: ${obstacles.slice(0, MAX_REASONS).join('; ')}`;
+    yield `nobody can change the policy again, except the operators of all parties together: ${obstacles.slice(0, MAX_REASONS).join('; ')}`;
 }
 
 /**
@@ -100,7 +100,7 @@ export function* untriedConsoleWarnings(
     [before, before.next].some((site) => site?.consoles.get(party) === after.consoles.get(party)),
   );
   if (obstaclesToChange(after, known, tried).length > 0)
-    yield `nobody can change this file again unless the new console addresses of ${joinedAbridged(parties.filter((party) => !tried.includes(party)))} work`;
+    yield `nobody can change the policy again unless the new console addresses of ${joinedAbridged(parties.filter((party) => !tried.includes(party)))} work`;
 }
 
 /** A name that a rule, a test or an approver mentions. */

@@ -16,7 +16,7 @@ import { startWarningsOf } from './start-warnings.js';
 import { clusterWarningsOf, type Surroundings, whyNeverMet } from './surroundings.js';
 import { titled, word } from './wording.js';
 
-export const NO_APPROVERS = 'people is empty: nobody can approve anything';
+export const NO_APPROVERS = 'the policy has no approvers: nobody can approve anything';
 
 /**
  * Yields the warnings for a policy, as sentences without full stops. This function is fast even for a very
@@ -243,8 +243,8 @@ function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {
   const changes = rules.filter(({ operation }) => operation === 'approvals');
   for (const change of changes) {
     const { name, approvals } = change;
-    if (approvals === 1) yield `"${name}" lets one approver change this file, and so everything`;
-    else if (consolesOf(change) === 1) yield `"${name}" lets one compromised console get this file changed`;
+    if (approvals === 1) yield `"${name}" lets one approver change the policy, and so everything`;
+    else if (consolesOf(change) === 1) yield `"${name}" lets one compromised console get the policy changed`;
     const strictest = rules.find((rule) => rule.approvals > approvals);
     if (strictest !== undefined)
       yield `"${name}" needs fewer approvers than "${strictest.name}", and they can remove that rule`;

@@ -28,6 +28,12 @@ export const joinedAbridged = (texts: readonly string[], maxItems = 8): string =
       : texts,
   );
 
+/** Says how many of `names` are needed: `cleo`, `ann and bea`, `ann or bea`, `2 of 3 (ann, bea and cleo)`. */
+export function someOf(needed: number, names: readonly string[]): string {
+  if (needed === names.length) return joined(names);
+  return needed === 1 ? joined(names, 'or') : `${needed} of ${names.length} (${joined(names)})`;
+}
+
 export const counted = (number: number, one: string, many = `${one}s`): string =>
   `${number} ${number === 1 ? one : many}`;
 

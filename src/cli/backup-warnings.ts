@@ -36,7 +36,7 @@ export function backupStatusLines(backups: BackupStatusReport, maxNamedKeys?: nu
   const coverage =
     missing.length > 0
       ? `MISSING for ${missingText(backups, maxNamedKeys)}`
-      : `all shares of ${keys} of ${keys} ${keys === 1 ? 'key' : 'keys'} have a backup`;
+      : `all shares of ${keys === 1 ? 'the key' : `the ${keys} keys`} have a backup`;
   return [...(keys === 0 ? [] : [coverage]), ...problems, ...hints];
 }
 

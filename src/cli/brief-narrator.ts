@@ -81,7 +81,7 @@ export class BriefNarrator extends Narrator {
     const hasPolicy = [...OPERATIONS_WITHOUT_SHARES, 'keygen', 'import', 'reshare'].includes(event.command);
     return super.format({
       ...event,
-      summary: hasPolicy ? summary : `${summary} (${policyWords(event.policy)})`,
+      summary: hasPolicy ? summary : `${summary}, threshold ${policyWords(event.policy)}`,
     });
   }
 

@@ -2,7 +2,7 @@
  * Short forms of keys, signing policies and requests for the default output. With `--verbose`, full ids and
  * policy formulas are printed instead.
  */
-import { policyWords } from '../crypto/access/policy-words.js';
+import { summaryWords } from '../crypto/access/policy-words.js';
 
 /** Returns the name of a key, or the first digits of its id if it has no name. `--key` accepts both. */
 export const keyLabel = ({
@@ -20,23 +20,9 @@ export const keyLabel = ({
 export const shortId = (id: string): string => id.slice(0, 16);
 
 /**
- * Replaces each signing policy formula in `text`, such as `Threshold(…)`, with the plain words that
- * {@link policyWords} gives for it.
- */
-export function withPolicyWords(text: string): string {
-  let [done, from, depth] = ['', 0, 0];
-  for (const { 0: token, index } of text.matchAll(/\b(?:Threshold|And|Or|Leaf)\(|\)/g)) {
-    if (token !== ')' && depth++ === 0) [done, from] = [done + text.slice(from, index), index];
-    if (token === ')' && depth > 0 && --depth === 0)
-      [done, from] = [done + policyWords(text.slice(from, index + 1)), index + 1];
-  }
-  return done + text.slice(from);
-}
-
-/**
  * Shortens the one-line summary of a request. The signing policy is shown in words, and the key id (`key`) is
  * replaced with the key's name (`name`). A key without a name keeps its full id, because approvers must see
  * exactly which key the request uses.
  */
 export const briefSummary = (summary: string, key: string | undefined, name: string | undefined): string =>
-  withPolicyWords(key === undefined || name === undefined ? summary : summary.replace(key, name));
+  summaryWords(key === undefined || name === undefined ? summary : summary.replace(key, name));

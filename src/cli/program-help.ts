@@ -69,20 +69,28 @@ function optionsTopic(program: Command): string {
 Options:\n${rows(shared)}\n\nOptions of run and demo:\n${rows(ofCeremony)}`;
 }
 
-const EXAMPLES = `Examples:
-  $ ecdsa-mpc certs                 create certificates for all parties
-  $ ecdsa-mpc demo                  run all parties on this machine
-  $ ecdsa-mpc --self alice          run one party; the others run theirs
+const EXAMPLES = `Try it:
+  $ ecdsa-mpc dev                   start a throw-away cluster
+  $ ecdsa-mpc demo                  run the ceremony on this machine
   $ ecdsa-mpc --self=bob --message="Sign this message"
-  $ ecdsa-mpc keygen                create a key with the other parties
-  $ ecdsa-mpc sign --message "first of March" --quorum alice,bob
+
+Set up each party:
+  $ ecdsa-mpc init --self alice --parties alice=HOST:8001,bob=HOST:8001
+  $ ecdsa-mpc certs install alice.bundle
+  $ ecdsa-mpc serve
+  $ ecdsa-mpc approvals setup ann bea cleo
+
+Use it:
+  $ ecdsa-mpc keygen --name treasury --curve secp256k1 --kinds ethereum
+  $ ecdsa-mpc approvals add-payee 0xADDRESS "Acme Ltd"
   $ ecdsa-mpc pay 250 USDC --to "Acme Ltd" --id invoice-2041
+  $ ecdsa-mpc sign --key notes --message "first of March"
   $ ecdsa-mpc backup verify backup-alice.hex`;
 
 const ENVIRONMENT = `Environment:
   ${SELF_VARIABLE}             this party; --self comes first. Without either,
                              the one party whose state folder or private TLS
-                             key is here
+                             key is here (not for \`approvals init\`)
   ECDSA_MPC_PASSPHRASE_FILE  the file with the passphrase of the stored keys;
                              --passphrase-file comes first
   SAVE_BACKUP                1: run and demo write their backups to files`;

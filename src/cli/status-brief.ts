@@ -21,7 +21,7 @@ export const field = (name: string, text: string): StatusLine => [name, text];
 export function briefStatus(status: Status, lines: readonly StatusLine[]): StatusLine[] {
   const instead = new Map([
     ['Address', []],
-    ['Link', status.links.map((link) => field('Link', linkText(link)))],
+    ['Peer', status.links.map((link) => field('Peer', linkText(link)))],
     ['Key', keyLines(status)],
     ['Keys', []],
     [
@@ -48,8 +48,8 @@ export function briefStatus(status: Status, lines: readonly StatusLine[]): Statu
 }
 
 function linkText({ peer, up, version, problem }: Status['links'][number]): string {
-  if (!up) return `${peer} is down: ${problem ?? 'no connection yet'}`;
-  return `${peer} is up, ${version === undefined ? 'no daemon' : `version ${version}`}`;
+  if (!up) return `${peer} is not connected: ${problem ?? 'no connection yet'}`;
+  return `${peer} is connected, ${version === undefined ? 'no daemon' : `version ${version}`}`;
 }
 
 /** The output names at most this many of the keys that lack a backup. */

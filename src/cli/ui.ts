@@ -3,8 +3,8 @@
 import { inspect } from 'node:util';
 import type { MpcError, PartyName } from '../core/errors.js';
 import { asciiJson, folded, terminalSafe, WIDTH } from '../core/untrusted.js';
+import { policyWords } from '../crypto/access/policy-words.js';
 import type { PartyEvent } from '../party/events.js';
-import { withPolicyWords } from './brief.js';
 import { type DoneEvent, Narrator } from './narrator.js';
 import { printToStandardError } from './standard-error.js';
 import { withSelf } from './with-self.js';
@@ -44,7 +44,7 @@ export function printError(error: MpcError, debug: boolean, self?: PartyName, is
   // the file may later be shown on a terminal.
   const width = error.exitStatus === 3 || error.exitStatus === 4 ? WIDTH : Number.POSITIVE_INFINITY;
   const lines = folded(
-    terminalSafe(isBrief ? withPolicyWords(error.message) : error.message),
+    terminalSafe(isBrief ? policyWords(error.message) : error.message),
     'ecdsa-mpc: ',
     '  > ',
     width,

@@ -8,7 +8,7 @@ const OF_ONE_PARTY = [
   ...['status', 'requests', 'keys', 'keygen', 'refresh', 'reshare', 'serve', 'console', 'clients', 'history'],
   ...['payments', 'balances'],
   ...[
-    'approvals (?:show|install|explain|setup|add-person|propose)',
+    'approvals (?:show|init|install|explain|setup|add-person|add-payee|add-token|propose)',
     'audit show',
     'nodes',
     'backup (?:create|recover|setup)',
@@ -16,9 +16,10 @@ const OF_ONE_PARTY = [
 ];
 
 /**
- * Matches a command in a hint. The command ends at a backquote, a comma, a semicolon or the end of the text.
+ * Matches a command in a hint. The command ends at a backquote, a comma, a semicolon, a closing bracket or
+ * the end of the text.
  */
-const COMMAND = new RegExp(`ecdsa-mpc (?:${OF_ONE_PARTY.join('|')})\\b[^\`;,]*`, 'g');
+const COMMAND = new RegExp(`ecdsa-mpc (?:${OF_ONE_PARTY.join('|')})\\b[^\`;,)]*`, 'g');
 
 /**
  * Returns `text` with `--self` added to each command that needs it. Some hints say that a command must be run
@@ -28,7 +29,7 @@ export function withSelf(text: string, self: PartyName | undefined): string {
   if (self === undefined) return text;
   return text.replace(COMMAND, (command: string, at: number) =>
     /--self|--help/.test(command) ||
-    /^` (at all|there)/.test(text.slice(at + command.length)) ||
+    /^` (at all|at another|there)/.test(text.slice(at + command.length)) ||
     / at \S+ with `$/.test(text.slice(0, at))
       ? command
       : `${command} --self ${self}`,

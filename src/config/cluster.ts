@@ -22,7 +22,7 @@ import { CURVE_NAMES } from '../crypto/curve/names.js';
 import type { SecurityBits } from '../crypto/math/params.js';
 import { plainFingerprint } from '../network/certificate.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
-import { displayPath, readText } from '../storage/files/files.js';
+import { displayPath, exists, readText } from '../storage/files/files.js';
 import { checkUnalterable } from '../storage/files/private.js';
 import { catalogFieldsAt, catalogProblems, catalogShape } from './catalog.js';
 import {
@@ -306,12 +306,15 @@ export interface ClusterOverrides {
   readonly multiplication?: Multiplication['name'];
 }
 
+const NO_CLUSTER_HINT =
+  'go to the folder of the cluster file, or name the file with --config; `ecdsa-mpc init` sets up a new party';
+
 /**
  * Reads the cluster file at `path`. Paths in the file are relative to its folder. Throws `CONFIG` with one
  * line that names the field and the fix, or `FILE` if the file cannot be read.
  */
 export const loadCluster = (path: string, overrides: ClusterOverrides = {}): ClusterConfig =>
-  parseCluster(readText(resolve(path), { hint: 'name the cluster file with --config' }), path, overrides);
+  parseCluster(readText(resolve(path), { hint: NO_CLUSTER_HINT }), path, overrides);
 
 /** Parses `text` as if it were the cluster file at `path`. Throws like {@link loadCluster}. */
 export function parseCluster(text: string, path: string, overrides: ClusterOverrides = {}): ClusterConfig {
@@ -357,11 +360,16 @@ export const partiesOf = ({ parties }: Pick<ClusterConfig, 'parties'>): readonly
 /**
  * Throws `FILE` if another system user can change the cluster file, the CA's certificate, the `known_hosts`
  * file, or the certificate or TLS key of the party `self`. These files must be protected, because they
- * determine who can ask the daemon to sign.
+ * determine who can ask the daemon to sign. Also throws `FILE` if the certificates are not installed yet.
  */
 export function checkClusterUnalterable(cluster: ClusterConfig, self: PartyName): void {
   const { certPath, keyPath } = clusterParty(cluster, self);
   const { path: own, caCertPath, knownHostsPath = own } = cluster;
+  const missing = [caCertPath, certPath].find((path) => !exists(path));
+  if (missing !== undefined)
+    throw new MpcError('FILE', `${displayPath(missing)} does not exist`, {
+      hint: `run \`ecdsa-mpc certs install ${self}.bundle\`; \`ecdsa-mpc certs sign\` creates that bundle from the CSRs of all parties, where the CA's key is`,
+    });
   for (const path of [own, caCertPath, certPath, keyPath, knownHostsPath]) checkUnalterable(path);
 }
 

@@ -106,7 +106,7 @@ function partsOf(message: Uint8Array): readonly [JsonObject, JsonObject] {
   if (parts.length !== 2)
     throw refusal(
       'the message is not an unsigned JWT',
-      'give header and claims in base64url with one point between them, and nothing else',
+      'give header and claims in base64url with one dot between them, and nothing else',
     );
   const [header = '', claims = ''] = parts;
   const fields = readPart(header, 'the JWT header');

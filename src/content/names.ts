@@ -42,3 +42,9 @@ export function withName(address: string, context: DecoderContext): string {
  */
 export const catalogFile = ({ names }: DecoderContext): string =>
   names === undefined ? 'the cluster.json of each party' : 'the approval policy';
+
+/** Says how to list a token: with a command if this party has an approval policy, and otherwise by hand. */
+export const addTokenHint = (context: DecoderContext, chain: number | string, address: string): string =>
+  context.names === undefined
+    ? `add { "chain": ${JSON.stringify(chain)}, "address": "${address}", "symbol": SYMBOL, "decimals": DIGITS } to tokens in ${catalogFile(context)}`
+    : `run \`ecdsa-mpc approvals add-token SYMBOL --chain ${chain} --address ${address} --decimals DIGITS\``;

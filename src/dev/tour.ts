@@ -64,7 +64,7 @@ export const policyFor = (links: SignInLinks, { nodes = [], chains }: PlanWithCh
     ...[...new Set([1, ...nodes.map(({ chain }) => chain)])].flatMap(paymentRules),
     { name: 'texts', operation: 'sign', kind: 'text', approvals: 1 },
     { name: 'new keys', operation: 'keygen', approvals: 0 },
-    { name: 'changes of this file', operation: 'approvals', approvals: 1 },
+    { name: 'policy changes', operation: 'approvals', approvals: 1 },
   ],
 });
 

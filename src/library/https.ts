@@ -290,7 +290,7 @@ export class HttpsEndpoint implements Endpoint {
         signal?.throwIfAborted();
         throw lostResponseError(
           `no answer from ${this.base} (${printable(cause.message || String(cause.code), 100)})`,
-          'see that a daemon serves applications there, and that its authority is trusted',
+          "check the url, and that the daemon runs with `api` in its settings; to trust its certificate, give the cluster's rootCA.pem as `ca`",
           cause,
         );
       },
@@ -310,8 +310,10 @@ export class HttpsEndpoint implements Endpoint {
   }
 }
 
+/** An address without any credentials counts too, so that its error names `secret`. */
 const hasSecret = (address: HttpsAddress | ApiAddress): address is ApiAddress =>
-  'secret' in address && (address as Partial<HttpsAddress>).secretAccessKey === undefined;
+  ('secret' in address || !('accessKeyId' in address)) &&
+  (address as Partial<HttpsAddress>).secretAccessKey === undefined;
 
 /** Returns the bearer token. Throws `USAGE` if the credentials are malformed. */
 function tokenOf(address: HttpsAddress | ApiAddress): string {

@@ -9,6 +9,7 @@ import {
   type PolicyNode,
   reduceQuorum,
 } from '../crypto/access/policy.js';
+import { policyWords } from '../crypto/access/policy-words.js';
 import type { Sharing } from '../protocol/key-share.js';
 
 export interface Quorum {
@@ -40,9 +41,13 @@ export function resolveQuorum(
   }
   const reduced = reduceQuorum(policy, new Set(wanted));
   if (reduced === undefined) {
-    throw new MpcError('USAGE', `${wanted.join(', ')} cannot sign under the policy ${formatPolicy(policy)}`, {
-      hint: 'name enough parties with --quorum, separated by commas',
-    });
+    throw new MpcError(
+      'USAGE',
+      `${wanted.join(', ')} cannot sign under the policy ${policyWords(formatPolicy(policy))}`,
+      {
+        hint: 'name enough parties with --quorum, separated by commas',
+      },
+    );
   }
   const quorum = reduced.toSorted();
   const receivers = receiver === 'all' ? quorum : [receiver ?? quorum[0]!];

@@ -1,8 +1,8 @@
 /** Describes the cluster's limits for the console and the command line, and implements `ignore-totals`. */
 
+import { unitOf } from '../approvals/limit-conditions.js';
 import { limitsOf } from '../approvals/limits.js';
 import type { ApprovalPolicy, Rule } from '../approvals/policy.js';
-import { unitOf } from '../approvals/sentences.js';
 import { decimal, larger, MAX_DECIMALS } from '../content/amount.js';
 import type { PublicContext } from '../daemon/context.js';
 import type { LimitFigure } from './limit-schemas.js';

@@ -8,7 +8,7 @@ export function parse<T>(schema: z.ZodType<T>, params: unknown): T {
   const parsed = safeParse(schema, params);
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0]!;
-  const field = printable(issue.path.join('.'));
+  const field = printable(issue.path.join('.').replace(/\.(\d+)\b/g, '[$1]'));
   if (issue.code !== 'unrecognized_keys')
     throw invalidField(field ? `the field ${field}` : 'the call', problemOf(issue));
   // An unknown field may mean that the caller and the daemon have different versions, so this error gets a
@@ -35,13 +35,15 @@ function problemOf(issue: z.core.$ZodIssue): string {
         ? 'is empty'
         : amount(issue.origin, `less than ${issue.minimum}`);
     case 'invalid_value':
-      return `is none of ${issue.values.join(', ')}`;
+      return `must be one of ${issue.values.join(', ')}`;
     case 'invalid_type':
-      return issue.message.endsWith('undefined') ? 'is missing' : `is not of the type ${issue.expected}`;
+      return issue.message.endsWith('undefined') ? 'is missing' : `must be of the type ${issue.expected}`;
     case 'invalid_union':
       return 'has none of the possible forms';
+    case 'invalid_format':
+      return issue.format === 'regex' ? `must match ${issue.pattern}` : `must be ${issue.format}`;
     default:
-      return `does not fit: ${printable(issue.message)}`;
+      return `is invalid: ${printable(issue.message)}`;
   }
 }
 
@@ -59,7 +61,7 @@ function safeParse<T>(schema: z.ZodType<T>, params: unknown): z.ZodSafeParseResu
 
 const invalidField = (field: string, what: string): MpcError =>
   new MpcError('USAGE', `${field} ${what}`, {
-    hint: 'correct it, and ask again; docs/develop/control-socket.md lists the fields',
+    hint: 'GET /v1/openapi.json and docs/develop/control-socket.md describe the fields',
   });
 
 /** The error for a command or a field that this daemon does not have. */

@@ -214,7 +214,7 @@ test('counts the fee of a message once, however many calls it has', () => {
   assert.equal(said({ ...USDC, fee: '0.01' }, message), 'approved');
   assert.equal(
     said({ ...USDC, fee: '0.01' }, message, message),
-    'call 1 of message 2: the fee 0.02 is above 0.01',
+    'call 1 of message 2: the fee 0.02 ETH exceeds the limit of 0.01 ETH',
   );
 });
 
@@ -223,14 +223,17 @@ test('a daily fee limit includes the fees that were signed earlier', () => {
   const after = (fee: string) => judgeBy(policy, [call()], [], { amount: '99', fee });
   assert.deepEqual(after('0.09').counts, [{ rule: 'rule 0', sum: 'fee', amount: '0.01' }]);
   assert.deepEqual(after('0.091').verdicts[0]!.reasons, [
-    'the fee 0.01 would make 0.101 in 24 hours, above 0.1',
+    'the fee 0.01 ETH would make 0.101 ETH in 24 hours, above the limit of 0.1 ETH',
   ]);
 });
 
 test('attached coin counts towards the amount in a rule for the native coin', () => {
   const rule = { ...CALLS, chain: 1, asset: 'ETH', amount: '1' };
   assert.equal(said(rule, call({ asset: 'ETH', amount: '1', value: '1' })), 'approved');
-  assert.equal(said(rule, call({ asset: 'ETH', amount: '0.1', value: '900' })), 'the amount 900 is above 1');
+  assert.equal(
+    said(rule, call({ asset: 'ETH', amount: '0.1', value: '900' })),
+    'the amount 900 ETH exceeds the limit of 1 ETH',
+  );
 });
 
 test('attaching one wei does not turn an arbitrary contract call into a payment', () => {
@@ -247,7 +250,7 @@ test('a rule for a token allows attached coin only up to its value', () => {
   const rule = { ...CALLS, chain: 1, asset: 'USDC', amount: '10' };
   const message = call({ asset: 'USDC', amount: '1', value: '2' });
   assert.equal(said(rule, message), 'the call has coin attached beside USDC, and the rule has no value');
-  assert.equal(said({ ...rule, value: '1' }, message), 'the attached coin 2 is above 1');
+  assert.equal(said({ ...rule, value: '1' }, message), 'the attached coin 2 ETH exceeds the limit of 1 ETH');
   assert.equal(said({ ...rule, value: '2' }, message), 'approved');
 });
 
@@ -260,7 +263,7 @@ test('counts attached coin once if several calls share it', () => {
     [batch(paying(), paying())],
     [batch(paying(1)), batch(paying(1))],
   ])
-    assert.match(said(rule, ...messages), /: the attached coin 2 is above 1$/);
+    assert.match(said(rule, ...messages), /: the attached coin 2 ETH exceeds the limit of 1 ETH$/);
 });
 
 test("arguments must have one of the rule's values, or lie in its range", () => {
@@ -454,7 +457,7 @@ test("a denial first names the rule for the request's contract, even if other ru
   ]);
   assert.match(
     whyNot(judgeBy(policy, [call({ value: '2' })])),
-    /^closest rule "rule 2": the attached coin 2 is above 1; there is no argument to\. Next rule "rule 1": the contract \w+ is not \w+$/,
+    /^closest rule "rule 2": the attached coin 2 ETH exceeds the limit of 1 ETH; there is no argument to\. Next rule "rule 1": the contract \w+ is not \w+$/,
   );
   assert.equal(
     whyNot(judgeBy(policyOf([{ operation: 'refresh' }]), [call()])),

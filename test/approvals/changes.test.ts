@@ -59,7 +59,7 @@ test('shows warnings first, also in the summary', () => {
     ],
   );
   assert.ok(
-    fields.some(({ value }) => value.endsWith('lets one approver change this file, and so everything')),
+    fields.some(({ value }) => value.endsWith('lets one approver change the policy, and so everything')),
   );
   assert.match(
     summary,

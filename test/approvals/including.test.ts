@@ -168,7 +168,7 @@ test('the sentence and the diff name the included approvers', () => {
   const policy = policyWith({ approvals: 3, including: ['ann', '@finance'] });
   assert.match(
     textOfRule(policy.rules[0]!, policy),
-    /of any 3 people \(ann, bea, cleo and dan\), including ann and 1 of the group finance \(cleo and dan\), at 2 /,
+    /of any 3 approvers \(ann, bea, cleo and dan\), including ann and 1 of the group finance \(cleo and dan\), at 2 /,
   );
   assert.match(changesOf(CFO, policyWith({}))[0]!.details[0]!, /^no longer: .* including cleo,/);
 });
@@ -209,7 +209,9 @@ test('warns about a change after which a rule can do without an included approve
   assert.equal(lost(CFO, policyWith({ name: 'renamed' })).length, 1);
   const group = policyWith({ including: '@finance' });
   const larger = policyWith({ including: '@finance' }, ({ groups }) => groups.finance!.push('ann'));
-  assert.deepEqual(lost(group, larger), ['"pay" no longer needs the approval of 1 of cleo and dan']);
+  assert.deepEqual(lost(group, larger), [
+    '"pay" no longer needs the approval of 1 of @finance (cleo and dan)',
+  ]);
   assert.deepEqual(changesOf(group, larger)[0]!.details, ['this counts for the rule "pay"']);
   assert.deepEqual([lost(larger, group), lost(group, CFO)], [[], []]);
 });

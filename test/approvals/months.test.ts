@@ -85,7 +85,7 @@ test('the limits per day and per month each have their own total, and a payment 
     { rule: 'rule 0', sum: 'amount', amount: '2' },
   ]);
   assert.deepEqual(judged(policy, { day: '3', month: '28.5' }).verdicts[0]!.reasons, [
-    'the amount 2 would make 30.5 in this month (Europe/Zurich), above 30',
+    'the amount 2 ETH would make 30.5 ETH in this month (Europe/Zurich), above the limit of 30 ETH',
   ]);
   assert.equal(judged(policy, { day: '4', month: '4' }).decision, 'rejected');
 });
@@ -113,7 +113,7 @@ test("the policy's tests state the month's total, which is by default that of th
   expects('rejected', { spentInMonth: '29' });
   expects('rejected', { spent: '29' });
   assert.throws(() => expects('approved', { spentInMonth: '29' }), {
-    hint: /31 in this month \(UTC\), above 30/,
+    hint: /31 ETH in this month \(UTC\), above the limit of 30 ETH/,
   });
 });
 

@@ -52,7 +52,7 @@ test('a denial names the closest rule, what failed, and what to do', () => {
   const { message, hint } = errorOf(policyRefusal(judged([{ name: 'texts', kind: 'text' }, ETHER])));
   assert.equal(
     message,
-    `bob refused the request: denied by the approval policy: closest rule "ether": the recipient ${STRANGER} is not on the list payees; the amount 2 is above 1`,
+    `bob refused the request: denied by the approval policy: closest rule "ether": the recipient ${STRANGER} is not on the list payees; the amount 2 ETH exceeds the limit of 1 ETH`,
   );
   assert.equal(
     hint,
@@ -118,7 +118,7 @@ test('a stored refusal from 0.3.0 is stripped of rules that may be for other key
     assert.ok(told(reason, false).endsWith(reason));
   }
   for (const reason of [
-    'own: the amount 2 is above 1',
+    'own: the amount 2 ETH exceeds the limit of 1 ETH',
     'denied by the approval policy: closest rule "own": the...',
   ])
     assert.ok(told(reason).endsWith(reason));

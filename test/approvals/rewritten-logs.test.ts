@@ -203,7 +203,7 @@ test('detects a signature that is attributed to a rule which needs fewer approve
     ['of the shop', /which does not allow it: the client is not known$/],
     ['rehearsals', /which does not allow it: the key treasury is not rehearsal$/],
     ['at night', /which does not allow it: the rule is for thu, 03:00 to 04:00/],
-    ['small', /which does not allow it: the amount 7 is above 0.1$/],
+    ['small', /which does not allow it: the amount 7 ETH exceeds the limit of 0.1 ETH$/],
   ] as const)
     assert.match(await faultsOf(underRule(rule)), fault);
   assert.match(await faultsOf(underRule('small', { facts: null })), /the amount is not known/);
@@ -214,7 +214,10 @@ test('detects a signature that is attributed to a rule which needs fewer approve
 });
 
 test('checks monthly limits, holds and included approvers again', async () => {
-  assert.match(await faultsOf(underRule('monthly')), /would make 7 in this month \(UTC\), above 5$/);
+  assert.match(
+    await faultsOf(underRule('monthly')),
+    /would make 7 ETH in this month \(UTC\), above the limit of 5 ETH$/,
+  );
   assert.match(await faultsOf(underRule('new payees')), /is on hold in the list held until 2099-01-01/);
   assert.equal(await faultsOf(underRule('old payees')), '');
   const withCleo = changed({ decided: { rule: 'with cleo' } });
@@ -231,7 +234,7 @@ test('treats attached coin as the asset of a call only in a log from version 0.3
     return faultsOf(underRule('stakes', { opened: { format }, facts: { facts }, signing: null, done: null }));
   };
   assert.equal(await faultsIn(4, '1'), '');
-  assert.match(await faultsIn(4, '2'), /the amount 2 is above 1/);
+  assert.match(await faultsIn(4, '2'), /the amount 2 ETH exceeds the limit of 1 ETH/);
   assert.match(await faultsIn(5, '1'), /the asset is not known/);
 });
 
@@ -398,7 +401,10 @@ test('each inner call must match one of the recorded rules, and each rule needs 
   assert.equal(await found(both, [{}], cut), '');
   assert.match(await found(['ether'], [PAID, deposit]), /which does not allow it/);
   assert.match(await found(both, [PAID, bare]), /by "ether" and "deposits", which do not allow it/);
-  assert.match(await found(both, [PAID, PAID, bare], { ...cut, onlyArguments: true }), /14 is above 10/);
+  assert.match(
+    await found(both, [PAID, PAID, bare], { ...cut, onlyArguments: true }),
+    /14 ETH exceeds the limit of 10 ETH/,
+  );
   assert.match(await found(['ether', 'of customers'], [PAID]), /a rule without allow/);
   assert.match(await found(['ether', 'any call'], [PAID, deposit]), /its rule needs; "any call"/);
   assert.match(await found(['ether', 'gone'], [PAID]), /a rule that the approval policy does not have/);

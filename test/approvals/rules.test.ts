@@ -104,7 +104,7 @@ test('every condition must hold', () => {
   const wrong: readonly (readonly [Partial<RuleRequest>, string])[] = [
     [{ keyName: 'other' }, 'the key other is not treasury'],
     [{ keyName: undefined }, `the key ${'00'.repeat(16)} is not treasury`],
-    [{ messages: [] }, 'there is nothing to sign'],
+    [{ messages: [] }, 'the request has no message'],
     [
       { messages: [{ ...pay(), kind: 'ethereum-typed-data' }] },
       'the message type ethereum-typed-data is not ethereum',
@@ -120,9 +120,15 @@ test('every condition must hold', () => {
     ],
     [{ messages: [pay({ to: [] })] }, 'there is no recipient'],
     [{ messages: [pay({ to: undefined })] }, 'there is no recipient'],
-    [{ messages: [pay({ amount: '250000.000001' })] }, 'the amount 250000.000001 is above 250000'],
+    [
+      { messages: [pay({ amount: '250000.000001' })] },
+      'the amount 250000.000001 USDC exceeds the limit of 250000 USDC',
+    ],
     [{ messages: [pay({ amount: undefined })] }, 'the amount is not known'],
-    [{ messages: [pay({ fee: '0.050000000000000001' })] }, 'the fee 0.050000000000000001 is above 0.05'],
+    [
+      { messages: [pay({ fee: '0.050000000000000001' })] },
+      'the fee 0.050000000000000001 ETH exceeds the limit of 0.05 ETH',
+    ],
     [{ messages: [pay({ fee: undefined })] }, 'the fee is not known'],
   ];
   for (const [fields, reason] of wrong)
@@ -200,11 +206,11 @@ test('evaluates all messages of a request, and adds up their amounts', () => {
   assert.deepEqual(asked(pay({ amount: '150' }), pay({ amount: '100' })), ['approved']);
   assert.deepEqual(asked(pay({ amount: '150' }), pay({ amount: '100.01' })), [
     'rejected',
-    'the amount 250.01 is above 250',
+    'the amount 250.01 USDC exceeds the limit of 250 USDC',
   ]);
   assert.deepEqual(asked(pay({ fee: '0.0015' }), pay({ fee: '0.0015' })), [
     'rejected',
-    'the fee 0.003 is above 0.002',
+    'the fee 0.003 ETH exceeds the limit of 0.002 ETH',
   ]);
   assert.deepEqual(asked(pay(), pay({ asset: 'ETH' })), ['rejected', 'the asset ETH is not USDC']);
 });
@@ -215,7 +221,7 @@ test('amounts are exact, however large or small', () => {
   const asked = (amount: string) => judged(policy, request({ messages: [pay({ asset: 'ETH', amount })] }));
   assert.deepEqual(asked(wei), ['approved']);
   const more = wei.replace(/5$/, '6');
-  assert.deepEqual(asked(more), ['rejected', `the amount ${more} is above ${wei}`]);
+  assert.deepEqual(asked(more), ['rejected', `the amount ${more} ETH exceeds the limit of ${wei} ETH`]);
 });
 
 test('a daily limit includes the amounts that were signed earlier', () => {
@@ -225,7 +231,7 @@ test('a daily limit includes the amounts that were signed earlier', () => {
   assert.deepEqual(judged(policy, request(), [], spent('900')), ['approved']);
   assert.deepEqual(judged(policy, request(), [], spent('900.01')), [
     'rejected',
-    'the amount 100 would make 1000.01 in 24 hours, above 1000',
+    'the amount 100 USDC would make 1000.01 USDC in 24 hours, above the limit of 1000 USDC',
   ]);
   assert.deepEqual(evaluatePolicy(policy, request(), [], circumstances()).counts, [
     { rule: 'rule 0', sum: 'amount', amount: '100' },
@@ -430,6 +436,9 @@ test('accepts a policy only if all its tests give the expected decision', () => 
   const accept = (...tests: Record<string, unknown>[]) =>
     readApprovalPolicy(JSON.stringify({ ...policyFile(), tests }), 'approvals.json');
   assert.equal(accept({ ...example, expect: 'approved' }).tests.length, 1);
+  assert.throws(() => accept({ ...example, request: { ...payment, kind: undefined }, expect: 'approved' }), {
+    message: 'approvals.json: tests[0] ("two of the treasury") needs request.kind',
+  });
   assert.throws(() => accept({ ...example, expect: 'waiting' }), {
     code: 'CONFIG',
     message: 'approvals.json: tests[0] ("two of the treasury") expects waiting, and the rules say approved',

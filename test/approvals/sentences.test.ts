@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { ruleSchema } from '#src/approvals/policy.js';
 import { phrasesOfRule, textOfRule } from '#src/approvals/sentences.js';
+import { someOf } from '#src/approvals/wording.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 import { RULE_VALUES } from '../support/approvals/rule-values.js';
 
@@ -41,7 +42,7 @@ test('describes what a rule allows and what it leaves unrestricted', () => {
   );
   assert.equal(
     textOf({ approvals: 1, of: ['ann', 'bea'] }),
-    'Signing any readable message with any key needs the approval of 1 of ann and bea, at any console.',
+    'Signing any readable message with any key needs the approval of ann or bea, at any console.',
   );
   assert.match(
     textOf({ allow: 'calls', arguments: { receiver: '@own', minOut: { min: 0, max: 9000 } } }),
@@ -70,4 +71,12 @@ test('in a rule for a smart account, @own in recipients and arguments is describ
     textOf({ allow: 'calls', account: [PAYEE, '@own'], to: '@own', arguments: { receiver: '@own' } }),
     /^Signing to the account that pays .* or the key's own address; the argument receiver is the account that pays\./,
   );
+});
+
+test('counts named approvers only if there is a choice of several', () => {
+  const names = ['ann', 'bea', 'cleo'];
+  assert.equal(someOf(1, ['cleo']), 'cleo');
+  assert.equal(someOf(1, names), 'ann, bea or cleo');
+  assert.equal(someOf(2, names), '2 of 3 (ann, bea and cleo)');
+  assert.equal(someOf(3, names), 'ann, bea and cleo');
 });

@@ -89,7 +89,7 @@ test('only ten unknown names are listed', () => {
   assert.deepEqual([warnings.length, warnings[10]], [11, 'this file has 990 more unknown names']);
 });
 
-const LOCKED = /^nobody can change this file again, except the operators of all parties together: "change" /;
+const LOCKED = /^nobody can change the policy again, except the operators of all parties together: "change" /;
 
 test('warns if nobody can change the policy again', () => {
   const formerParty: Change = ({ consoles }) => Object.assign(consoles, { dave: 'http://localhost:1' });
@@ -132,7 +132,7 @@ test('a change warns if the next change depends on untried console addresses', (
     };
   const after = policyOf(moved('alice', 'bob'));
   assert.deepEqual(newWarnings(policyOf(), after), [
-    'nobody can change this file again unless the new console addresses of alice and bob work',
+    'nobody can change the policy again unless the new console addresses of alice and bob work',
   ]);
   assert.deepEqual(newWarnings(policyOf(), policyOf(moved('alice'))), []);
   const next = { rpId: 'localhost', consoles: Object.fromEntries(after.consoles) };

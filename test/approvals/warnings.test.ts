@@ -26,15 +26,15 @@ test('warns about a weak or missing rule for policy changes', () => {
   const withChanges = (fields: Record<string, unknown>) =>
     warnings((file) => Object.assign(file.rules[1]!, fields));
   assert.deepEqual(withChanges({ approvals: 1 }), [
-    '"changes of this file" lets one approver change this file, and so everything',
+    '"changes of this file" lets one approver change the policy, and so everything',
     '"changes of this file" needs fewer approvers than "payments to known payees", and they can remove that rule',
   ]);
   assert.deepEqual(withChanges({ consoles: 1 }), [
-    '"changes of this file" lets one compromised console get this file changed',
+    '"changes of this file" lets one compromised console get the policy changed',
   ]);
   assert.deepEqual(
     warnings((file) => file.rules.pop()),
-    ['no rule allows changes of this file: they need the operators of all parties'],
+    ['no rule allows policy changes: they need the operators of all parties'],
   );
 });
 
@@ -123,7 +123,7 @@ test('warns about approver names that look alike', () => {
   assert.deepEqual(look('dora'), []);
   assert.deepEqual(
     warnings((file) => Object.assign(file, { people: {}, groups: { treasury: [] } })),
-    ['people is empty: nobody can approve anything'],
+    ['the policy has no approvers: nobody can approve anything'],
   );
 });
 

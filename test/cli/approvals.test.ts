@@ -73,7 +73,7 @@ payments to known payees
     >  0.05 ETH.
 changes of this file
   Changing the approval policy or lifting a freeze needs the approval of any 2
-    >  people (ann, bea and cleo), at 2 different consoles.
+    >  approvers (ann, bea and cleo), at 2 different consoles.
 ann can approve: payments to known payees; changes of this file
 bea can approve: payments to known payees; changes of this file
 cleo can approve: payments to known payees; changes of this file

@@ -47,7 +47,10 @@ test('keygen creates a key pair of either type, with an owner-only private key, 
   assert.equal(createPublicKey(read('safe.pub.pem')).asymmetricKeyDetails?.namedCurve, 'prime256v1');
   const { status, stdout } = await backup('keygen');
   assert.equal(status, 0);
-  assert.match(stdout, /^made recovery\.pub\.pem\nmade recovery\.key\.pem: .*\n$/);
+  assert.match(
+    stdout,
+    /^made recovery\.pub\.pem\nmade recovery\.key\.pem: .*\nrecovery key SHA-256 [0-9a-f]{64}, .*\n$/,
+  );
   assert.equal(statSync(join(cwd, 'recovery.key.pem')).mode & 0o777, 0o600);
   const key = createPrivateKey(read('recovery.key.pem'));
   assert.equal(key.asymmetricKeyDetails?.modulusLength, 3072);

@@ -1,7 +1,7 @@
 /** Tests the wording of the default, short output. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { briefSummary, withPolicyWords } from '#src/cli/brief.js';
+import { briefSummary } from '#src/cli/brief.js';
 import { waitingLines } from '#src/cli/waiting.js';
 import { similarNames } from '#src/core/similar.js';
 import { printable } from '#src/core/untrusted.js';
@@ -10,21 +10,28 @@ import { policyWords } from '#src/crypto/access/policy-words.js';
 
 test('describes a signing policy in words, with nested groups in brackets', () => {
   for (const [policy, words] of [
-    [{ threshold: 3, of: ['alice', 'bob', 'charlie', 'dave'] }, '3 of alice, bob, charlie, dave'],
-    [{ and: ['a', 'b'] }, 'all of a, b'],
+    [{ threshold: 3, of: ['alice', 'bob', 'charlie', 'dave'] }, '3 of 4 (alice, bob, charlie, dave)'],
+    [{ and: ['a', 'b'] }, '2 of 2 (a, b)'],
     [
       { or: [{ and: ['a', 'b'] }, { threshold: 2, of: ['c', 'd', 'e'] }] },
-      '1 of (all of a, b), (2 of c, d, e)',
+      '1 of 2 (2 of 2 (a, b), 2 of 3 (c, d, e))',
     ],
   ] as const) {
     const formula = formatPolicy(parseTrusteePolicy(policy));
     assert.equal(policyWords(formula), words);
     assert.equal(
-      withPolicyWords(`a key (new), policy ${formula}, (which) signs`),
+      policyWords(`a key (new), policy ${formula}, (which) signs`),
       `a key (new), policy ${words}, (which) signs`,
     );
   }
-  assert.equal(withPolicyWords('cut And(Leaf(a), Le...'), 'cut And(Leaf(a), Le...');
+  assert.equal(policyWords('cut And(Leaf(a), Le...'), 'cut And(a, Le...');
+});
+
+test('names the attributes of a key as the manual does', () => {
+  assert.equal(
+    briefSummary('change the terms of the key ab: x', 'ab', 'k'),
+    'change the attributes of the key k: x',
+  );
 });
 
 test('shows the full id of a key that has no name', () => {

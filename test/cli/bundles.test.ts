@@ -130,7 +130,7 @@ test('names every setting that a bundle changes, and warns of another threshold'
   const { stdout, stderr } = await run('bob', 'certs', 'install', 'bob.bundle');
   assert.match(stdout, /^earlier file kept as cluster-until-\d{8}T\d{6}Z\.json: /);
   assert.deepEqual(stdout.match(/(?<=^changed ).*/gm), [
-    'the signing policy (threshold) of new keys, from "3 of alice, bob, carol" to "2 of alice, bob"',
+    'the signing policy (threshold) of new keys, from "3 of 3 (alice, bob, carol)" to "2 of 2 (alice, bob)"',
     'the address of alice, from "127.0.0.1:9001" to "127.0.0.1:8001"',
     'the parties, by removing carol',
     'curve, from "secp256k1" to "P-256"',

@@ -83,7 +83,7 @@ test('ca, request, sign, install and check issue and renew certificates without 
   assert.match(
     signed,
     new RegExp(
-      `^made certs/alice-cert\\.pem, valid until ${DATE}\n  Public key: {2}SHA-256 ${publicKey}, to be compared with what alice saw\n` +
+      `^made certs/alice-cert\\.pem, valid until ${DATE}\n  Public key: {2}SHA-256 ${publicKey}, which \`init\` or \`certs request\` has shown to alice\n` +
         'no bundles yet, since bob, charlie, dave have no certificate here\n$',
     ),
   );

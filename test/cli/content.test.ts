@@ -357,7 +357,7 @@ describe('a key on secp256k1', () => {
     const digest = createHash('sha256').update('unseen').digest();
     const refused = errorIn(await signing('vault', 'digest', [digest], '--quorum=alice,charlie'));
     assert.deepEqual([refused.code, refused.culprits], ['REJECTED', ['charlie']]);
-    assert.match(refused.message, /raw digests need the approval of a person/);
+    assert.match(refused.message, /raw digests need human approval/);
     assert.ok(!daemons.records('charlie').some(({ event }) => event === 'signing'));
     const [signature] = await sign('vault', 'digest', [digest], '--quorum=alice,bob');
     assert.ok(isSigned(key, 'unseen', signature!.signature));

@@ -55,5 +55,5 @@ test('rejects --policy with a duplicate field', () => {
 test('rejects an audit log record with a duplicate field', () => {
   const { line } = recordLine({ event: 'closed' }, startOf('alice'), new Date());
   const changed = Buffer.from(String(line).replace('{', '{"n":7,'));
-  assert.match(String(readRecord(changed)), /the field n stands twice$/);
+  assert.match(String(readRecord(changed)), /the field n occurs twice$/);
 });

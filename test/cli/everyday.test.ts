@@ -39,7 +39,10 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'manual' }));
   await daemons.startAll();
   const text = await approved('keygen --name treasury');
-  assert.match(text, /^\[alice\] Make a key named treasury on P-256, policy 3 of alice, bob, charlie, which/);
+  assert.match(
+    text,
+    /^\[alice\] Make a key named treasury on P-256, policy 3 of 3 \(alice, bob, charlie\), which/,
+  );
   keyId = /^\[alice\] {3}Key ID: ([0-9a-f]{32})$/m.exec(text)![1]!;
 });
 after(() => daemons.stopAll());
@@ -66,7 +69,7 @@ test('sign reports whom it is waiting for, and the short request id works before
   const { stdout } = await signing.ended;
   assert.match(
     stdout,
-    /^\[alice\] Sign a message \(bytes\) with the key treasury \(3 of alice, bob, charlie\)\n/,
+    /^\[alice\] Sign a message \(bytes\) with the key treasury, threshold 3 of 3 \(alice, bob, charlie\)\n/,
   );
   assert.match(stdout, /\n\[alice\] {3}Signature: 30[0-9a-f]+\n$/);
   assert.doesNotMatch(stdout, new RegExp(`epoch|Leaf|${keyId}`));
@@ -112,11 +115,11 @@ test('the default output shows no epoch or policy formula, and --verbose shows b
     [(each: string) => printed('alice', each), 'keys'],
   ] as const) {
     const text = await run(line);
-    assert.match(text, /treasury.*3 of alice, bob, charlie/s);
+    assert.match(text, /treasury.*3 of 3 \(alice, bob, charlie\)/s);
     assert.doesNotMatch(text, /epoch|Leaf/i);
     assert.match(await run(`${line} --verbose`), /(?=.*epoch)(?=.*Threshold\(3, Leaf\(alice\))/is);
   }
-  assert.match(await printed('alice', 'status'), /\nKey: +treasury, 3 of alice, bob, charlie\n/);
+  assert.match(await printed('alice', 'status'), /\nKey: +treasury, 3 of 3 \(alice, bob, charlie\)\n/);
   assert.match(await printed('alice', 'status --verbose'), new RegExp(`\nKey: +${keyId}, epoch 2, `));
   assert.match(
     (await daemons.run('alice', 'sign', '--key', 'tresury', '--message', 'x')).stderr,
@@ -160,6 +163,9 @@ test('lists many keys in full for scripts, as a table for terminals, and as a co
   assert.equal((await printed('alice', 'keys')).match(/Key ID: +[0-9a-f]{32}\n/g)?.length, FEW_KEYS + 1);
   const lines = keysTable((await daemons.call('alice', 'keys', {})).keys);
   assert.equal(lines.length, FEW_KEYS + 2);
-  assert.match(lines[7]!, /^key-7 +[0-9a-f]{32} +P-256 +bytes +3 of alice, bob, charlie +frozen, no backup$/);
+  assert.match(
+    lines[7]!,
+    /^key-7 +[0-9a-f]{32} +P-256 +bytes +3 of 3 \(alice, bob, charlie\) +frozen, no backup$/,
+  );
   assert.match(await printed('alice', 'status'), /\nKeys: +11: .*\nKey: +key-7, .*; frozen\nFrozen: +key-7/);
 });

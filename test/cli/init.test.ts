@@ -32,7 +32,7 @@ test('creates a cluster file, TLS key, state folder and settings for the first p
   assert.deepEqual([status, stderr], [0, 'made the state folder state/zoe\n']);
   assert.match(
     stdout,
-    /^made cluster.json\nmade certs\/zoe-key.pem\nmade certs\/zoe.csr\nmade state\/zoe\/settings.json\nsigning takes 2 of 3 parties: 1 machine may be lost\nnext:\n/,
+    /^made cluster.json\nmade certs\/zoe-key.pem\nmade certs\/zoe.csr\n {2}Public key: {2}SHA-256 [0-9a-f]{64}, .*\nmade state\/zoe\/settings.json\nsigning takes 2 of 3 parties: 1 machine may be lost\nnext:\n/,
   );
   for (const next of [
     'certs ca',

@@ -250,7 +250,7 @@ test('an invalid command fails before any connection is made', async () => {
   const sign = (...args: string[]) => run('alice', 'sign', '--message=x', ...args);
   await fails(sign('--key=abcdef0123'), 2, /there is no key "abcdef0123"/, keys);
   await fails(sign('--key=xyz1'), 2, /there is no key "xyz1"/, keys);
-  await fails(sign('--quorum=alice'), 2, /alice cannot sign under the policy 2 of alice, /, /--quorum/);
+  await fails(sign('--quorum=alice'), 2, /alice cannot sign under the policy 2 of 3 \(alice, /, /--quorum/);
   await fails(sign('--receiver=charlie'), 2, /charlie does not sign/, /member of the quorum/);
   await fails(sign('--out=sig.der'), 2, /sig\.der exists already/, /another file/);
   await fails(sign('--out=nowhere/sig.der'), 2, /nowhere does not exist/, /./);

@@ -6,6 +6,7 @@ import { withSelf } from '#src/cli/with-self.js';
 test('adds --self to each command that acts as one party', () => {
   for (const [hint, shown] of [
     ['see why: ecdsa-mpc status; or wait', 'see why: ecdsa-mpc status --self bob; or wait'],
+    ['see why (ecdsa-mpc status)', 'see why (ecdsa-mpc status --self bob)'],
     ['list them: ecdsa-mpc requests', 'list them: ecdsa-mpc requests --self bob'],
     [
       'run `ecdsa-mpc keys erase old`, or `ecdsa-mpc audit show`',

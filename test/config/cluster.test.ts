@@ -285,6 +285,10 @@ test('rejects a cluster file, certificate or TLS key that another user can chang
   const certs = join(folder, 'certs');
   mkdirSync(certs, { mode: 0o700 });
   const files = ['rootCA.pem', 'alice-cert.pem', 'alice-key.pem'].map((name) => join(certs, name));
+  assert.throws(() => checkClusterUnalterable(cluster, 'alice'), {
+    message: /rootCA\.pem does not exist$/,
+    hint: /certs install alice\.bundle/,
+  });
   for (const file of files) writeFileSync(file, '');
   for (const file of [path, ...files]) chmodSync(file, 0o644);
   checkClusterUnalterable(cluster, 'alice');

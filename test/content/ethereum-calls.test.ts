@@ -458,4 +458,8 @@ test('a refusal names the selector, the contract and the chain, and says what to
   ];
   for (const [sent, message, hint] of cases)
     await assert.rejects(readSent(sent, vaultWith()), { code: 'CONTENT', message, hint });
+  // Only a party with an approval policy has names for addresses.
+  await assert.rejects(readSent(cases.at(-1)![0], { ...vaultWith(), names: new Map() }), {
+    hint: /approvals add-token SYMBOL --chain 1 --address 0xdAC1\w+ --decimals DIGITS/,
+  });
 });

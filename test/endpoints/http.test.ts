@@ -295,11 +295,11 @@ test('a signed request is executed only once', TIMEOUT, async () => {
 test('a permission error says whether a client can be granted that permission', TIMEOUT, async () => {
   const port = await serve();
   for (const [name, hint] of [
-    ['backup', /`ecdsa-mpc clients add`/],
+    ['backup', /`ecdsa-mpc clients add .* --may backup`/],
     ['delete', /^only the operator/],
     ['suspend', /^only the operator/],
     ['ignore-totals', /^only the operator/],
-    ['nonsense', /^there is no such command/],
+    ['nonsense', /lists the commands/],
   ] as const) {
     const { status, body: error } = await call(port, `/v1/${name}`, { headers: bearer(shop), body: '{}' });
     assert.deepEqual([status, error.code], [403, 'FORBIDDEN']);
@@ -311,7 +311,7 @@ test('permission to refresh a key does not include permission to back up its sha
   const port = await serve();
   const body = JSON.stringify({ backup: { to: 'a key', file: '/tmp/share' } });
   const { status, body: error } = await call(port, '/v1/refresh', { headers: bearer(shop), body });
-  assert.deepEqual([status, error.message], [403, 'the client shop may not backup']);
+  assert.deepEqual([status, error.message], [403, 'the client shop lacks the permission backup']);
 });
 
 /** Sends a request without a body, and returns the response with its text. */

@@ -166,6 +166,7 @@ test('refuses an invalid address immediately', async () => {
     [{ ...address, url: 'http://localhost' }, /https:\/\//],
     [{ ...address, url: 'http://127.0.0.1' }, /https:\/\//],
     [{ url: 'http://localhost', secret: 'ID.secret' }, /https:\/\//],
+    [{ url: 'http://127.0.0.1' }, /^secret is missing/],
     [{ url: address.url, secret: undefined }, /^secret is missing/],
     [{ url: address.url, secret: 'without-its-id' }, /ID\.SECRET/],
     [{ ...address, accessKeyId: undefined }, /accessKeyId is missing/],

@@ -246,8 +246,9 @@ test('hints at a version mismatch only for an unknown command or field', async (
     [{ do: 'sign', items: [HELLO], timeout: 0 }, 'timeout is less than 1'],
     [{ do: 'sign', items: [] }, 'items is empty'],
     [{ do: 'cancel' }, 'id is missing'],
-    [{ do: 'cancel', id: 5 }, 'id is not of the type string'],
-    [{ do: 'lasting-requests', state: 'open' }, 'state is none of waiting, running'],
+    [{ do: 'cancel', id: 5 }, 'id must be of the type string'],
+    [{ do: 'sign', items: [{ message: 'hello there' }] }, 'items[0].message must be base64'],
+    [{ do: 'lasting-requests', state: 'open' }, 'state must be one of waiting, running'],
   ] as const) {
     const { message, hint } = await refusal(line);
     assert.ok(message.startsWith(`the field ${text}`), message);

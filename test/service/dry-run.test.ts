@@ -62,7 +62,7 @@ test('names the rule and its approvers, or the closest rules, and leaves no trac
   const waiting = await tried([ether('2')]);
   assert.equal(brief(waiting), 'waiting: large waits, small refuses');
   assert.deepEqual([waiting.people, waiting.rules[0]!.approvals], [['ann', 'bea'], 2]);
-  assert.match(waiting.rules[0]!.description, /approval of 2 of ann and bea, at 2 different consoles/);
+  assert.match(waiting.rules[0]!.description, /approval of ann and bea, at 2 different consoles/);
   assert.equal(brief(await tried([ether('0.6'), ether('0.6')])), brief(waiting));
 
   const denied = await tried([ether('11')]);

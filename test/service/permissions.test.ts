@@ -203,6 +203,13 @@ test('requests and status show nothing about other keys', async () => {
   assert.deepEqual([status.requests, status.waitingHere, status.backups.keys], [1, 1, 1]);
 });
 
+test('a missing message type is a mistake in the call, and another type a missing permission', async () => {
+  const sign = (kind?: string) => clientWith(['sign']).ask('sign', { items: [{ kind, message: 'aGk=' }] });
+  const hint = /^set kind to one of text, jwt/;
+  await assert.rejects(sign(), { code: 'USAGE', message: /^the field kind is required/, hint });
+  await assert.rejects(sign('bytes'), { code: 'FORBIDDEN', message: /the message type bytes/, hint });
+});
+
 test('a client approves only for its own keys and message types, and the audit log names the client', async () => {
   const bot = clientWith(['approve']);
   await using open = await threeRequests('shop');

@@ -2,6 +2,7 @@
 
 import { MpcError } from '../../core/errors.js';
 import { makeKeyPair } from '../../party/backups/recovery-key.js';
+import { fingerprint, recipientFromPem } from '../../protocol/backup/recipient.js';
 import { exists, PUBLIC, SECRET, writeNewFile } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
@@ -30,5 +31,8 @@ export async function keygen({ type, out, json }: RecoveryKeygenOptions, signal:
   printLine(`made ${publicKey}`);
   printLine(
     `made ${privateKey}: whoever holds this key can open the backups; without it the backups are lost`,
+  );
+  printLine(
+    `recovery key SHA-256 ${fingerprint(recipientFromPem(publicPem))}, as \`init\` and \`backup setup\` show it`,
   );
 }

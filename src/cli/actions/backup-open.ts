@@ -10,6 +10,7 @@
 import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
+import { policyWords } from '../../crypto/access/policy-words.js';
 import { checkOwner } from '../../party/backups/stored-backup.js';
 import {
   answerRequest,
@@ -45,7 +46,7 @@ export async function answer(file: string, options: BackupOpenOptions, signal: A
     ['Public key', toHex(publicKey.toUncompressed())],
     ['Epoch', String(epoch)],
     ['Label', label],
-    ['Trustees', formatPolicy(backup.recipient.policy)],
+    ['Trustees', policyWords(formatPolicy(backup.recipient.policy))],
     ['Your key', `SHA-256 ${fingerprint(key.recipient)} (${trustee})`],
     ['Answer to', `SHA-256 ${fingerprint(request.to)}; the recovering machine shows the same`],
   ];
@@ -118,7 +119,7 @@ async function nextAnswer(answers: Answers, opening: Opening): Promise<string | 
 
 function showRequest(file: string, { recipient }: TrusteeBackup, request: OpeningRequest): void {
   process.stderr.write(
-    `This backup opens with ${formatPolicy(recipient.policy)}. Give each trustee the file, and have them run:\n  ecdsa-mpc backup open ${file} ` +
+    `This backup opens with ${policyWords(formatPolicy(recipient.policy))}. Give each trustee the file, and have them run:\n  ecdsa-mpc backup open ${file} ` +
       `--recovery-key YOUR.key.pem --request ${requestToText(request)}\nEach trustee will see the one-time key SHA-256 ${fingerprint(request.to)}.\nEnter ` +
       'their answers here, one per line. Keep this command running: only this process has the key that ' +
       'decrypts the answers.\n',
@@ -129,7 +130,7 @@ function tooFew({ recipient }: TrusteeBackup, answered: ReadonlySet<string>): Mp
   const who = [...answered].join(' + ') || 'nobody';
   return new MpcError(
     'BACKUP',
-    `too few trustees have answered: ${who}, of ${formatPolicy(recipient.policy)}`,
+    `too few trustees have answered: ${who}; the backup needs ${policyWords(formatPolicy(recipient.policy))}`,
     {
       hint: 'run the command again, and ask all trustees again: each run has a key of its own',
     },

@@ -481,7 +481,7 @@ function finish(
     'BACKUP',
     `${left.length === 1 ? '1 file is' : `${left.length} files are`} left: ${files}${left.length > 10 ? ', and more' : ''}`,
     {
-      hint: 'put intact copies into the folder, and repeat the command; `ecdsa-mpc reshare --lost` gives a new share without a backup',
+      hint: 'put intact copies into the folder, and repeat the command; `ecdsa-mpc reshare --lost PARTY` at another party gives a new share without a backup',
     },
   );
 }

@@ -157,7 +157,7 @@ export async function sign(
     printLine(`${each.outcome} ${displayPath(each.certificate)}, ${until(each.validTo)}`);
     if (bundles.length === 0)
       printLine(
-        `${fingerprintLine('Public key', each.publicKey)}, to be compared with what ${each.party} saw`,
+        `${fingerprintLine('Public key', each.publicKey)}, which \`init\` or \`certs request\` has shown to ${each.party}`,
       );
   }
   if (bundles.length > 0) for (const each of signed) printNextStep(each, pin);

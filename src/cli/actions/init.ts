@@ -4,7 +4,6 @@ import { dirname, join } from 'node:path';
 import { createCsr } from '../../certificates/csr.js';
 import {
   type ClusterConfig,
-  type ClusterParty,
   clusterParty,
   loadCluster,
   parseAddress,
@@ -76,7 +75,11 @@ export async function init(options: InitOptions, context: CommandContext): Promi
       writeNewFile(cluster.path, text, PUBLIC);
       onCreated(cluster.path);
     }
-    if (needsKey) await makeKey(cluster, party, onCreated);
+    if (!needsKey) return;
+    const { request, key, publicKey } = await createCsr(cluster, self);
+    onCreated(key.path);
+    onCreated(request);
+    print(`  Public key:  SHA-256 ${publicKey}, which the holder of the CA's key compares`);
   };
   await withStore(options, { self, create: true, cluster, beforeOpen, ...context }, async () => {});
   files.push(folder);
@@ -171,7 +174,7 @@ function clusterText(
     if (!isPartyName(name) || parseAddress(address) === undefined)
       throw new MpcError(
         'USAGE',
-        `--parties: ${JSON.stringify(`${name}=${address}`)} is not a party with its address`,
+        `--parties: ${JSON.stringify(address === '' ? name : `${name}=${address}`)} is not a party with its address`,
         {
           hint: 'write for example alice=mpc-a.example.org:8001',
         },
@@ -201,17 +204,6 @@ function clusterText(
     },
   };
   return `${JSON.stringify(file, null, 2)}\n`;
-}
-
-/** Creates the party's TLS key and a CSR for it. */
-async function makeKey(
-  cluster: ClusterConfig,
-  { name }: ClusterParty,
-  onCreated: FileCreatedCallback,
-): Promise<void> {
-  const { request, key } = await createCsr(cluster, name);
-  onCreated(key.path);
-  onCreated(request);
 }
 
 /**

@@ -9,6 +9,7 @@ import { riskFlagLines } from '../../content/risk-flag-words.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
 import { asciiJson, folded, quoted } from '../../core/untrusted.js';
+import { quotesRequester, summaryWords } from '../../crypto/access/policy-words.js';
 import type { CommandResult, RequestDescription } from '../../service/schemas.js';
 import { Answers } from '../answers.js';
 import { briefSummary } from '../brief.js';
@@ -118,7 +119,9 @@ export async function show(digits: string, options: SharedOptions, context: Comm
   for (const { kind, path, summary, fields, grave: riskFlags } of found.messages) {
     printLine(`  ${kind}${path === undefined ? '' : `, signed by the derived key ${path}`}`);
     if (found.messages.length > 1) riskFlagLines(riskFlags, '    ').forEach(printLine);
-    for (const line of describe({ summary, fields }, 76)) printLine(`    ${line}`);
+    const words = options.verbose || quotesRequester(found.request.operation) ? String : summaryWords;
+    const shown = fields.map(({ name, value }) => ({ name, value: words(value) }));
+    for (const line of describe({ summary: words(summary), fields: shown }, 76)) printLine(`    ${line}`);
   }
 }
 
@@ -193,7 +196,9 @@ const summaryLines = (
   ...riskFlagLines(riskFlags),
   `  ${requesterOf(requester)} asks to ${verbose ? summary : briefSummary(summary, key, keyName)}`,
   ...(total === undefined ? [] : folded(`total: ${total}`, '  ', '    > ')),
-  ...(quorum === undefined ? [] : [`  to be signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
+  ...(quorum === undefined
+    ? []
+    : [`  to be signed by ${names(quorum)}; the signature goes to ${names(receivers ?? [])}`]),
   ...(keyName === undefined || !verbose ? [] : [`  name of the key: ${keyName}`]),
   ...noteLines(requester).flatMap((line) => folded(line, '', '    > ')),
 ];

@@ -60,7 +60,7 @@ function statusLines(event: Status): StatusLine[] {
     field('Approval', approval),
     ...policyLines(event),
     ...(event.limitProblems ?? []).map((problem) => field('Limits', problem)),
-    ...links.map((link) => field('Link', linkText(link))),
+    ...links.map((link) => field('Peer', linkText(link))),
     ...otherVersionLines(event).map((text) => field('Upgrade', text)),
     ...(event.diskProblems ?? []).map((problem) => field('Disk', problem)),
     ...links.flatMap(({ peer, clockAheadSeconds: ahead }) =>
@@ -146,11 +146,11 @@ function linkText({
   certificateExpires,
   problem,
 }: Status['links'][number]): string {
-  if (!up) return `${peer} is down: ${problem ?? 'no connection yet'}`;
+  if (!up) return `${peer} is not connected: ${problem ?? 'no connection yet'}`;
   const facts = [
     ...(roundTripMillis === undefined ? [] : [`${roundTripMillis.toFixed(1)} ms`]),
     version === undefined ? 'no daemon' : `version ${version}`,
     ...(certificateExpires === undefined ? [] : [`certificate until ${date(certificateExpires)}`]),
   ];
-  return `${peer} is up, ${facts.join(', ')}`;
+  return `${peer} is connected, ${facts.join(', ')}`;
 }

@@ -31,8 +31,9 @@ export function approvalsCommand(context: CommandContext): Command {
   const init = new Command('init')
     .summary('write a draft of the approval policy')
     .description(
-      "Write a draft of the approval policy for you to edit. The first draft contains every party's console " +
-        'and starter rules. With --self, later drafts contain the active policy. While that has no approvers, the draft also ' +
+      'Write a draft of the approval policy for you to edit. Without --self, it is a starter draft with every ' +
+        "party's console and starter rules: this command never takes the party from the files in the folder. " +
+        'With --self, while the daemon runs, the draft contains the active policy. While that has no approvers, the draft also ' +
         'contains those whom the operators have invited. Afterwards only `approvals add-person` adds a passkey.',
     )
     .argument('<file>', 'the file to write')

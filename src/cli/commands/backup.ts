@@ -44,6 +44,7 @@ function keygenCommand({ signal }: CommandContext): Command {
     `  $ ecdsa-mpc backup keygen --type p256 --out safe/recovery
   made safe/recovery.pub.pem
   made safe/recovery.key.pem: whoever holds this key can open the backups; without it the backups are lost
+  recovery key SHA-256 5be1…07, as \`init\` and \`backup setup\` show it
   $ ecdsa-mpc backup setup safe/recovery.pub.pem --self alice`,
   );
 }

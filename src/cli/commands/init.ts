@@ -47,6 +47,7 @@ export function initCommand(context: CommandContext): Command {
   made cluster.json
   made certs/alice-key.pem
   made certs/alice.csr
+    Public key:  SHA-256 7c0e…41, which the holder of the CA's key compares
   made the state folder state/alice
   made state/alice/settings.json
   signing takes 2 of 2 parties: no machine may be lost

@@ -13,7 +13,7 @@ const EXAMPLES = `  $ ecdsa-mpc keys --self alice
   Key ID:        1f6c…
   Public key:    04abc123…
   Curve:         P-256
-  Policy:        2 of alice, bob, charlie
+  Policy:        2 of 3 (alice, bob, charlie)
   Signs:         bytes
   Backup:        alice-epoch-1.backup (made 2026-11-22T10:02:03.456Z)
   $ ecdsa-mpc keys --self alice --key treasury          with its addresses and descriptors`;

@@ -8,7 +8,7 @@ import { toHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
 import type { ListedFunction } from '../catalog.js';
 import { countOf, refusal } from '../message-type.js';
-import { catalogFile } from '../names.js';
+import { addTokenHint, catalogFile } from '../names.js';
 import { selectorOf } from './abi.js';
 import type { CallContext, CallEffect, EthereumCall } from './action.js';
 import { chainText, contractAt, contractName, tokenAt } from './assets.js';
@@ -122,7 +122,7 @@ function unlistedContract({ to, value, data }: EthereumCall, { chain, context }:
   const hints = [
     ...(elsewhere === undefined ? [] : [`the address is listed for chain ${elsewhere.chain} only`]),
     isLikeToken
-      ? `if it is a token, add { "chain": ${chain}, "address": "${to}", "symbol": SYMBOL, "decimals": DIGITS } to tokens in ${catalogFile(context)}; add any other contract to contracts`
+      ? `if it is a token, ${addTokenHint(context, chain, to)}; add any other contract to contracts`
       : `add it to contracts in ${catalogFile(context)}, with the function ${selector}: ${entryHint(chain, to)}`,
     ...(value === 0n
       ? []

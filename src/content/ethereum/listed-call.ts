@@ -10,7 +10,7 @@ import { decimal } from '../amount.js';
 import type { ListedFunction } from '../catalog.js';
 import { marked } from '../marks.js';
 import { countOf, type DecodedFields, type DisplayField, refusal } from '../message-type.js';
-import { catalogFile } from '../names.js';
+import { addTokenHint } from '../names.js';
 import { largestOutflows, type Outflow, outflowsText, recipientText } from '../outflows.js';
 import { type AbiValue, type ArgumentTree, type DecodedArguments, decodeCall } from './abi.js';
 import type { CallContext, CallEffect, EthereumCall } from './action.js';
@@ -154,7 +154,7 @@ function paymentOf(
     if (unit !== undefined) return unit;
     throw refusal(
       `${subject} moves the token ${address} on ${chainText(chain, context)}, which is not in the list of tokens`,
-      `add { "chain": ${chain}, "address": "${address}", "symbol": SYMBOL, "decimals": DIGITS } to tokens in ${catalogFile(context)}`,
+      addTokenHint(context, chain, address),
     );
   };
   const unit =

@@ -10,7 +10,7 @@ import type { MpcError } from '../../core/errors.js';
 import { isEdwardsPoint } from '../../crypto/curve/edwards-point.js';
 import type { Token } from '../catalog.js';
 import { type DecoderContext, refusal, utf8 } from '../message-type.js';
-import { catalogFile, listedName } from '../names.js';
+import { addTokenHint, listedName } from '../names.js';
 import type { Recipient } from '../outflows.js';
 import { bytesOf, SOLANA } from './address.js';
 import type { Instruction, SolanaMessage } from './message.js';
@@ -126,7 +126,7 @@ function tokenAt(instruction: InstructionContext, mint: string): Token {
   throw refuse(
     instruction,
     `is for the token ${mint}, which is not listed`,
-    `list it in tokens of ${catalogFile(instruction.context)}, with "chain": "solana", address, symbol and decimals`,
+    addTokenHint(instruction.context, SOLANA, mint),
   );
 }
 

@@ -88,12 +88,12 @@ function whyApproverIsNeeded(
   allowed: ReadonlySet<string>,
 ): string | undefined {
   if (!allowed.has('digests') && messages.some(({ kind }) => kind === 'digest'))
-    return 'raw digests need the approval of a person here';
+    return 'raw digests need human approval here';
   if (
     !allowed.has(isBatchOperation(operation) ? ruleOperationOf(operation) : operation) &&
     !operationOf(operation).autoMayApprove
   )
-    return `${operation} needs the approval of a person here`;
+    return `${operation} needs human approval here`;
   return whyTooRisky(messages, allowed);
 }
 
@@ -110,7 +110,7 @@ export function whyTooRisky(
   );
   if (unlistedFlags.length === 0) return undefined;
   const names = unlistedFlags.map((name) => `"${name}"`).join(', ');
-  return `a high-risk message needs the approval of a person here, unless this party adds ${names} to approveAlso in its settings`;
+  return `a high-risk message needs human approval here, unless this party adds ${names} to approveAlso in its settings`;
 }
 
 /**

@@ -368,7 +368,7 @@ export class ApprovalExchange {
       if (!isRefusal && !(error instanceof UndecodableError)) throw error;
       this.#options.logger.warn(
         { peer, reason: error.message },
-        "ignored a peer's message about approvals or people",
+        "ignored a peer's message about approvals or approvers",
       );
     }
   }

@@ -57,7 +57,7 @@ export class Notifier {
     const bytes = (request?.messages ?? []).reduce((sum, { message }) => sum + message.length, 0);
     if (queued.count >= limits.count || queued.bytes + bytes > limits.bytes) {
       if (!this.#hasDropped)
-        failed('the program is too slow: it is not told of further requests until it has caught up');
+        failed('the notify command is too slow: it is not told of further requests until it has caught up');
       this.#hasDropped = true;
       return;
     }
@@ -79,9 +79,9 @@ export class Notifier {
       const { status, late, killedBy, line } = await runProgram(program, input(), { signal });
       if (status === 0 || signal.aborted) return;
       const how = late ? 'took too long' : `ended with ${killedBy ?? `status ${status}`}`;
-      failed(`the program ${how}${line && `: ${legible(line)}`}`);
+      failed(`the notify command ${how}${line && `: ${legible(line)}`}`);
     } catch (cause) {
-      if (!signal.aborted) failed(`the program cannot be run: ${asMpcError(cause).message}`);
+      if (!signal.aborted) failed(`the notify command cannot be run: ${asMpcError(cause).message}`);
     }
   }
 }

@@ -17,7 +17,8 @@ const MAX_TEXT = 300;
 const MAX_RULES = 3;
 const MAX_FAILURES = 5;
 
-const PROPOSE_HINT = 'to change the rules: ecdsa-mpc approvals propose FILE';
+const PROPOSE_HINT =
+  'to change the rules: `ecdsa-mpc approvals init FILE`, edit the file, then `ecdsa-mpc approvals propose FILE`';
 
 const sameRemedyFor = <F extends string>(remedy: string, ...fields: F[]): Record<F, string> =>
   Object.fromEntries(fields.map((field) => [field, remedy])) as Record<F, string>;

@@ -300,6 +300,13 @@ function* staticFiles(): Iterable<
   for (const name of listFolder(scripts).filter((name) => name.endsWith('.js')))
     yield [`/page/${name}`, { type: 'text/javascript', text: readText(scripts + name) }];
   yield [
+    '/page/policy-words.js',
+    {
+      type: 'text/javascript',
+      text: readText(fileURLToPath(new URL('../../crypto/access/policy-words.js', import.meta.url))),
+    },
+  ];
+  yield [
     '/page/qr.js',
     { type: 'text/javascript', text: readText(fileURLToPath(import.meta.resolve('qr'))) },
   ];

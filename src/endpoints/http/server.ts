@@ -290,7 +290,7 @@ function appOf(
     isForClients(call.req.param('command')) ? methodNotAllowed('POST')(call) : call.notFound(),
   );
 
-  app.notFound(() => fail(404, 'there is nothing at this path'));
+  app.notFound(() => fail(404, NO_PATH));
   app.onError((error, call) => {
     const isRefusal = error instanceof HTTPException;
     if (!isRefusal && asMpcError(error).code === 'BUG' && !('type' in error)) failed(error);
@@ -311,8 +311,11 @@ const isKms = ({ req }: ApiCall): boolean =>
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const KMS_TYPE = { 'Content-Type': 'application/x-amz-json-1.1' };
 
-const hintOf = ({ status }: HTTPException): string | undefined =>
-  status === 413 ? TOO_LARGE_HINT : undefined;
+const NO_PATH = 'there is nothing at this path';
+const PATHS_HINT = 'GET /v1/openapi.json lists the paths and their methods';
+
+const hintOf = ({ status, message }: HTTPException): string | undefined =>
+  status === 413 ? TOO_LARGE_HINT : status === 405 || message === NO_PATH ? PATHS_HINT : undefined;
 
 const READS = 'GET, HEAD';
 

@@ -70,7 +70,7 @@ export function unlessDamaged(
 
 const nameIn = ({ name, key }: BatchEntry): string => name ?? printId(key);
 
-/** Describes a signing policy in words, such as `2 of alice, bob, charlie`. */
+/** Describes a signing policy in words, such as `2 of 3 (alice, bob, charlie)`. */
 const wordsOf = (policy: Policy): string => policyWords(formatPolicy(policy));
 
 /** A group of keys that all undergo the same change. */

@@ -13,6 +13,7 @@ import {
   type PolicyNode,
   parsePolicy,
 } from '../../crypto/access/policy.js';
+import { policyWords } from '../../crypto/access/policy-words.js';
 import { anyPartiesField, partyField } from '../request-fields.js';
 
 /** The fields of an API call that specify the new holders of a key. */
@@ -94,7 +95,7 @@ export function policyAfter(before: Policy, changes: HolderChanges, cluster: Clu
   if (policy !== undefined) return parsePolicy(policy, partiesOf(cluster), true);
   const holders = leaves(before);
   const cannotApplyError = (why: string): MpcError =>
-    new MpcError('USAGE', `${why}: the policy is ${formatPolicy(before)}`, {
+    new MpcError('USAGE', `${why}: the policy is ${policyWords(formatPolicy(before))}`, {
       hint: 'give this key a policy of its own: ecdsa-mpc reshare --key KEY --policy JSON',
     });
   const successors = new Map(replace.filter(([old, next]) => old !== next && holders.includes(old)));

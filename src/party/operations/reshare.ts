@@ -18,6 +18,7 @@ import type { DisplayField } from '../../content/message-type.js';
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy } from '../../crypto/access/policy.js';
+import { policyWords } from '../../crypto/access/policy-words.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { reshareRounds, reshare as reshareSession } from '../../protocol/reshare.js';
 import {
@@ -130,7 +131,7 @@ export const reshare: CallableOperation<
     if (!isSatisfied(sharing.policy, new Set(holders)))
       throw new MpcError(
         'UNREACHABLE',
-        `only ${holders.join(', ')} can bring their shares, and ${formatPolicy(sharing.policy)} are needed`,
+        `only ${holders.join(', ')} can bring their shares, and ${policyWords(formatPolicy(sharing.policy))} are needed`,
         { hint: 'see who is missing: ecdsa-mpc status' },
       );
     const added = leaves(policy).filter((name) => !holders.includes(name));

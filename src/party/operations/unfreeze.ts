@@ -119,7 +119,7 @@ export const unfreeze: CallableOperation<
       { name: 'frozen by', value: freeze.person },
       {
         name: 'frozen since',
-        value: own?.since ?? `not known: this freeze does not stand at ${store.party}`,
+        value: own?.since ?? `not known: this freeze is not in force at ${store.party}`,
       },
       { name: 'id of the freeze', value: freeze.id },
       ...(staying.length === 0 ? [] : [{ name: 'stays frozen by', value: [...new Set(staying)].join(', ') }]),

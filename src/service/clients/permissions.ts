@@ -7,9 +7,11 @@
  * are reserved for the operator.
  */
 import { OPERATION_NAMES, type OperationName } from '../../config/operations.js';
-import { printable } from '../../core/untrusted.js';
+import { MpcError } from '../../core/errors.js';
+import { printable, quoted } from '../../core/untrusted.js';
 import { whyTooRisky } from '../../daemon/approvals/approval.js';
 import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
+import { defaultKind } from '../../party/operations/sign.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { isCommand } from '../commands.js';
@@ -139,13 +141,13 @@ export const isForClients = (name: string): boolean =>
  */
 function granted<R extends PermissionRule>(permission: R | typeof NEVER, client: Client, name: string): R {
   if (permission === NEVER)
-    throw forbidden(
-      client,
-      name,
-      'only the operator can use this command; no client can be given this permission',
-    );
+    throw new MpcError('FORBIDDEN', `${name} is for operators only`, {
+      hint: "only the operator can use it, on the daemon's machine; no client can be given this permission",
+    });
   if (permission.needs === 'nothing' || client.may.includes(permission.needs)) return permission;
-  throw forbidden(client, name);
+  throw new MpcError('FORBIDDEN', `the client ${client.name} lacks the permission ${permission.needs}`, {
+    hint: `the operator can create a client that has it: \`ecdsa-mpc clients add NAME --keys KEYS --may ${permission.needs}\``,
+  });
 }
 
 /**
@@ -186,7 +188,9 @@ export async function answerCommand(
 ): Promise<object> {
   const { client } = view;
   if (!isCommand(command))
-    throw forbidden(client, printable(command, 80), 'there is no such command: see GET /v1/openapi.json');
+    throw new MpcError('FORBIDDEN', `there is no command ${quoted(command, 80)}`, {
+      hint: 'GET /v1/openapi.json lists the commands',
+    });
   const answer = <N extends CommandName>(name: N) =>
     granted<CommandPermission<N>>(COMMAND_PERMISSIONS[name], client, name).answer(view, asked, (params) =>
       run(name, params),
@@ -200,17 +204,23 @@ const onOwnKey = (view: ClientView, asked: CallParams): CallParams => ({
 });
 
 /**
- * Authorises a signing call. Fills in the full key id and the type of each message, and throws `FORBIDDEN`
- * for a type that the client may not sign.
+ * Authorises a signing call. Fills in the full key id and the type of each message. Throws `FORBIDDEN` for a
+ * type that the client may not sign, and `USAGE` if the type is missing and has no default.
  */
 function authoriseSigning(view: ClientView, asked: CallParams): CallParams {
   const key = view.key(asked.key);
   const kinds = kindsOf(view.client, key);
-  const items = asked.items?.map(({ kind = kinds.length === 1 ? kinds[0]! : 'bytes', ...item }) => {
+  const items = asked.items?.map(({ kind: given, ...item }) => {
+    const kind = given ?? defaultKind(kinds);
     if (kinds.includes(kind)) return { ...item, kind };
-    const others =
-      kinds.length === 0 ? ', nor any other message type that the key signs' : `, only ${kinds.join(', ')}`;
-    throw forbidden(view.client, `have ${printable(kind, 40)} signed with this key${others}`);
+    if (kinds.length === 0) throw forbidden(view.client, 'sign any message type that this key signs');
+    const hint = `set kind to one of ${kinds.join(', ')}`;
+    if (given === undefined) throw new MpcError('USAGE', 'the field kind is required for this key', { hint });
+    throw forbidden(
+      view.client,
+      `sign the message type ${printable(kind, 40)} with this key`,
+      `${hint}; the operator allows others with \`ecdsa-mpc clients add\` and \`ecdsa-mpc keys terms\``,
+    );
   });
   return { ...asked, key: printId(key.keyId), items };
 }

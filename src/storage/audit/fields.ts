@@ -253,7 +253,7 @@ export const settings = {
  * `DecodedFields` in content/message-type.ts.
  */
 export const messageFacts = z.record(
-  z.string().regex(/^[a-z][A-Za-z]{0,31}$/, 'not the name of a fact'),
+  z.string().regex(/^[a-z][A-Za-z]{0,31}$/, 'not the name of a decoded field'),
   z.union([
     z.string(),
     z.number(),

@@ -549,8 +549,8 @@ export function readRecord(line: Uint8Array): AuditRecord | string {
   if (textOf(data) !== text) {
     const duplicateField = findDuplicateField(text);
     const what =
-      duplicateField === undefined ? '' : `: the field ${recordable(fieldName(duplicateField))} stands twice`;
-    return `is no record as this program writes it${what}`;
+      duplicateField === undefined ? '' : `: the field ${recordable(fieldName(duplicateField))} occurs twice`;
+    return `is no record as ecdsa-mpc writes it${what}`;
   }
   return hashOf(text, data.previous) === data.hash ? data : 'has another hash than it says: it was changed';
 }

@@ -105,7 +105,7 @@ test("sensitive operations need a human's approval unless approveAlso lists them
       const by = (...also: ApproveAlsoValue[]) =>
         approvalOf(rule, { manualApprovals: manualApprovals(), also });
       const { decision, reason } = await by()(request, quiet);
-      assert.deepEqual([decision, reason], ['rejected', `${what} the approval of a person here`]);
+      assert.deepEqual([decision, reason], ['rejected', `${what} human approval here`]);
       assert.throws(() => readFileSync(marker), { code: 'ENOENT' });
       assert.equal((await by(name)(request, quiet)).decision, 'approved');
       rmSync(marker, { force: true });

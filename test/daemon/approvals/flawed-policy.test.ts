@@ -139,7 +139,7 @@ test('unknown names and a lock-out are reported in a proposal, in the log and fo
   ];
   const text = textOf({ rules }, policyApprovals.file.policy!.hash);
   const expected =
-    /^nobody can change this file again.*\n"pay" names the key 0{32},.*\n.*did you mean shop\?\n.*party charlie, which is not/;
+    /^nobody can change the policy again.*\n"pay" names the key 0{32},.*\n.*did you mean shop\?\n.*party charlie, which is not/;
   const { fields } = policyApprovals.describeChange(text);
   assert.match(fields.map(({ value }) => value).join('\n'), expected);
   policyApprovals.install(text);

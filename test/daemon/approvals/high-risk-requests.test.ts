@@ -83,7 +83,7 @@ test('decodes payments of the multisig wallets in the approval policy, and requi
   // A second transaction with the same input does not count again.
   await sign(pair, payment);
   const message = psbtOf([shared('m/0/4', shape)], outputs).toBuffer();
-  await assert.rejects(sign(pair, { ...payment, message }), /would make 0.6 in 24 hours/);
+  await assert.rejects(sign(pair, { ...payment, message }), /would make 0.6 BTC in 24 hours/);
   await assertAgreement(pair.daemons);
 });
 
@@ -100,7 +100,10 @@ test('a party evaluates its own request by the lists that are in force when deco
     return decoded;
   });
   const payment = transaction({ to: USDC, data: callOf('transfer', PAYEE, 5_000_000n) });
-  await assert.rejects(sign(pair, payment), /MpcError: denied by the approval policy: .*50000 is above 8/);
+  await assert.rejects(
+    sign(pair, payment),
+    /MpcError: denied by the approval policy: .*50000 USDC exceeds the limit of 8 USDC/,
+  );
 });
 
 test('each daemon keeps the spend totals for fees and for several rules across a restart', async () => {
@@ -129,10 +132,10 @@ test('each daemon keeps the spend totals for fees and for several rules across a
       );
     await refused(
       transaction({ to: PAYEE, value: 1n, nonce: 99 }),
-      'the fee 0.001 would make 0.002 in 24 hours',
+      'the fee 0.001 ETH would make 0.002 ETH in 24 hours',
     );
-    await refused(batch(3n, 1n), 'would make 4 in 24 hours');
-    await refused(batch(1n, 4n), 'would make 9 in 24 hours');
+    await refused(batch(3n, 1n), 'would make 4 ETH in 24 hours');
+    await refused(batch(1n, 4n), 'would make 9 USDC in 24 hours');
     // Remove alice's limits, so that the next iteration tests only bob's spend totals.
     const wide = rules.map((rule) => ({ ...rule, perDay: undefined, feesPerDay: undefined }));
     pair.alice.context.policyApprovals.install(

@@ -46,7 +46,7 @@ test("a request with one raw digest among other messages needs a human's approva
   const { daemons } = await shared.make();
   const auto = approvalOf({ by: 'auto' }, { manualApprovals: (await daemons.start('bob')).waiting });
   const { reason } = await auto(requestFor('bytes', 'digest'), nobody().signal);
-  assert.equal(reason, 'raw digests need the approval of a person here');
+  assert.equal(reason, 'raw digests need human approval here');
 });
 
 test('an approval becomes invalid when it expires, the policy changes, or its approver is suspended', async () => {

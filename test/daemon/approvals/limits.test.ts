@@ -67,7 +67,9 @@ test('a daily limit applies across requests, and survives a restart', async () =
   const refused = (amount: bigint, sum: number) =>
     assert.rejects(pay(amount), {
       code: 'REJECTED',
-      message: new RegExp(`the amount ${amount} would make ${sum} in 24 hours, above 1000`),
+      message: new RegExp(
+        `the amount ${amount} USDC would make ${sum} USDC in 24 hours, above the limit of 1000 USDC`,
+      ),
     });
 
   assert.equal((await pay(600n)).signatures?.length, 1);

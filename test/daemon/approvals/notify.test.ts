@@ -47,8 +47,8 @@ test('runs the script for each request that starts to wait, and a failing script
   notifier.notify(REQUEST);
   await until(() => failures.length === 2, 'the second failure');
   assert.deepEqual(failures, [
-    'the program ended with status 3: no mail today',
-    `the program cannot be run: ${join(folder, 'absent')} does not exist`,
+    'the notify command ended with status 3: no mail today',
+    `the notify command cannot be run: ${join(folder, 'absent')} does not exist`,
   ]);
   waiting.approve(REQUEST.id);
   assert.equal((await decided).decision, 'approved');
@@ -94,9 +94,9 @@ test('limits the queue by count and by bytes, and reports a full queue only once
     };
     for (let round = 0; round < 2; round += 1) {
       tellTen();
-      assert.match(failures.splice(0).join('\n'), /^the program is too slow[^\n]*$/);
+      assert.match(failures.splice(0).join('\n'), /^the notify command is too slow[^\n]*$/);
       await until(() => failures.length === taken, 'the end of the programs');
-      assert.deepEqual(new Set(failures.splice(0)), new Set(['the program ended with status 3']));
+      assert.deepEqual(new Set(failures.splice(0)), new Set(['the notify command ended with status 3']));
     }
   }
 });

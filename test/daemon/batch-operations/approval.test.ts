@@ -87,9 +87,9 @@ test('each operator decides once, and sees the keys with their holders before an
   for (const { messages } of seen) {
     assert.match(
       messages[0]!.summary,
-      /1 key held by 2 of alice, bob, charlie, then by 2 of alice, bob, dave/,
+      /1 key held by 2 of 3 \(alice, bob, charlie\), then by 2 of 3 \(alice, bob, dave\)/,
     );
-    assert.match(messages[0]!.summary, /then by all of alice, bob, dave.*Keys: one, two$/);
+    assert.match(messages[0]!.summary, /then by 3 of 3 \(alice, bob, dave\).*Keys: one, two$/);
     assert.ok(messages[0]!.fields.some(({ value }) => value.startsWith('dave SHA256:')));
   }
   assert.deepEqual(await auditProblemsOf(holders.daemons, ALL), []);
@@ -184,10 +184,7 @@ test('"auto" and hooks without "lots" decide on each key, and a resharing still 
   let decide = approvalOf({ by: 'auto' }, { manualApprovals });
   const holders = await start({ approval: (...asked) => decide(...asked) });
   const alice = holders.at('alice');
-  assert.match(
-    (await failure(submitBatchOperation(alice, 'reshare-all'))).message,
-    /needs the approval of a person/,
-  );
+  assert.match((await failure(submitBatchOperation(alice, 'reshare-all'))).message, /needs human approval/);
 
   const byProgram = (also: ApproveAlsoValue[]) =>
     approvalOf({ by: 'command', ...program }, { manualApprovals, also });

@@ -90,7 +90,7 @@ test('`status` and the metrics of a daemon say whose backups are missing', async
   assert.equal(await line(), `${lacking} (bob)`);
   assert.equal((await daemons.run('bob', ...made)).status, 0);
   await until(async () => (await daemons.status('alice')).backups.complete === 1, 'alice knows it');
-  assert.equal(await line(), 'all shares of 1 of 1 key have a backup');
+  assert.equal(await line(), 'all shares of the key have a backup');
   const metrics = await (await fetch(`http://${monitor}/metrics`)).text();
   assert.match(metrics, /^ecdsa_mpc_keys_backed_up 1$/m);
 });

@@ -276,7 +276,7 @@ test('a key is found by its address, frozen, and unfrozen through a proposal', {
   await page.getByText('No key matches.').waitFor();
   await page.getByLabel('Find keys').fill(ethereum!.toLowerCase());
   await page.keyboard.press('Enter');
-  for (const text of [ethereum!, '2 of alice, bob, charlie', 'less than a day old'])
+  for (const text of [ethereum!, '2 of 3 (alice, bob, charlie)', 'less than a day old'])
     await page.getByText(text).waitFor();
   await click('Freeze treasury');
   await click('Freeze with passkey');

@@ -252,7 +252,7 @@ test('the title of a batch operation names the operation and omits the key names
   const { alice, bob, service, call } = await start((file) =>
     file.rules.push({ name: 'new shares', operation: 'refresh', approvals: 2 }),
   );
-  const title = 'refresh the shares of many keys: 1 key held by 2 of alice, bob, charlie';
+  const title = 'refresh the shares of many keys: 1 key held by 2 of 3 (alice, bob, charlie)';
   const asked = service.ask('refresh-all', {}, { ...nobody(), authorise: <T>(whole: T): T => whole });
   const shown = await until(async () => {
     const snapshot = await ConsoleSnapshot.of(service, new AwaitedApprovers(alice.context));
@@ -281,7 +281,7 @@ test('with more than a hundred keys, each key appears on a page, can be found an
   const pages = await Promise.all([1, 2, 3, 4, 5, 6].map((page) => list({ page })));
   const keys = pages.flatMap((page) => page.keys);
   assert.equal(new Set(keys.map(({ keyId }) => keyId)).size, 106);
-  assert.deepEqual([keys[10]!.name, keys[105]!.holders], ['key-10', '2 of alice, bob, charlie']);
+  assert.deepEqual([keys[10]!.name, keys[105]!.holders], ['key-10', '2 of 3 (alice, bob, charlie)']);
   assert.ok(keys.every(({ sharesSince }) => sharesSince !== undefined));
   assert.equal((await list({ find: 'KEY-10' })).found, 6);
   const last = printId(alice.keystore.list().at(-1)!.keyId);

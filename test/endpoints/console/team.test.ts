@@ -174,7 +174,7 @@ test(
       'ann approved',
       'ben approved',
       'Allowed by the rule payments',
-      'Signed by alice and bob, for alice',
+      'Signed by alice and bob; the signature went to alice',
     ]);
     await assertUsable(page);
     await found(page, { text: 'ller', state: 'rejected' });

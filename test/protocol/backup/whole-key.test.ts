@@ -35,7 +35,7 @@ test('any quorum of backups gives the key, and those that are too few are told w
   const [alice, bob, charlie, dave] = subjectsOf(shares);
   assert.deepEqual(quorumOf(backupsOf(dave, alice, charlie)), ['alice', 'charlie', 'dave']);
   assert.deepEqual(quorumOf(backupsOf(alice, bob, charlie, dave)), ['alice', 'bob', 'charlie']);
-  refuses([alice, bob], /needs 3 of alice, .* only of alice, bob$/, /the backups of charlie, of epoch 1/);
+  refuses([alice, bob], /needs 3 of 4 \(alice, .* only of alice, bob$/, /the backups of charlie, of epoch 1/);
   refuses([alice, alice, alice], /only of alice$/, /the backups of bob and charlie,/);
   const [, ben, , dan] = subjectsOf(allShares('P-256', PAIRS));
   refuses([ben], /needs all of .* only of bob$/, /the backups of charlie,/);

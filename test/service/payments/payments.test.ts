@@ -326,7 +326,7 @@ test('a call is divided where the rules would deny one request, and its parts co
   const tooMuch = rows('0', '0', '0', '90', '20').slice(3);
   assert.deepEqual((await plan(tooMuch)).slice(1, 4), ['60 waiting', '90 waiting', '20 rejected']);
   for (const [more, message] of [
-    [tooMuch, /^payment "row-4": the rules deny it, after the other payments: .*260 in 24 hours/],
+    [tooMuch, /^payment "row-4": the rules deny it, after the other payments: .*260 USDC in 24 hours/],
     [['a', 'b', 'c'].map(coin), /^payment "c": the rules deny it, after the other payments/],
   ] as const)
     await assert.rejects(cluster.run('alice', 'pay', { payments: [...payments, ...more] }), { message });

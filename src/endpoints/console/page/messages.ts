@@ -7,6 +7,7 @@ import type { ShownMessage } from '../sections/history-story.js';
 import { changeList, wholeFile } from './changes.js';
 import { notice } from './components.js';
 import { type DomContent, element } from './elements.js';
+import { summaryWords } from './policy-words.js';
 import { fieldSegments, isMoney, moneySegments, type TextSegment, textSegments } from './segments.js';
 import { readable, renderSegments } from './text.js';
 import { capital, fact } from './words.js';
@@ -51,6 +52,8 @@ function message(
     return [changeList(fields, marks), wholeFile('New policy file', atob(file))];
   const byField = fields.map((): Mark[] => []);
   for (const mark of marks) byField[mark.field ?? -1]?.push(mark);
+  // Only these operations show signing policies. The fields of a message to sign must stay as they are.
+  const words = kind === 'reshare' || kind === 'import' ? summaryWords : String;
   return element(
     'dl',
     {},
@@ -59,7 +62,7 @@ function message(
       element(
         'dd',
         { class: name === 'warning' || name === 'amount' ? name : undefined },
-        renderSegments(fieldSegments(kind, { name, value }, byField[at]!, isSpelt)),
+        renderSegments(fieldSegments(kind, { name, value: words(value) }, byField[at]!, isSpelt)),
       ),
     ]),
     fact('message type', path === undefined ? kind : `${kind}, signed by the derived key ${path}`),
@@ -101,9 +104,5 @@ export function inWords(
   { key, keyName }: { readonly key?: string | undefined; readonly keyName?: string | undefined },
 ): string {
   const named = key === undefined || keyName === undefined ? summary : summary.replace(key, keyName);
-  return named
-    .replace(/Leaf\(([^()]*)\)/g, '$1')
-    .replace(/Threshold\((\d+), /g, '($1 of ')
-    .replaceAll('And(', '(all of ')
-    .replaceAll('Or(', '(1 of ');
+  return summaryWords(named);
 }

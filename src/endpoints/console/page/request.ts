@@ -16,7 +16,7 @@ export type RequestMessages = CommandResult<'request'>['messages'];
 function titleSegments(request: ConsoleRequest): TextSegment[] {
   const { contents, more = 0, summary, kind, isSpelt, operation } = request;
   const only = contents.length + more === 1 ? contents[0] : undefined;
-  // `inWords` makes the daemon's texts easier to read, for example by replacing `And(` with `(all of `. It
+  // `inWords` makes the daemon's texts easier to read, for example by putting `And(…)` in words. It
   // must not alter what the requester wrote. The description of a single message (`only`) may quote the
   // requester, in the operations `sign` and `approvals` (a policy change).
   const isWrittenByDaemon = only === undefined || (operation !== 'sign' && operation !== 'approvals');
@@ -87,7 +87,7 @@ const earlierRejections = (request: ConsoleRequest): DomContent =>
 /** Shows the quorum that is proposed to sign, and the parties that will receive the signature. */
 function signers({ quorum, receivers = [], isAnyQuorum }: ConsoleRequest): DomContent {
   if (quorum === undefined) return undefined;
-  const named = `${list(quorum)}, for ${list(receivers)}`;
+  const named = `${list(quorum)}; the signature goes to ${list(receivers)}`;
   return fact('signers', isAnyQuorum ? `any quorum that has approved; proposed: ${named}` : named);
 }
 

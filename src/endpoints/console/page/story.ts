@@ -195,7 +195,7 @@ function endOf({ state, operation, quorum, receivers, unneeded }: HistoryDetails
   if (operation !== 'sign' || quorum === undefined) return strong('Done');
   return [
     strong('Signed'),
-    ` by ${list(quorum)}${receivers === undefined ? '' : `, for ${list(receivers)}`}`,
+    ` by ${list(quorum)}${receivers === undefined ? '' : `; the signature went to ${list(receivers)}`}`,
   ];
 }
 

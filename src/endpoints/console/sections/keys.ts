@@ -29,7 +29,7 @@ const querySchema = z.strictObject({
 });
 
 export interface ShownKey extends KeyDescription {
-  /** The signing policy in words, such as `3 of alice, bob, charlie, dave`. */
+  /** The signing policy in words, such as `2 of 3 (alice, bob, charlie)`. */
   readonly holders: string;
   /**
    * The key's addresses, by blockchain name. Empty while the key is pending, that is, until all holders have
