@@ -27,7 +27,8 @@ function* stringsIn(node: unknown): Generator<string> {
 }
 
 /** A command follows a backquote, a colon, a prompt or the like. Anything else is a sentence or a hash tag. */
-const COMMAND = /(?<=[`(]|[:$] |for example |, or |\n *)ecdsa-mpc ([a-z-](?:(?![`;)\n|<>\\]|, | {2}).)*)/g;
+const COMMAND =
+  /(?<=[`(]|[:$] |for example |, or |\n *)ecdsa-mpc (?!signs )([a-z-](?:(?![`;)\n|<>\\]|, | {2}).)*)/g;
 
 const program = buildProgram({ signal: new AbortController().signal, becomeService: () => {} });
 

@@ -1,8 +1,10 @@
 /** The fields of a notification, and its text. `formats.ts` wraps the text for each chat service. */
+
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import { isolated, legible } from '../../core/untrusted.js';
+import { quotesRequester, summaryWords } from '../../crypto/access/policy-words.js';
 import type { DecodedPayment } from '../../party/operation.js';
 
 /**
@@ -91,6 +93,11 @@ const endLines = ({ id, amount, asset, to, payee, chain, hash, fee, feeAsset }: 
   line('Fee', fee && `${fee} ${feeAsset ?? ''}`.trim()),
 ];
 
+const requestText = ({ summary, operation }: Notification): string | undefined =>
+  summary === undefined || quotesRequester(operation ?? 'sign')
+    ? (summary ?? operation)
+    : summaryWords(summary);
+
 /** The summary of a request with one payment is that of the payment, so it is not repeated. */
 const paymentLines = ({ payments = [], morePayments }: Notification) => [
   ...payments.flatMap(({ summary, note }) => [
@@ -108,7 +115,7 @@ export function chatText(notification: Notification): string {
   const lines = [
     `${HEADINGS[event]} at ${literal(party)}`,
     omitted && `${omitted} more of these events occurred, too many to list.`,
-    line('Request', notification.summary ?? notification.operation),
+    line('Request', requestText(notification)),
     line('Total', notification.total),
     line('High risk', notification.grave?.join(', ')),
     ...(payment ? endLines(payment) : paymentLines(notification)),

@@ -85,3 +85,11 @@ test('amounts, times and sentences stay as they are', () => {
   assert.equal(literal('ann@example.com'), '`ann＠example[.]com`');
   assert.ok(literal('x'.repeat(100_000)).length < 600);
 });
+
+test('shows a threshold in words, but leaves a text to sign as it is', () => {
+  const summary = 'policy Threshold(2, Leaf(alice), Leaf(bob), Leaf(charlie))';
+  const textOf = (operation: string): string =>
+    chatText({ event: 'waiting', party: 'alice', time: '', operation, summary });
+  assert.match(textOf('keygen'), /policy 2 of 3 \(alice, bob, charlie\)/);
+  assert.ok(textOf('sign').includes(summary));
+});
