@@ -13,7 +13,10 @@ export const loadBtcSigner = onDemand('chains', () => import('@scure/btc-signer'
 export const loadBip32 = onDemand('chains', () => import('@scure/bip32'));
 export const loadSha3 = onDemand('chains', () => import('@noble/hashes/sha3.js'));
 export const loadRipemd = onDemand('chains', () => import('@noble/hashes/legacy.js'));
-export const loadAsn1Schema = onDemand('x509', () => import('@peculiar/asn1-schema'));
+export const loadAsn1Schema: () => Promise<typeof import('@peculiar/asn1-schema')> = onDemand(
+  'x509',
+  () => import('@peculiar/asn1-schema'),
+);
 export const loadAsn1X509 = onDemand('x509', () => import('@peculiar/asn1-x509'));
 export const loadAsn1Csr = onDemand('x509', () => import('@peculiar/asn1-csr'));
 
