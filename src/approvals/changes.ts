@@ -15,6 +15,7 @@ import {
   type NamedSets,
   type PolicyItem,
   setDifferences,
+  without,
 } from './differences.js';
 import { enrolmentId } from './enrolments.js';
 import { holdDifferences, lateHoldWarnings, shortenedHoldWarnings } from './holds.js';
@@ -31,9 +32,12 @@ type PolicySection = Exclude<keyof typeof approvalPolicySchema.shape, 'version' 
 type SectionComparison = (before: ApprovalPolicy, after: ApprovalPolicy) => Iterable<ItemDifference>;
 
 const ofItems =
-  (plural: string, itemsOf: (policy: ApprovalPolicy) => readonly PolicyItem[]): SectionComparison =>
+  (
+    plural: string,
+    itemsOf: (policy: ApprovalPolicy, before: ApprovalPolicy) => readonly PolicyItem[],
+  ): SectionComparison =>
   (before, after) =>
-    itemDifferences(plural, itemsOf(before), itemsOf(after));
+    itemDifferences(plural, itemsOf(before, before), itemsOf(after, before));
 
 /**
  * Returns a function that says in words which rules use a given group or list. A rule refers to one as
@@ -79,20 +83,35 @@ const functionWords = ({ abi, asset, amount, to, units = {} }: ListedFunction): 
 
 const contractKey = ({ chain, address }: Contract): string => `${chain} ${address.toLowerCase()}`;
 
+/** Returns the headline for a change of an approver, if only the approver's passkeys change. */
+function passkeyHeadline(name: string, before: ApprovalPolicy, after: ApprovalPolicy): string | undefined {
+  const [old, next] = [before.people.get(name)!, after.people.get(name)!];
+  if (old.asks.join() !== next.asks.join()) return undefined;
+  const idsOf = ({ passkeys }: typeof old): string[] => passkeys.map((each) => enrolmentId(name, each));
+  const added = without(idsOf(next), idsOf(old)).length;
+  const removed = without(idsOf(old), idsOf(next)).length;
+  const parts = [
+    ...(added === 0 ? [] : [`${added === 1 ? 'new passkey' : `${added} new passkeys`} for ${name}`]),
+    ...(removed === 0 ? [] : [`removes ${counted(removed, 'passkey')} of ${name}`]),
+  ];
+  return parts.join(', and ') || undefined;
+}
+
 /**
  * The comparison for each section of the policy, with the most important section first. The compiler checks
  * that no section is missing.
  */
 const SECTIONS = {
-  people: ofItems('people', (policy) =>
+  people: ofItems('people', (policy, before) =>
     Array.from(policy.people, ([name, person]) => ({
       key: name,
-      title: `the person ${name}`,
+      title: `the approver ${name}`,
       value: person,
       phrases: () => [
         ...person.passkeys.map((passkey) => `passkey with the fingerprint ${enrolmentId(name, passkey)}`),
         ...person.asks.map((party) => `operates ${party}, and cannot approve its requests`),
       ],
+      headlineOfChange: () => passkeyHeadline(name, before, policy),
       effects: () => [`can approve ${joinedAbridged(rulesOf(name, policy).map(titled)) || 'nothing'}`],
     })),
   ),
@@ -245,8 +264,8 @@ export function newWarnings(
   ];
 }
 
-function fewerIn(rule: Rule, old: Rule): 'people' | 'consoles' | undefined {
-  if (rule.approvals < old.approvals) return 'people';
+function fewerIn(rule: Rule, old: Rule): 'approvers' | 'consoles' | undefined {
+  if (rule.approvals < old.approvals) return 'approvers';
   return consolesOf(rule) < consolesOf(old) ? 'consoles' : undefined;
 }
 
@@ -308,9 +327,9 @@ export function describeChange(
   const headlines = changes.slice(0, 5).map(({ headline }) => headline);
   if (changes.length > headlines.length)
     headlines.push(counted(changes.length - headlines.length, 'more change'));
-  const warned = warnings.length === 0 ? '' : `${counted(warnings.length, 'warning')}; `;
+  const warned = warnings.length === 0 ? '' : ` (${counted(warnings.length, 'warning')})`;
   return {
-    summary: warned + (headlines.join('; ') || 'changes nothing'),
+    summary: `policy change: ${headlines.join('; ') || 'changes nothing'}${warned}`,
     marks: changes.flatMap(({ is, headline }, at) =>
       is ? [{ is, field: warnings.length + at, from: 0, to: headline.length }] : [],
     ),

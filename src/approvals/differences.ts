@@ -6,7 +6,7 @@ import { counted, inQuotes } from './wording.js';
 
 /** One difference between two policies. */
 export interface ItemDifference {
-  /** A short description, such as `adds the person dan`. */
+  /** A short description, such as `adds the approver dan`. */
   readonly headline: string;
   readonly is?: 'adds' | 'removes';
   readonly details: readonly string[];
@@ -16,7 +16,7 @@ export interface ItemDifference {
 export interface PolicyItem {
   /** The key that identifies the same item in the other policy. */
   readonly key: string;
-  /** The name of the item in headlines, such as `the person dan`. */
+  /** The name of the item in headlines, such as `the approver dan`. */
   readonly title: string;
   /** The item's data. Two items differ if their data differs, even if their descriptions are the same. */
   readonly value: unknown;
@@ -27,6 +27,8 @@ export interface PolicyItem {
    * item.
    */
   readonly whole?: () => string;
+  /** Returns a headline for a change of the item that says more than its title, if there is one. */
+  readonly headlineOfChange?: () => string | undefined;
   /** Returns the consequences of adding the item. */
   readonly effects?: () => readonly string[];
 }
@@ -84,7 +86,7 @@ export function* itemDifferences(
         details: [...descriptionOf(item), ...(item.effects?.() ?? [])],
       };
     else if (!isSame(was.value, item.value))
-      yield { headline: `changes ${was.title}`, details: detailsOf(was, item) };
+      yield { headline: item.headlineOfChange?.() ?? `changes ${was.title}`, details: detailsOf(was, item) };
   }
   for (const [key, item] of old)
     if (!next.has(key))

@@ -139,6 +139,7 @@ type EndpointTable =
   | 'signed seconds'
   | 'webhooks'
   | 'notifications'
+  | 'reported requests'
   | 'key labels'
   | 'ethereum transactions'
   | 'ethereum outcomes'

@@ -180,7 +180,7 @@ export const CONTROL_SCHEMAS = {
    * `withdrawn`, and then this message.
    */
   recalled: z.strictObject({ id }),
-  /** Lists the receiver's durable requests that are still open at the sender. */
+  /** Lists the receiver's requests whose ends the sender waits for, such as its open durable requests. */
   pending: z.strictObject({ ids: z.array(id).max(MAX_PENDING) }),
   /**
    * A change of the approval policy that the receiver has missed, with the proof that it was approved. The

@@ -57,6 +57,7 @@ import { Initiator } from './requests/initiator.js';
 import type { OwnRequest, RequestCaller } from './requests/own-request.js';
 import { Participant } from './requests/participant.js';
 import { Reviews } from './requests/reviews.js';
+import { type EndState, STATE_OF_END } from './requests/states.js';
 import type { ValidRequest } from './validate-request.js';
 
 export interface DaemonOptions {
@@ -131,6 +132,9 @@ export class Daemon implements Disposable {
     this.reviews = new Reviews(context, [initiator, participant], options.fatal);
     for (const { watchers } of [context.policyApprovals, context.statements])
       watchers.add(() => this.reviews.reviewAll());
+    context.statements.freezeWatchers.add(() =>
+      this.reviews.reviewAll(({ id }) => initiator.isHeldByFreeze(id)),
+    );
     context.policyApprovals.watchers.add(() => context.limits.followMode());
     context.policyApprovals.watchers.add(() => this.recovery.policyChanged());
     context.limits.changed = () => {
@@ -201,6 +205,14 @@ export class Daemon implements Disposable {
    */
   async ask(content: OperationRequest, caller: RequestCaller): Promise<OperationOutcome> {
     return await this.run(this.open(await this.validate(content), caller));
+  }
+
+  /** Returns the final state of this party's ended request `id`, or undefined if there is no record of it. */
+  endOf(id: string): EndState | undefined {
+    const { self, audit } = this.#options.context;
+    const end = audit.begun(self).endOf(id);
+    // The audit log does not remember a refusal by this party's own rules, but a durable request has it.
+    return end ? STATE_OF_END[end] : this.durable.entry(id)?.state === 'rejected' ? 'rejected' : undefined;
   }
 
   /**
@@ -388,7 +400,7 @@ export class Daemon implements Disposable {
     recalled: (from, body) => this.initiator.answers.recalled(from, toHex(body.id)),
     withdrawn: (from, body) => this.initiator.answers.withdrawn(from, toHex(body.id), body),
     given: (from, body) => this.initiator.given(from, toHex(body.id), body.presignature),
-    pending: (from, body) => this.initiator.answers.pending(from, body),
+    pending: (from, body) => this.initiator.answers.pending(from, body, (id) => this.endOf(id)),
     enrolment: (from, body) => this.exchange.enrolled(from, body),
     'policy-offer': (from, body) => this.exchange.offers.received(from, body.text),
     'no-policy-change': (from, body) => this.exchange.noChangeAfter(from, toHex(body.after)),

@@ -36,7 +36,7 @@ import { scheduleOf } from '../service/scheduled-refresh.js';
 import type { Status } from '../service/schemas.js';
 import { Service } from '../service/service.js';
 import { AuditLog } from '../storage/audit/log.js';
-import { FORMAT_VERSION } from '../storage/audit/record.js';
+import { type AuditEvent, FORMAT_VERSION } from '../storage/audit/record.js';
 import { folderOnDisk } from '../storage/files/folder.js';
 import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
 import { Journal } from '../storage/journal/journal.js';
@@ -172,6 +172,8 @@ class DaemonServer implements ServiceControl {
   #proxy: HttpProxy | undefined;
   #webhooks: Webhooks | undefined;
   #notifications: Notifications | undefined;
+  /** The audit records of the start, such as that of a policy file which was replaced while no daemon ran. */
+  readonly #earlyRecords: AuditEvent[] = [];
   #clients: Clients | undefined;
   #schedule: RefreshSchedule | undefined;
   #reloaded: Promise<unknown> = Promise.resolve();
@@ -193,7 +195,10 @@ class DaemonServer implements ServiceControl {
         options.emit(event);
       },
       waits: (request, over) => this.#notifications?.onRequestWaiting(request, over),
-      recording: (record) => this.#notifications?.onAuditRecord(record),
+      recording: (record) => {
+        if (this.#notifications === undefined) this.#earlyRecords.push(record);
+        else this.#notifications.onAuditRecord(record);
+      },
       took: (operation, millis) => this.#metrics?.took(operation, millis),
       renewed: () => {
         for (const endpoint of this.#endpoints) endpoint.renew?.();
@@ -220,6 +225,7 @@ class DaemonServer implements ServiceControl {
     const { daemon, context } = this.#host;
     this.#proxy = proxy;
     this.#notifications = new Notifications(this.#host, logger, receiver, () => this.#proxy);
+    for (const record of this.#earlyRecords.splice(0)) this.#notifications.onAuditRecord(record);
     const endpointContext = this.#endpointContext();
     this.#webhooks = startWebhooks(endpointContext.service, logger, () => this.#proxy);
     endpointContext.payments.onEnd((payment, owner) => {

@@ -50,6 +50,8 @@ export const APPROVAL_COMMANDS = {
       text: z.string().optional(),
       /** The hash of the policy that this policy replaced. */
       previous: z.string().optional(),
+      /** The approvals and proposals that a policy change would void, in words. Sent only with `limits`. */
+      voids: z.array(z.string()).optional(),
       rpId: z.string().optional(),
       /**
        * The origin of each party's console, by party name. The origins come from the approval policy. If no

@@ -13,6 +13,7 @@ import { clampedDate } from '../storage/audit/fields.js';
 import { limitFiguresOf } from './limits.js';
 import { findRequest, notOpenError, waitReasonOf } from './open-requests.js';
 import type { CommandParams, CommandResult } from './schemas.js';
+import { voidedByChange } from './voided-by-change.js';
 
 interface ApprovalCommandParts {
   readonly context: PublicContext;
@@ -59,6 +60,7 @@ export function describeApprovalPolicy(
     warnings: policyApprovals.warnings.all,
     rules: policy?.rules.map(({ name }) => name) ?? [],
     limits: limits ? policy?.rules.flatMap((rule) => limitFiguresOf(context, policy, rule)) : undefined,
+    voids: limits ? unlessEmpty(voidedByChange({ context, daemon })) : undefined,
     ignoredTotals: limits ? unlessEmpty([...context.limits.ignored]) : undefined,
     peers: partiesOf(cluster)
       .filter((name) => name !== self)
@@ -96,6 +98,7 @@ export function explain(
 ): CommandResult<'explain'> {
   const { self, policyApprovals, statements, earlierRejections } = context;
   const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, self, id));
+  const listed = findRequest(daemon, self, id)!;
   const rejection = statements.decisions.rejectionOf(id);
   const suspensions = [...(policyApprovals.file.policy?.people.keys() ?? [])].flatMap((person) => {
     const at = [...(statements.suspended.has(person) ? [self] : []), ...statements.reports.peersWith(person)];
@@ -119,8 +122,8 @@ export function explain(
     otherAt: [...daemon.exchange.peersWithOtherPolicy()],
     suspensions: unlessEmpty(suspensions),
     unreached: unlessEmpty(statements.reports.unreached),
-    waitsBecause: limits ? waitReasonOf(context, { id }) : undefined,
-    earlierRejections: earlierRejections.of(id, findRequest(daemon, self, id)!.request.facts),
+    waitsBecause: limits ? waitReasonOf(context, listed) : undefined,
+    earlierRejections: earlierRejections.of(id, listed.request.facts),
   };
 }
 

@@ -297,7 +297,7 @@ export const describeForApprovers = (
   ...describeWithKeyName(context, listed),
   earlierRejections: context.earlierRejections.of(listed.request.id, listed.request.facts),
   waitsForPeople: awaitsApprovers(context, listed) || undefined,
-  waitsBecause: limits ? waitReasonOf(context, listed.request) : undefined,
+  waitsBecause: limits ? waitReasonOf(context, listed) : undefined,
   total: limits ? listed.valid?.total : undefined,
 });
 

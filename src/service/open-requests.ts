@@ -26,6 +26,8 @@ export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTa
   /** The parties that still wait for approvers, while other parties have already approved the request. */
   readonly approvalsWantedBy: readonly PartyName[];
   readonly commitState: CommitState;
+  /** For this party's own request: whether it is approved, and waits only for the end of a freeze. */
+  readonly isHeldByFreeze: boolean;
 }
 
 /** All open requests, the oldest first. */
@@ -90,11 +92,13 @@ export const awaitsApprovers = (
 /** Says why a request waits, if approvers can do nothing about it. */
 export const waitReasonOf = (
   { policyApprovals }: Pick<PublicContext, 'policyApprovals'>,
-  request: { readonly id: string },
-): string | undefined =>
-  policyApprovals.waitsForFigures(request)
+  { request, isHeldByFreeze }: ListedRequest,
+): string | undefined => {
+  if (isHeldByFreeze) return 'the key is frozen';
+  return policyApprovals.waitsForFigures(request)
     ? 'the parties report different spend totals for a limit'
     : undefined;
+};
 
 export const notOpenError = (): MpcError =>
   new MpcError('USAGE', 'there is no open request of that id', {
@@ -113,6 +117,7 @@ function ofOwn(own: OwnRequest, initiator: Daemon['initiator']): ListedRequest {
     until: undefined,
     approvalsWantedBy: isApproved ? [] : own.approvalsWantedBy,
     commitState: own.commitState,
+    isHeldByFreeze: initiator.isHeldByFreeze(request.id),
     keyTakenBy: state === 'approved' ? initiator.keyTakenBy(own) : undefined,
   };
 }
@@ -131,5 +136,6 @@ function ofPeer(open: PeerRequest, self: PartyName): ListedRequest {
     keyTakenBy: undefined,
     approvalsWantedBy,
     commitState: open.commitState,
+    isHeldByFreeze: false,
   };
 }

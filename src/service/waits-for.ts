@@ -32,6 +32,6 @@ export function waitsFor(
       hasPolicy: name === self ? waitsForApprovers : Boolean(daemon.exchange.greetingOf(name)?.policy),
     })),
     keyTakenBy,
-    waitsBecause: limits ? waitReasonOf(context, { id }) : undefined,
+    waitsBecause: limits ? waitReasonOf(context, listed) : undefined,
   };
 }

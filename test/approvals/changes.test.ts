@@ -33,14 +33,14 @@ test("describes a new approver with the passkey's fingerprint and the rules unde
       file.groups.treasury!.push('dan');
     }),
     [
-      `people: Adds the person dan\n- passkey with the fingerprint ${enrolmentId('dan', passkey)}\n` +
+      `people: Adds the approver dan\n- passkey with the fingerprint ${enrolmentId('dan', passkey)}\n` +
         '- operates bob, and cannot approve its requests\n- can approve "payments to known payees" and "changes of this file"',
       'groups: Adds dan to the group treasury\n- this counts for the rule "payments to known payees"',
     ],
   );
 });
 
-test('shows warnings first, also in the summary', () => {
+test('shows warnings first, and counts them in the summary', () => {
   const { passkey } = new Authenticator();
   const after = policyWith((file) => {
     file.people.ann!.passkeys = [passkey];
@@ -54,7 +54,7 @@ test('shows warnings first, also in the summary', () => {
     [
       'warning: ann gets a new passkey, whose holder approves as ann: ask ann for its fingerprint',
       'warning: "payments to known payees" needs fewer consoles than before',
-      'warning: "changes of this file" needs fewer people than before',
+      'warning: "changes of this file" needs fewer approvers than before',
       'warning: USDC gets another address or other decimals, so its limits mean something else',
     ],
   );
@@ -63,7 +63,7 @@ test('shows warnings first, also in the summary', () => {
   );
   assert.match(
     summary,
-    /^\d warnings; changes the person ann; changes the rule "payments to known payees"; /,
+    /^policy change: new passkey for ann, and removes 1 passkey of ann; changes the rule "payments to known payees"; .* \(\d warnings\)$/,
   );
   const rule = fields.find(({ name }) => name === 'rules')!.value;
   assert.match(
@@ -278,7 +278,7 @@ test('warns about a rule that needs fewer approvers or consoles, even if it was 
       policyWith((file) => Object.assign(file.rules[1]!, { name: 'changes', ...fields })),
     );
   assert.deepEqual(warningsAfter({ approvals: 2 }), [
-    '"changes" needs fewer people than "changes of this file", which is removed',
+    '"changes" needs fewer approvers than "changes of this file", which is removed',
   ]);
   assert.match(warningsAfter({ approvals: 3, consoles: 1 })[0]!, /needs fewer consoles than "changes of/);
   assert.deepEqual(warningsAfter({ approvals: 3 }), []);

@@ -107,8 +107,20 @@ test('a rejection never hides a signature, or a partial signature in a log that 
     const [entry] = await merged([refusing, log]);
     assert.deepEqual([entry!.state, entry!.missingLogs], [state, ['alice']]);
   }
-  const [open] = await merged([refusing, logOf('alice', asksToSign(1))]);
-  assert.deepEqual(open!.states, { adam: 'rejected', alice: 'open' });
+});
+
+test("one party's refusal is not the end of a request", async () => {
+  const endedAt = (party: string, code: string, state: 'cancelled' | 'expired'): string =>
+    logOf(party, asksToSign(1), { event: 'failed', id: requestId(1), code, reason: 'over', state });
+  const open = logOf('alice', asksToSign(1));
+  for (const [logs, state] of [
+    [[open], undefined],
+    [[logOf('dave', asksToSign(1))], undefined],
+    [[endedAt('dave', 'PEER_ABORTED', 'cancelled')], 'cancelled'],
+    [[open, endedAt('dave', 'PEER_ABORTED', 'cancelled')], 'cancelled'],
+    [[open, endedAt('bob', 'TIMEOUT', 'expired')], 'expired'],
+  ] as const)
+    assert.equal((await merged([charlie, ...logs]))[0]?.state, state);
 });
 
 test('different amounts, missing logs and missing records are reported', async () => {

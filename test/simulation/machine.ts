@@ -13,7 +13,7 @@ import { invariant, MpcError, type PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
-import type { Approval } from '#src/daemon/approvals/approval-request.js';
+import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import {
   type AssembledDaemon,
@@ -76,11 +76,13 @@ export interface OldImage {
 export interface Watcher {
   /** Called when the daemon has been assembled, before it resumes its durable requests. */
   started(machine: Machine, life: Life): void;
+  /** Called before the daemon writes an audit record. */
+  recording?(event: AuditEvent): void;
   recorded(machine: Machine, event: AuditEvent): void;
   /** Called after a control message has been passed to the daemon. */
   heard(machine: Machine, from: PartyName, subject: string, body: Uint8Array): void;
   /** Called when the request `id` starts to wait for approvers. `over` is aborted when the wait ends. */
-  waits?(machine: Machine, id: string, over: AbortSignal): void;
+  waits?(machine: Machine, id: string, over: AbortSignal, request: ApprovalRequest): void;
   /** Called after the audit log has been restored from an old image. */
   restored?(machine: Machine): void;
 }
@@ -342,7 +344,9 @@ export class Machine {
       router.close();
     });
     const compute = deployment?.compute ?? inlineCompute(world.dice.bytes);
-    const waiting = new ManualApprovals(({ id }, over) => watcher?.waits?.(this, id, over.signal));
+    const waiting = new ManualApprovals((request, over) =>
+      watcher?.waits?.(this, request.id, over.signal, request),
+    );
     const audit = {
       head: { n: this.disk.log.length, hash: '' },
       newest: [],
@@ -370,6 +374,7 @@ export class Machine {
         backup: undefined,
       },
       operationMillis: OPERATION_MILLIS,
+      recording: (event) => isAlive() && watcher?.recording?.(event),
       waiting,
       approval: (policyApprovals) => {
         if (deployment !== undefined) {

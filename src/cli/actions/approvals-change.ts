@@ -10,7 +10,7 @@ import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { exists, PUBLIC, writeNewFile } from '../../storage/files/files.js';
-import { askDaemon } from '../daemon.js';
+import { askDaemon, findDaemon, withLimits } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import { findSelf } from '../find-self.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -85,12 +85,20 @@ function warnOf(warnings: readonly string[]): void {
   for (const warning of warnings) process.stderr.write(`warning: ${terminalSafe(warning)}\n`);
 }
 
+/** Warns of the approvals and proposals that any change of the approval policy would void at present. */
+export async function warnOfVoided(options: SharedOptions, context: CommandContext): Promise<void> {
+  if (options.self === undefined || (await findDaemon(options, options.self)) === undefined) return;
+  const { voids = [] } = await withLimits((param) => askDaemon('approval-policy', param, options, context));
+  warnOf(voids);
+}
+
 /**
  * Proposes `text` to all parties as the next approval policy. Waits for the result, unless an option such as
  * --detach says not to wait.
  */
 export async function propose(text: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
+  await warnOfVoided(options, context);
   await asParty(self, options, async (emit) => {
     const result = await runOperation('approvals', { text }, { self, options, context, emit });
     if (result !== undefined) printResult(result, ['✓ The new approval policy is in force'], options);

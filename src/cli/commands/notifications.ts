@@ -7,7 +7,9 @@ import type { CommandContext } from '../options.js';
 export const notificationsCommand = (context: CommandContext): Command =>
   new Command('notifications')
     .summary('post requests and incidents to a chat')
-    .description('Post waiting requests, rejections, freezes, suspensions and failed backups to a webhook.')
+    .description(
+      'Post waiting requests and their ends, freezes, suspensions and failed backups to a webhook.',
+    )
     .addCommand(
       addExamples(new Command('setup'), '  $ ecdsa-mpc notifications setup --self alice')
         .summary('set the URL of the webhook')

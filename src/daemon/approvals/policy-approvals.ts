@@ -46,6 +46,8 @@ export class PolicyApprovals {
   changed: () => void = () => {};
   /** Callbacks that are called synchronously when a different policy comes into force. */
   readonly watchers = new Set<() => void>();
+  /** Called when a request has been evaluated again, and still waits for approvers. */
+  stillWaits: (request: ApprovalRequest) => void = () => {};
   readonly #context: PolicyContext;
   /** The ids of the requests that wait because the parties' figures for a limit differ. */
   #disputed = new Set<string>();
@@ -161,6 +163,7 @@ export class PolicyApprovals {
     if (decision !== undefined) this.#waiting.decide(request.id, decision);
     else if (this.#waiting.isQuiet(request.id) && !this.#needsNoApprover(request))
       this.#waiting.announce(request.id);
+    else if (this.waitsForPeople(request) && !this.#waiting.isQuiet(request.id)) this.stillWaits(request);
   }
 
   /**

@@ -12,6 +12,7 @@
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../approvals/policy.js';
+import { OUTDATED } from '../../approvals/proposal.js';
 import { startWarningsOf } from '../../approvals/start-warnings.js';
 import { encodeAs } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -170,11 +171,13 @@ export class PolicyFile {
   #checkFollows(policy: ApprovalPolicy): ApprovalPolicy {
     const hash = this.#policy?.hash;
     if (policy.previous === hash) return policy;
+    if (unlessFileFails(() => this.#changeIfReadable(policy.previous)))
+      throw outdatedProposalError(this.#context.self);
     throw new MpcError(
       'DISAGREEMENT',
       `${NEW_POLICY_LABEL} does not follow ${hash}, which is in force at ${this.#context.self}`,
       {
-        hint: `make your changes in a new draft: ecdsa-mpc approvals init FILE --self ${this.#context.self}`,
+        hint: newDraftHint(this.#context.self),
       },
     );
   }
@@ -328,5 +331,11 @@ function requestIdFieldsOf(
   const { nonce, client, noteHash } = identityOf(asked);
   return { nonce, client, noteHash };
 }
+
+const newDraftHint = (self: PartyName): string =>
+  `make your changes in a new draft: ecdsa-mpc approvals init FILE --self ${self}`;
+
+export const outdatedProposalError = (self: PartyName): MpcError =>
+  new MpcError('DISAGREEMENT', `the proposal is ${OUTDATED}`, { hint: newDraftHint(self) });
 
 export const INSTALL_HINT = 'install the file that the other parties have: ecdsa-mpc approvals install FILE';

@@ -11,6 +11,7 @@
  *   on disk. The same signers can finish that attempt later.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { freezesOf } from '../../party/freezes/freezes.js';
 import { withOtherQuorum } from '../../party/quorum.js';
 import { requestEvent, type ValidRequest } from '../validate-request.js';
 import type { Announcer } from './announcer.js';
@@ -50,6 +51,8 @@ export class Chooser {
   readonly #changed: (own: OwnRequest) => void;
   /** For each peer, the number of consecutive requests that have failed because of it. */
   readonly #failures = new Map<PartyName, number>();
+  /** The requests that a quorum has approved, and that wait only for the end of a freeze. */
+  readonly #heldByFreeze = new WeakSet<OwnRequest>();
 
   constructor(
     context: InitiatorContext,
@@ -80,6 +83,10 @@ export class Chooser {
       (this.#failures.get(peer) ?? 0) +
       (this.#isStale(peer) ? LAST_CHOICE_PENALTY : DISK_PENALTIES[this.#context.disks.conditionOf(peer)])
     );
+  }
+
+  isHeldByFreeze(own: OwnRequest): boolean {
+    return this.#heldByFreeze.has(own);
   }
 
   succeeded({ peers }: OwnRequest): void {
@@ -203,6 +210,7 @@ export class Chooser {
     if (before !== undefined && (own.cutOff ?? before) === before && own.quorumTracker.isApproved(before))
       return;
     if (before !== undefined) own.choose(undefined);
+    this.#heldByFreeze.delete(own);
     const chosen = this.#hasProposal(own) ? this.#choose(own, isLate) : undefined;
     if (chosen !== undefined) {
       own.choose(chosen);
@@ -277,6 +285,8 @@ export class Chooser {
     const { quorumTracker, peers } = own;
     if (!quorumTracker.approvals.has(self) || own.isRecalling) return undefined;
     if (own.cutOff !== undefined) return quorumTracker.isApproved(own.cutOff) ? own.cutOff : undefined;
+    const frozen = this.#frozenHolders(own);
+    if (frozen.length > 0) return this.#chooseUnfrozen(own, frozen);
     const proposed = quorumTracker.isApproved(quorumTracker.proposal) ? quorumTracker.proposal : undefined;
     const areUp = peers.every(isUp);
     if (proposed !== undefined && areUp) return proposed;
@@ -290,6 +300,31 @@ export class Chooser {
       }),
     );
     return undefined;
+  }
+
+  /**
+   * Returns the holders that have frozen the key of a signing request that approvers have approved. An
+   * attempt with such a holder would end the request, and the approvals would be lost.
+   */
+  #frozenHolders({ request: { id, operation, facts, participants } }: OwnRequest): readonly PartyName[] {
+    const { self, store, statements } = this.#context;
+    if (operation.name !== 'sign' || statements.decisions.approvalsOf(id).length === 0) return [];
+    const freezes = freezesOf(store);
+    return participants.sharing!.parties.filter((name) =>
+      name === self ? freezes.isFrozen(facts.key!) : freezes.isFrozenAt(name, facts.key!),
+    );
+  }
+
+  /** Chooses an approving quorum without the `frozen` holders. If there is none, the request waits. */
+  #chooseUnfrozen(own: OwnRequest, frozen: readonly PartyName[]): ValidRequest | undefined {
+    const { self, isUp } = this.#context;
+    const { quorumTracker } = own;
+    this.askAll(own);
+    const chosen = frozen.includes(self)
+      ? undefined
+      : quorumTracker.approved((name) => isUp(name) && !frozen.includes(name));
+    if (chosen === undefined && quorumTracker.approved(() => true)) this.#heldByFreeze.add(own);
+    return chosen;
   }
 
   /**

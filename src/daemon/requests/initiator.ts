@@ -22,6 +22,7 @@
  */
 
 import type { PasskeyApproval } from '../../approvals/assertion.js';
+import { isOutdatedProposal, OUTDATED } from '../../approvals/proposal.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -124,6 +125,12 @@ export class Initiator {
    */
   keyTakenBy({ request }: OwnRequest): string | undefined {
     return this.#context.locks.takenBy(request.facts.key, request.id)?.id;
+  }
+
+  /** Whether a quorum has approved the request `id`, which waits only for the end of a freeze. */
+  isHeldByFreeze(id: string): boolean {
+    const own = this.#own.get(id);
+    return own !== undefined && this.#chooser.isHeldByFreeze(own);
   }
 
   usage(): Record<string, ResourceUsage> {
@@ -316,6 +323,7 @@ export class Initiator {
       isApproved: own.quorumTracker.approvals.has(own.self),
       redecode: (valid) => this.#redecode(own, valid),
       finish: () => own.end(alreadyDone()),
+      proceed: this.#chooser.isHeldByFreeze(own) ? () => this.#chooser.consider(own) : undefined,
       reopen: () => {
         this.#revoke(own);
         this.#decideHere(own);
@@ -512,9 +520,12 @@ export class Initiator {
   #reportEnd(own: OwnRequest, error?: MpcError): void {
     const { emit, self: party } = this.#context;
     const { id, from, operation, participants } = own.request;
+    // Peers are not told why a request was refused, unless every party can see the reason for itself.
+    const isOvertaken = isOutdatedProposal({ operation: operation.name, reason: error?.message });
+    const told = isOvertaken ? `the proposal is ${OUTDATED}` : error && toldOf(error, MAX_REASON);
     this.answers.reportEnd(own, {
       code: error?.code ?? '',
-      reason: error === undefined ? '' : toldOf(error, MAX_REASON),
+      reason: told ?? '',
       parties: [...participants.parties],
     });
     emit({

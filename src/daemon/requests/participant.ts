@@ -64,7 +64,16 @@ export interface ParticipantOptions {
   readonly fatal: (error: MpcError) => void;
 }
 
+/** A component that must learn how peers' requests end, even those that are not open here any more. */
+export interface EndListener {
+  /** Returns the ids of the requests of `peer` whose ends are still missing. */
+  awaited(peer: PartyName): readonly string[];
+  /** Called with each report of an end. `from` is the sender, which may not be the request's initiator. */
+  reported(from: PartyName, id: string, report: ControlBody<'end'>): void;
+}
+
 export class Participant implements Disposable {
+  endListener: EndListener | undefined;
   readonly attempts: PeerAttempts;
   readonly dormant: DormantRequests;
   readonly pendingDecodes: PendingDecodes;
@@ -178,6 +187,7 @@ export class Participant implements Disposable {
    * the request was open here.
    */
   end(from: PartyName, id: string, report: ControlBody<'end'>): string | undefined {
+    this.endListener?.reported(from, id, report);
     const open = this.#requests.of(from, id);
     if (report.state === 'cancelled' && open?.isDurable !== false) this.#cancellations.add(from, id);
     if (open === undefined) {
@@ -304,7 +314,16 @@ export class Participant implements Disposable {
    */
   linkUp(peer: PartyName): void {
     const open = this.list().filter(({ request, isDurable }) => isDurable && request.from === peer);
-    const ids = [...open.map(({ id }) => id), ...this.dormant.idsOf(peer).map((id) => fromHex(id)!)];
+    this.askForEnds(peer, [
+      ...open.map(({ request }) => request.id),
+      ...this.dormant.idsOf(peer),
+      ...(this.endListener?.awaited(peer) ?? []),
+    ]);
+  }
+
+  /** Asks `peer` to report the final state of each of these requests that has ended. */
+  askForEnds(peer: PartyName, requests: readonly string[]): void {
+    const ids = Array.from(new Set(requests), (id) => fromHex(id)!);
     for (let at = 0; at < ids.length; at += MAX_PENDING)
       this.#context.post(peer, 'pending', { ids: ids.slice(at, at + MAX_PENDING) });
   }

@@ -18,7 +18,7 @@ import { ABSENT_MILLIS, type Chooser } from './chooser.js';
 import { AT_ONCE_MILLIS } from './head-start.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { failureRecord, mayBeSigned, oldCopyHint } from './request-errors.js';
-import { type EndReason, type EndState, isEnd, stateAfter } from './states.js';
+import { type EndReason, type EndState, isEnd, NO_RECORD, stateAfter } from './states.js';
 
 export class PeerAnswers {
   readonly #context: InitiatorContext;
@@ -35,6 +35,11 @@ export class PeerAnswers {
    * the peers have approved.
    */
   readonly #quickPeers = new Set<PartyName>();
+  /**
+   * The peers that have asked for the end of an open request. Such a peer may have refused the request before
+   * a restart, and is then not sent the request again.
+   */
+  readonly #awaitingEnd = new WeakMap<OwnRequest, Set<PartyName>>();
 
   constructor(
     context: InitiatorContext,
@@ -240,19 +245,25 @@ export class PeerAnswers {
   }
 
   /**
-   * Handles the message `pending`, in which the peer `from` lists this party's durable requests that it
-   * considers open. If one of them has already ended here, sends its final state to the peer.
+   * Handles the message `pending`, in which the peer `from` lists this party's requests whose ends it has not
+   * heard of. If one of them has already ended here, sends its final state to the peer. `endOf` returns that
+   * state, if this party still knows it.
    */
-  pending(from: PartyName, { ids }: ControlBody<'pending'>): void {
-    const { self, audit, post, partials } = this.#context;
+  pending(
+    from: PartyName,
+    { ids }: ControlBody<'pending'>,
+    endOf: (id: string) => EndState | undefined,
+  ): void {
+    const { audit, post, partials } = this.#context;
     for (const bytes of ids) {
       const id = toHex(bytes);
-      // A request that is still open here needs no answer. The peer will receive the request again, at the
-      // latest when this party resumes it. The peer will also be told when the request ends.
+      const own = this.#own.get(id);
+      if (own !== undefined) this.#awaitingEnd.set(own, (this.#awaitingEnd.get(own) ?? new Set()).add(from));
+      // A request that is still open here needs no answer yet. The peer will be told when the request ends.
       if (audit.unfinished().has(id)) continue;
-      const end = audit.begun(self).endOf(id);
-      const state = end === undefined ? 'failed' : STATES[end];
-      const report = { id: bytes, state, code: '', reason: `it ended while ${from} was away` };
+      const end = endOf(id);
+      const [state, code] = [end ?? 'failed', end === undefined ? NO_RECORD : ''];
+      const report = { id: bytes, state, code, reason: `it ended while ${from} was away` };
       const parties = partials.lastQuorumOf(id);
       post(from, 'end', parties === undefined ? report : { ...report, parties });
     }
@@ -265,11 +276,11 @@ export class PeerAnswers {
     const { post } = this.#context;
     const { id, step: state } = own;
     invariant(isEnd(state), 'peers were told the end of an open request');
-    const others = !own.isDurable
-      ? []
-      : own.caller.isResumed
-        ? this.#peersUp()
-        : this.#peersUp().filter((peer) => own.quorumTracker.asked.has(peer));
+    const others = this.#peersUp().filter(
+      (peer) =>
+        (own.isDurable && (own.caller.isResumed || own.quorumTracker.asked.has(peer))) ||
+        this.#awaitingEnd.get(own)?.has(peer),
+    );
     for (const peer of new Set([...own.notified, ...others])) post(peer, 'end', { id, state, ...report });
   }
 
@@ -309,16 +320,6 @@ const awaitsAnswer = (own: OwnRequest | undefined, peer: PartyName): own is OwnR
   own?.notified.has(peer) === true &&
   own.quorumTracker.asked.has(peer) &&
   !own.quorumTracker.withheld.has(peer);
-
-const STATES: Readonly<Record<FinalEnd, EndState>> = {
-  done: 'done',
-  signing: 'undecided',
-  refused: 'rejected',
-  rejected: 'rejected',
-  cancelled: 'cancelled',
-  expired: 'expired',
-  failed: 'failed',
-};
 
 /**
  * Evaluates the answer of `peer` to `recall`. Returns a reason to end the request if the peer reports that it

@@ -7,10 +7,12 @@
  * is harmless, because gate.ts computes the verdict once more just before this party commits to an operation.
  */
 import { asMpcError, type MpcError } from '../../core/errors.js';
-import { NotHolderError, refused } from '../../party/request-fields.js';
+import { NotHolderError } from '../../party/request-fields.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import { type Decision, rejectionDecision } from '../approvals/approval-request.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
+import { outdatedProposalError } from '../approvals/policy-file.js';
+import { previousOf } from '../approvals/stored-changes.js';
 import type { DaemonContext } from '../context.js';
 import { MAX_REASON } from '../control-messages.js';
 import {
@@ -49,6 +51,8 @@ export interface ReviewableRequest {
   readonly isApproved: boolean;
   readonly redecode: (request: ValidRequest) => void;
   readonly reopen: () => void;
+  /** Set for an approved request that waits for the end of a freeze. Lets it run if the freeze has ended. */
+  readonly proceed?: (() => void) | undefined;
   /**
    * Ends the request as done. Used for a policy change or an `unfreeze` that is already in effect at this
    * party, for example because a peer has relayed the result.
@@ -138,6 +142,7 @@ export class Reviews implements Disposable {
         this.#decode(request).catch((cause: unknown) => this.#failed(cause));
       else if (!isApproved) policyApprovals.settle(approvalRequest(request));
       else if (!policyApprovals.upholds(approvalRequest(request))) reviewed.reopen();
+      else reviewed.proceed?.();
     } catch (cause) {
       this.#failed(cause);
     }
@@ -168,12 +173,11 @@ export class Reviews implements Disposable {
     // holder refuses requests until it has finished the resharing.
     if (hasOtherHolders(context, request) && locks.takenBy(key, id)) return this.keyChanged(key!);
     const { policy } = policyApprovals.file;
-    if (
-      request.content.operation === 'approvals' &&
-      request.content.text === policy?.text &&
-      policyApprovals.file.isByRequest
-    )
-      return this.#find(id)?.refuse(failedCheck(refused('another request has made the same change')));
+    const outdated = (): Decision => failedCheck(outdatedProposalError(context.self));
+    const proposed = request.content.operation === 'approvals' ? request.content.text : undefined;
+    // Another request has made the same change.
+    if (proposed !== undefined && proposed === policy?.text && policyApprovals.file.isByRequest)
+      return this.#find(id)?.refuse(outdated());
     this.#decoding.add(id);
     try {
       const decoded = await decodeAgain(context, request).finally(() => this.#decoding.delete(id));
@@ -184,7 +188,9 @@ export class Reviews implements Disposable {
       }
     } catch (cause) {
       if (asMpcError(cause).code === 'FILE' || policyApprovals.isBehind(from)) return;
-      if (policy === policyApprovals.file.policy) return this.#find(id)?.refuse(failedCheck(cause));
+      const isOvertaken = proposed !== undefined && previousOf(proposed) !== policy?.hash;
+      if (policy === policyApprovals.file.policy)
+        return this.#find(id)?.refuse(isOvertaken ? outdated() : failedCheck(cause));
     }
     this.review(id);
   }

@@ -2,6 +2,8 @@
 import { MpcError } from '../../core/errors.js';
 import { END_STATES, type FAILED_STATES, REQUEST_STATES } from '../../core/request-states.js';
 
+import type { FinalEnd } from '../../storage/audit/begun-requests.js';
+
 export { END_STATES, REQUEST_STATES };
 
 export type EndState = (typeof END_STATES)[number];
@@ -41,6 +43,23 @@ const TABLE: Readonly<
 export const stateAt = (step: RequestStep): RequestState => TABLE[step].state;
 export const mayFollow = (step: RequestStep, next: RequestStep): boolean => TABLE[step].next.includes(next);
 export const isEnd = (step: RequestStep): step is EndState => TABLE[step].next.length === 0;
+
+/** The final state for each way in which the audit log remembers the end of a request. */
+export const STATE_OF_END: Readonly<Record<FinalEnd, EndState>> = {
+  done: 'done',
+  signing: 'undecided',
+  refused: 'rejected',
+  rejected: 'rejected',
+  cancelled: 'cancelled',
+  expired: 'expired',
+  failed: 'failed',
+};
+
+/**
+ * The code with which an initiator reports a request as `failed` only because it has no record of the end.
+ * The request is over, but it may have succeeded before the initiator lost its state folder.
+ */
+export const NO_RECORD = 'NO_RECORD';
 
 /** The reason why a request must end. */
 export interface EndReason {

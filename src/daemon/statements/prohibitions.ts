@@ -101,10 +101,10 @@ export class Prohibitions {
    */
   readonly suspended = new Set<string>();
   /**
-   * Called when the operator of a peer freezes a key. This party's audit log has no record for a peer's
-   * freeze, so the event is reported through this callback.
+   * Called when the operator of a peer freezes a key, or lifts that freeze. This party's audit log has no
+   * record for a peer's freeze, so the event is reported through this callback.
    */
-  frozenByPeer: (key: string, peer: PartyName) => void = () => {};
+  frozenByPeer: (key: string, peer: PartyName, isFrozen: boolean) => void = () => {};
   /** Called when an entry has been stored in the journal. */
   stored: () => void = () => {};
   readonly #context: StatementsContext;
@@ -438,7 +438,7 @@ export class Prohibitions {
     this.#rateLimit(entry, isProhibitionInForce(entry) || entry.isIgnored);
     if (type === 'operator-freeze' && author === self) this.#freezeAgain(entry, prohibition, [sender]);
     else this.#store(entry, { number, prohibition });
-    if (type === 'operator-freeze' && author !== self) this.frozenByPeer(subject, author);
+    if (type === 'operator-freeze' && author !== self) this.frozenByPeer(subject, author, true);
     if (type === 'suspension' && isProhibitionInForce(entry))
       record({ event: 'suspension', person: subject, by: author, suspended: true });
     return true;
@@ -570,6 +570,7 @@ export class Prohibitions {
     this.#check(lifting, status, sender);
     this.#rateLimit(entry, entry.number + (entry.lifting?.number ?? 0) > 0);
     if (entry.isGivenHere && number >= entry.number) this.#prohibit(entry, number);
+    const wasInForce = isUnlifted(entry);
     const lifted = Math.max(entry.lifted, status === 'current' ? number : 0);
     const latest = entry.lifting !== null && isLater(entry.lifting, lifting) ? entry.lifting : lifting;
     this.#store(entry, {
@@ -577,6 +578,8 @@ export class Prohibitions {
       lifting: latest,
       prohibition: entry.number > lifted ? entry.prohibition : null,
     });
+    if (of === 'operator-freeze' && author !== this.#context.self && wasInForce && !isUnlifted(entry))
+      this.frozenByPeer(subject, author, false);
     if (of === 'suspension' && !entry.isIgnored)
       this.#context.record({
         event: 'suspension',

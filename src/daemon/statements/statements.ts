@@ -74,6 +74,8 @@ export class Statements {
   readonly reports: SuspensionReports;
   /** Callbacks that are called synchronously when a suspension is issued or lifted. */
   readonly watchers = new Set<() => void>();
+  /** Callbacks that are called synchronously when the operator of any party freezes or unfreezes a key. */
+  readonly freezeWatchers = new Set<() => void>();
   /**
    * A counter that increases whenever a suspension or a freeze may have changed, at this party or at a peer.
    */
@@ -98,8 +100,8 @@ export class Statements {
       signed: (statement) => this.#relay([statement]),
       changed: (of) => {
         this.changes += 1;
+        for (const watcher of of === 'suspension' ? this.watchers : this.freezeWatchers) watcher();
         if (of !== 'suspension') return;
-        for (const watcher of this.watchers) watcher();
         this.retry();
         this.reports.changed();
       },

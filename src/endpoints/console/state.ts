@@ -5,18 +5,19 @@
 
 import { createHash } from 'node:crypto';
 import { limitsOf } from '../../approvals/limits.js';
+import { proposerIn } from '../../approvals/proposal.js';
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
 import { riskFlagWords } from '../../content/risk-flag-words.js';
 import { asMpcError } from '../../core/errors.js';
 import { legible, legibleLines } from '../../core/untrusted.js';
-import { approvalRequest } from '../../daemon/validate-request.js';
 import { operationOf } from '../../party/operations/table.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
 import { describeForApprovers } from '../../service/describe.js';
 import { type ListedRequest, listRequests } from '../../service/open-requests.js';
 import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
+import { voidedByChange } from '../../service/voided-by-change.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
 import type { AwaitedApprovers } from './awaited.js';
 import { withBatchTitle } from './batch-title.js';
@@ -51,6 +52,12 @@ export interface ShownRequest extends RequestDescription {
    */
   readonly explanation?: CommandResult<'explain'> | undefined;
   readonly progress: readonly RuleProgress[];
+  /** The approver who made the proposal, according to the party `from`. */
+  readonly proposer: string | undefined;
+  /** For a policy change: the approvals and the other proposals that it would void, as sentences. */
+  readonly voids: readonly string[];
+  /** For this party's own request: each refusal by a peer, as a sentence. */
+  readonly refusals: readonly string[];
 }
 
 export interface ConsoleState extends RequestListView {
@@ -178,6 +185,10 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
   const { policyApprovals } = service.context;
   const { policy } = policyApprovals.file;
   const explanation = explanationOf(service, described);
+  const excluded = service.daemon.initiator.find(described.id)?.quorumTracker.withheld ?? [];
+  const refusals = new Map([...excluded].filter(([, { by }]) => by !== undefined));
+  // The request is not open at a party that has refused it, so nobody is sent to that party's console.
+  const parties = listed.valid?.shownAt.filter((party) => !refusals.has(party));
   return {
     ...described,
     contents: described.contents.map((summary) => withBatchTitle(described.operation, summary, first?.title)),
@@ -195,8 +206,11 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
     explanation,
     progress:
       policy && listed.valid && explanation?.decision === 'waiting'
-        ? progressOf(policy, approvalRequest(listed.valid), explanation)
+        ? progressOf(policy, { from: described.from, parties }, explanation)
         : [],
+    proposer: proposerIn({ ...described, note }),
+    voids: described.operation === 'approvals' ? voidedByChange(service, described.id) : [],
+    refusals: Array.from(refusals.values(), ({ error }) => error.message),
   };
 }
 

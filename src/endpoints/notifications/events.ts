@@ -4,13 +4,17 @@
  */
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';
+import { fromHex } from '../../core/bytes.js';
+import type { PartyName } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import { type ApprovalRequest, riskFlagsIn } from '../../daemon/approvals/approval-request.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { nameOfKey } from '../../daemon/host.js';
+import { describeFrozen } from '../../service/describe-frozen.js';
 import { findRequest } from '../../service/open-requests.js';
-import type { AuditEvent } from '../../storage/audit/record.js';
+import { voidedByChange } from '../../service/voided-by-change.js';
+import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { Notification } from './message.js';
 
 export interface NotificationSource {
@@ -26,8 +30,16 @@ const PAGES: Readonly<Record<NotificationEvent, string>> = {
   waiting: 'requests',
   rejected: 'history',
   denied: 'history',
+  done: 'history',
+  expired: 'history',
+  cancelled: 'history',
+  failed: 'history',
+  undecided: 'history',
   frozen: 'keys',
+  unfrozen: 'keys',
   suspended: 'people',
+  'suspension-lifted': 'people',
+  'policy-installed': 'people',
   'backup-failed': 'keys',
   'limit-problem': 'people',
   paid: 'payments',
@@ -37,6 +49,7 @@ const PAGES: Readonly<Record<NotificationEvent, string>> = {
 
 /** A message lists at most this many of a request's payments. */
 const MAX_LISTED_PAYMENTS = 5;
+const MAX_LISTED_WARNINGS = 5;
 
 export function notificationOf(
   { context, settings }: NotificationSource,
@@ -60,7 +73,7 @@ export function notificationOf(
  * Collects the details of a request from the daemon's memory and from the audit log. Either source may lack
  * the request: it may already be gone from memory, or it may not be in the audit log yet.
  */
-function aboutRequest(
+export function aboutRequest(
   { context, daemon }: NotificationSource,
   id: string,
 ): Omit<NotificationDetails, 'event'> {
@@ -87,14 +100,60 @@ function aboutRequest(
   };
 }
 
+/** Returns the last approval of each approver who has approved the request, but does not count any more. */
+export function voidedApprovalsOf(
+  { context: { audit, statements } }: NotificationSource,
+  id: string,
+): AuditEventOf<'approval'>[] {
+  const logged = audit.unfinished().get(id)?.approvals ?? [];
+  if (logged.length === 0) return [];
+  const last = new Map(
+    logged.filter(({ decision }) => decision === 'approved').map((each) => [each.person, each]),
+  );
+  for (const { approval } of statements.decisions.approvalsOf(id)) last.delete(approval.person);
+  return [...last.values()];
+}
+
+/** Says why an approval does not count any more. */
+function whyVoid(
+  { context }: NotificationSource,
+  { person, policy, until }: AuditEventOf<'approval'>,
+): string {
+  if (policy !== context.policyApprovals.file.policy?.hash) return 'the approval policy has changed';
+  return until <= context.clock.now().getTime()
+    ? `the approval of ${person} has expired`
+    : `${person} was suspended`;
+}
+
+const unlessEmpty = <T>(list: readonly T[]): readonly T[] | undefined => (list.length > 0 ? list : undefined);
+
 export function waitingEvent(source: NotificationSource, request: ApprovalRequest): NotificationDetails {
   const { self, policyApprovals } = source.context;
   const { id, from, client, operation, key } = request;
-  const details = { event: 'waiting', ...aboutRequest(source, id), from, client, operation, key } as const;
+  const voided = voidedApprovalsOf(source, id);
+  const details: NotificationDetails = {
+    event: 'waiting',
+    ...aboutRequest(source, id),
+    from,
+    client,
+    operation,
+    key,
+    warnings: operation === 'approvals' ? unlessEmpty(warningsOfChange(source, request)) : undefined,
+    voided: unlessEmpty(voided.map(({ person }) => person)),
+    reason: [...new Set(voided.map((approval) => whyVoid(source, approval)))].join('; ') || undefined,
+  };
   return policyApprovals.decides(operation)
     ? { ...details, approvers: policyApprovals.judge(request).people }
     : { ...details, approvers: [], operator: self };
 }
+
+/** Returns the first warnings about a proposed policy, and what the change would void. */
+const warningsOfChange = (source: NotificationSource, { id, messages }: ApprovalRequest): string[] => [
+  ...(messages[0]?.fields ?? [])
+    .flatMap(({ name, value }) => (name === 'warning' ? value : []))
+    .slice(0, MAX_LISTED_WARNINGS),
+  ...voidedByChange(source, id),
+];
 
 /** Returns the event for a payment that has ended. */
 export function paymentEvent(payment: Payment): NotificationDetails {
@@ -103,12 +162,24 @@ export function paymentEvent(payment: Payment): NotificationDetails {
   return { event, payment, from, client, note, key, keyName, reason };
 }
 
+/** Returns the event for a lifted freeze, which says whether another freeze of the key remains. */
+export function unfrozenEvent(
+  { context: { store } }: NotificationSource,
+  key: string,
+  operator: PartyName | undefined,
+): NotificationDetails {
+  const stored = store.key(fromHex(key)!);
+  const frozen = stored && describeFrozen(store, stored);
+  const reason = frozen && `the key is still frozen at ${frozen.at.join(', ')}`;
+  return { event: 'unfrozen', key, operator, reason };
+}
+
 /**
- * Returns the notification event, if any, for an audit record that is about to be written. One rejection can
- * cause several audit records, so the caller must remove duplicate events.
+ * Returns the notification event, if any, for an audit record that is not about a request. Call it once the
+ * change that the record describes has been made.
  */
 export function eventOf(source: NotificationSource, record: AuditEvent): NotificationDetails | undefined {
-  const { self } = source.context;
+  const { self, statements } = source.context;
   switch (record.event) {
     case 'freeze':
       return {
@@ -117,33 +188,21 @@ export function eventOf(source: NotificationSource, record: AuditEvent): Notific
         approver: record.person,
         operator: record.person ? undefined : self,
       };
-    case 'suspension':
-      if (!record.suspended || record.lifting !== undefined) return undefined;
-      return { event: 'suspended', approver: record.person, operator: record.by, reason: record.reason };
-    case 'rejection': {
-      const { id, from, client, operation, key, person, reason } = record;
-      return { event: 'rejected', id, from, client, operation, key, approver: person, reason };
+    case 'unfreeze':
+      return unfrozenEvent(source, record.key, record.by === 'operator' ? self : undefined);
+    case 'suspension': {
+      const { person: approver, by: operator, reason } = record;
+      if (record.suspended)
+        return record.lifting === undefined ? { event: 'suspended', approver, operator, reason } : undefined;
+      const others = statements.prohibitions.authorsOf(approver);
+      const remaining =
+        others.length === 0 ? undefined : `${approver} is still suspended by ${others.join(', ')}`;
+      return { event: 'suspension-lifted', approver, operator, reason: remaining };
     }
-    case 'approval':
-      if (record.decision === 'approved') return undefined;
-      return {
-        event: 'rejected',
-        ...aboutRequest(source, record.id),
-        approver: record.person,
-        reason: record.reason,
-      };
-    case 'decided': {
-      // A rejection with `by: 'rule'` means that the request has failed a built-in check, for example because
-      // this party has no share of the key. Nobody has decided to reject it, so nothing is reported.
-      if (record.decision === 'approved' || record.by === 'rule') return undefined;
-      const details = { ...aboutRequest(source, record.id), reason: record.reason };
-      return record.by === 'user'
-        ? { event: 'rejected', ...details, operator: self }
-        : { event: 'denied', ...details };
-    }
-    case 'failed':
-      if (record.state !== 'rejected') return undefined;
-      return { event: 'rejected', ...aboutRequest(source, record.id), reason: record.reason };
+    case 'approval-policy':
+      return record.request === undefined
+        ? { event: 'policy-installed', policy: record.policy, operator: self }
+        : undefined;
     default:
       return undefined;
   }

@@ -1,10 +1,12 @@
 /** The fields of a notification, and its text. `formats.ts` wraps the text for each chat service. */
 
+import { isOutdatedProposal, proposerIn } from '../../approvals/proposal.js';
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import { isolated, legible } from '../../core/untrusted.js';
 import { quotesRequester, summaryWords } from '../../crypto/access/policy-words.js';
+import type { EndState } from '../../daemon/requests/states.js';
 import type { DecodedPayment } from '../../party/operation.js';
 
 /**
@@ -20,6 +22,16 @@ export interface Notification {
   readonly client?: string | undefined;
   readonly operation?: string | undefined;
   readonly summary?: string | undefined;
+  /** The final state of the request. Set only in the message that reports its end. */
+  readonly state?: EndState | undefined;
+  /** Set if the request has ended only at this party, so that other parties may still complete it. */
+  readonly onlyHere?: true | undefined;
+  /** The approvers whose approvals of a waiting request do not count any more. */
+  readonly voided?: readonly string[] | undefined;
+  /** The dangers of a proposed policy, and the approvals and proposals that it would void. */
+  readonly warnings?: readonly string[] | undefined;
+  /** The hash of an approval policy that was installed by hand. */
+  readonly policy?: string | undefined;
   /** The total of each asset, if the request has several payments. */
   readonly total?: string | undefined;
   /** The first few of the payments whose transactions the request signs, and the number of the others. */
@@ -73,8 +85,16 @@ const HEADINGS: Readonly<Record<Notification['event'], string>> = {
   waiting: 'Approval needed',
   rejected: 'Request rejected',
   denied: 'Request denied automatically',
+  done: 'Request done',
+  expired: 'Request expired',
+  cancelled: 'Request cancelled',
+  failed: 'Request failed',
+  undecided: 'Outcome of a request unknown',
   frozen: 'Key frozen',
+  unfrozen: 'Freeze lifted',
   suspended: 'Approver suspended',
+  'suspension-lifted': 'Suspension lifted',
+  'policy-installed': 'Approval policy installed by hand',
   'backup-failed': 'Backup failed',
   'limit-problem': 'Problem with a limit',
   paid: 'Payment made',
@@ -82,6 +102,23 @@ const HEADINGS: Readonly<Record<Notification['event'], string>> = {
   'payment-undecided': 'Payment undecided',
   test: 'Test notification',
 };
+
+function headingOf(notification: Notification): string {
+  const { event, operation, voided } = notification;
+  if (voided) return 'Approval needed again';
+  if (event === 'done' && operation === 'sign') return 'Request signed';
+  return isOutdatedProposal(notification) ? 'Proposal outdated' : HEADINGS[event];
+}
+
+/** Says how far the end of a request holds, unless that is clear from the heading. */
+function scopeOf({ event, from = '', onlyHere, omitted }: Notification): string | undefined {
+  if (onlyHere) return `Other parties may still complete the request. ${literal(from)} knows its outcome.`;
+  return event === 'undecided' && !omitted
+    ? 'The request may have been signed, or may have taken effect.'
+    : undefined;
+}
+
+const POLICY_CHANGE = /^policy change: /;
 
 const line = (label: string, value: string | undefined): string | undefined =>
   value && `${label}: ${literal(value)}`;
@@ -108,14 +145,19 @@ const paymentLines = ({ payments = [], morePayments }: Notification) => [
 ];
 
 export function chatText(notification: Notification): string {
-  const { event, party, id, from, client, approvers, approver, operator, omitted } = notification;
+  const { event, party, id, from, client, approvers, approver, operator, omitted, summary } = notification;
   const { payment, payments = [payment] } = notification;
-  const people = new Set(payments.flatMap((each) => each?.by ?? []));
+  const people = new Set(payments.flatMap((each) => each?.by ?? []).concat(proposerIn(notification) ?? []));
   const actor = operator ? `the operator of ${operator}` : approver;
   const lines = [
-    `${HEADINGS[event]} at ${literal(party)}`,
+    `${headingOf(notification)} at ${literal(party)}${notification.onlyHere ? ' only' : ''}`,
+    scopeOf(notification),
     omitted && `${omitted} more of these events occurred, too many to list.`,
-    line('Request', requestText(notification)),
+    notification.operation === 'approvals'
+      ? line('Policy change', summary?.replace(POLICY_CHANGE, '') ?? 'no details are known')
+      : line('Request', requestText(notification)),
+    ...(notification.warnings ?? []).map((warning) => line('Warning', warning)),
+    line('Policy hash', notification.policy),
     line('Total', notification.total),
     line('High risk', notification.grave?.join(', ')),
     ...(payment ? endLines(payment) : paymentLines(notification)),
@@ -123,11 +165,12 @@ export function chatText(notification: Notification): string {
     line('Requested by', client ? `${client} at ${from}` : from),
     line('Asked for by (unverified)', [...people].join(', ')),
     line("Requester's note (unverified)", notification.note),
-    event === 'suspended' && line('Approver', approver),
+    (event === 'suspended' || event === 'suspension-lifted') && line('Approver', approver),
+    line('Approval no longer counts', notification.voided?.join(', ')),
     approvers
       ? line('Can approve', actor ?? (approvers.join(', ') || 'nobody at present'))
       : line('By', actor),
-    line('Reason', notification.reason),
+    line(event === 'unfrozen' || event === 'suspension-lifted' ? 'Warning' : 'Reason', notification.reason),
     line('ID', id?.slice(0, 16)),
     notification.link,
   ];

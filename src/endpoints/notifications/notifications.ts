@@ -4,8 +4,9 @@
  * the failure.
  *
  * This folder implements notifications for approvers and operators. `events.ts` derives the events,
- * `message.ts` words them, `queue.ts` holds them until they are delivered, `formats.ts` builds the body for
- * each chat service, and `receiver.ts` posts it.
+ * `reported-requests.ts` follows requests to their ends, `message.ts` words the events, `queue.ts` holds
+ * them until they are delivered, `formats.ts` builds the body for each chat service, and `receiver.ts` posts
+ * it.
  */
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
@@ -29,23 +30,20 @@ import {
   type NotificationSource,
   notificationOf,
   paymentEvent,
+  unfrozenEvent,
   waitingEvent,
 } from './events.js';
 import type { ChatMessage } from './formats.js';
 import { chatText, type Notification } from './message.js';
 import { GIVE_UP_MILLIS, NotificationQueue, type QueuedNotification } from './queue.js';
 import type { ChatWebhook } from './receiver.js';
+import { ReportedRequests, reportedRequestSchema } from './reported-requests.js';
 
 /**
  * The interval between checks of the backups and the limits. A change between working and failing counts only
  * if two checks in a row see it. A single check on a busy daemon can wrongly find that the backup disk hangs.
  */
 const CHECK_MILLIS = 2_000;
-/**
- * The ids of rejected requests are remembered, so that each rejection is reported only once. This is the
- * maximum number of such ids.
- */
-const MAX_REJECTED = 10_000;
 
 /**
  * An entry in the journal, the daemon's store for state that must survive a restart. There are two kinds:
@@ -64,7 +62,9 @@ export class Notifications implements Disposable {
   readonly #stored: JournalTable<z.output<typeof storedNotification>>;
   readonly #queue: NotificationQueue;
   readonly #scripts = new Map<NotificationEvent, Notifier>();
-  readonly #rejected = new Set<string>();
+  readonly #requests: ReportedRequests;
+  /** The suspended approvers. The lifting of a suspension that never held here is no news. */
+  readonly #suspended: Set<string>;
   readonly #proxy: CurrentProxy | undefined;
   #receiver: ChatWebhook | undefined;
 
@@ -104,8 +104,16 @@ export class Notifications implements Disposable {
         done,
       });
     }
-    statements.prohibitions.frozenByPeer = (key, operator) =>
-      this.#runAndLogErrors(() => this.#announce({ event: 'frozen', key, operator }));
+    this.#requests = new ReportedRequests(source, {
+      table: journal.table('reported requests', reportedRequestSchema),
+      announce: (...message) => this.#announce(...message),
+      guard: (act) => this.#runAndLogErrors(act),
+    });
+    this.#suspended = new Set([...statements.suspended, ...statements.prohibitions.unnamed]);
+    statements.prohibitions.frozenByPeer = (key, operator, isFrozen) =>
+      this.#runAndLogErrors(() =>
+        this.#announce(isFrozen ? { event: 'frozen', key, operator } : unfrozenEvent(source, key, operator)),
+      );
     const { context, daemon } = source;
     // The promises reject when the daemon stops, which is not an error.
     void Promise.allSettled([
@@ -143,6 +151,7 @@ export class Notifications implements Disposable {
    * webhook is normally notified once per request. It is notified again only in these cases:
    *
    * - This party had approved the request, and the request waits again.
+   * - An approval does not count any more (see `ReportedRequests`).
    * - The request stops waiting for the approvers and waits for the operator instead, or the other way round.
    */
   onRequestWaiting(request: ApprovalRequest, over: Pick<AbortController, 'signal'>): void {
@@ -154,6 +163,7 @@ export class Notifications implements Disposable {
       const script = this.#scripts.get('waiting')!;
       if (script.program) script.notify(request, over.signal, () => scriptFields(notification()));
       const mark = `${context.policyApprovals.waitsForPeople(request) ? 'policy' : 'user'} ${request.id}`;
+      if (this.#hasReceiver) this.#requests.waits(request, !this.#stored.has(mark));
       if (!this.#isPosted('waiting') || this.#stored.has(mark)) return;
       const [id, until] = [randomUUID(), at + settings.requestTimeoutMillis];
       const done = (): void =>
@@ -169,7 +179,7 @@ export class Notifications implements Disposable {
    * log.
    */
   onAuditRecord(record: AuditEvent): void {
-    if (this.#receiver === undefined && this.#source.settings.notifyEvents === undefined) return;
+    if (!this.#hasReceiver) return;
     this.#runAndLogErrors(() => {
       if (
         record.event === 'decided' ||
@@ -178,12 +188,23 @@ export class Notifications implements Disposable {
       )
         // The request has stopped waiting, so delete the journal entries that mark it as reported.
         for (const by of ['policy', 'user']) this.#forget(`${by} ${record.id}`);
-      const details = eventOf(this.#source, record);
-      if (details === undefined || this.#rejected.has(details.id ?? '')) return;
-      if (details.id !== undefined && this.#rejected.add(details.id).size > MAX_REJECTED)
-        this.#rejected.delete(this.#rejected.values().next().value!);
-      this.#announce(details);
+      this.#requests.recording(record);
+      // A freeze is lifted only after its record is written, and the message says whether another remains.
+      if (record.event === 'unfreeze')
+        queueMicrotask(() => this.#runAndLogErrors(() => this.#report(record)));
+      else this.#report(record);
     });
+  }
+
+  #report(record: AuditEvent): void {
+    if (record.event === 'suspension') {
+      const { person, suspended } = record;
+      if (!suspended && !this.#suspended.has(person)) return;
+      const { prohibitions } = this.#source.context.statements;
+      this.#suspended[prohibitions.authorsOf(person).length > 0 ? 'add' : 'delete'](person);
+    }
+    const details = eventOf(this.#source, record);
+    if (details !== undefined) this.#announce(details);
   }
 
   /** Reports the end of a payment. A restart can repeat that end, which is then not reported again. */
@@ -215,6 +236,10 @@ export class Notifications implements Disposable {
     return this.#source.context.clock.now().getTime();
   }
 
+  get #hasReceiver(): boolean {
+    return this.#receiver !== undefined || this.#source.settings.notify !== undefined;
+  }
+
   #isPosted(event: NotificationEvent): boolean {
     const events = this.#source.settings.notifications?.events ?? EVENTS;
     return this.#receiver !== undefined && events.includes(event);
@@ -235,14 +260,24 @@ export class Notifications implements Disposable {
     };
   }
 
-  #announce(details: NotificationDetails): void {
+  /**
+   * Sends an event to the receivers that get it, or that get one of the events that it `corrects`. `request`
+   * is the waiting request, which the script gets in full.
+   */
+  #announce(
+    details: NotificationDetails,
+    corrects: readonly NotificationEvent[] = [],
+    request?: ApprovalRequest,
+  ): void {
     const { event } = details;
+    const events = [event, ...corrects];
     const queued = this.#message(details);
     const { id, at } = queued;
-    this.#scripts
-      .get(event)!
-      .notify(undefined, undefined, () => scriptFields(notificationOf(this.#source, details, at)));
-    if (this.#isPosted(event) && this.#queue.add(queued))
+    events
+      .map((each) => this.#scripts.get(each)!)
+      .find(({ program }) => program !== undefined)
+      ?.notify(request, undefined, () => scriptFields(notificationOf(this.#source, details, at)));
+    if (events.some((each) => this.#isPosted(each)) && this.#queue.add(queued))
       this.#stored.put(id, { event, at, body: JSON.stringify(queued.message()) }, at + GIVE_UP_MILLIS);
   }
 

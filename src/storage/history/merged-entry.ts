@@ -53,8 +53,23 @@ const amountsOf = ({ messages = [] }: NewRequestLine): string =>
   );
 
 /**
+ * Whether a line tells how the request has ended for all parties. Otherwise the request has ended only at
+ * `party`, for example by that party's own refusal, and other parties may still complete it.
+ */
+export const isEndForAll = (
+  { from, state, code, people }: Pick<StoredHistoryEntry, 'from' | 'state' | 'code' | 'people'>,
+  party: PartyName,
+): boolean =>
+  from === party ||
+  state === 'done' ||
+  state === 'undecided' ||
+  // A party records this code when the initiator reports the end.
+  code === 'PEER_ABORTED' ||
+  people?.some(({ decision }) => decision === 'rejected') === true;
+
+/**
  * Merges the reports about one request, which must be ordered newest first. Returns undefined if the request
- * has not ended at any party.
+ * is still open.
  */
 export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & PartyComparison) | undefined {
   const lineByParty = new Map<PartyName, NewRequestLine | undefined>();
@@ -62,14 +77,23 @@ export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & P
     if (!transaction && (!lineByParty.has(party) || weightOf(line) > weightOf(lineByParty.get(party))))
       lineByParty.set(party, line);
   const parties = [...lineByParty.keys()].sort();
-  // Among lines of equal weight, prefer the line from the initiator's own log.
+  const forAll = new Set(
+    [...lineByParty].flatMap(([party, line]) => (line && isEndForAll(line, party) ? line : [])),
+  );
+  // Among lines of equal weight, prefer the line from the initiator's own log, and then one that tells the
+  // end for all parties.
   const rank = (line: NewRequestLine): number =>
-    2 * weightOf(line) + (lineByParty.get(line.from) === line ? 1 : 0);
+    3 * weightOf(line) + (lineByParty.get(line.from) === line ? 2 : forAll.has(line) ? 1 : 0);
   const lines = parties
     .flatMap((party) => lineByParty.get(party) ?? [])
     .sort((one, other) => rank(other) - rank(one));
   const [main] = lines;
   if (main === undefined) return undefined;
+  // An initiator that is lost for good leaves the request open in its log. Its peers then let it expire.
+  const hasExpired = lines.some(({ state }) => state === 'expired');
+  const isOpenAt = (party: PartyName): boolean =>
+    !lineByParty.get(party) && !(hasExpired && party === main.from);
+  if (forAll.size === 0 && parties.some(isOpenAt)) return undefined;
   const first = <F extends keyof NewRequestLine>(field: F): NewRequestLine[F] | undefined =>
     lines.find((line) => line[field] !== undefined)?.[field];
   const complete = lines.filter((line) => hasFacts(line) && !line.lacksFacts);

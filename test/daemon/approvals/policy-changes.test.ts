@@ -89,7 +89,7 @@ test('approvers change the approval policy at all parties, under the rules in fo
   const changed = propose(alice, text);
   const id = await waitingAt(bob);
   const [message] = bob.daemon.participant.list()[0]!.valid!.messages;
-  assert.equal(message?.summary, 'adds the rule "two people"');
+  assert.equal(message?.summary, 'policy change: adds the rule "two people"');
   await approveAt(alice, bob);
   await changed;
   await inForce(daemons, text);

@@ -91,7 +91,7 @@ test('a policy change ends waiting requests that no rule allows, and proposals b
   const stale = failure((await propose(alice, { tokens: [] })).ended);
   await change(alice, bob, { rules: [CHANGES] });
   assert.match((await payment).message, /denied by the approval policy/);
-  assert.match((await stale).message, /does not follow/);
+  assert.match((await stale).message, /outdated: another change took effect first$/);
   await hasRequests(bob, 0);
   await assertAgreement(daemons);
 });
@@ -100,7 +100,7 @@ test('a second proposal of the same text ends when the first has taken effect', 
   const { alice, bob } = await start();
   const second = failure((await propose(alice, {})).ended);
   await change(alice, bob, {});
-  assert.match((await second).message, /another request has made the same change/);
+  assert.match((await second).message, /outdated: another change took effect first$/);
 });
 
 test('a policy change that took effect just before a crash is resumed as done', async () => {

@@ -206,12 +206,12 @@ test('an approver is added by fingerprint, then suspended and removed', { skip: 
   await fillIn('Add cleo…', {});
   await ann.page.getByRole('checkbox', { name: 'treasury' }).check();
   await click('Preview change');
-  const read = await carryThrough(/dds the person cleo; adds cleo to the group treasury/, (text) =>
+  const read = await carryThrough(/dds the approver cleo; adds cleo to the group treasury/, (text) =>
     text.includes('cleo'),
   );
   assert.ok(read.includes(fingerprint));
   await ann.goTo('History');
-  await ann.page.getByRole('link', { name: /dds the person cleo/ }).click();
+  await ann.page.getByRole('link', { name: /dds the approver cleo/ }).click();
   await ann.page.getByText(`passkey with the fingerprint ${fingerprint}`).waitFor();
   await ann.page.getByText('New policy file').click();
   await ann.page.getByText('"rpId":"localhost"').waitFor();
@@ -225,7 +225,7 @@ test('an approver is added by fingerprint, then suspended and removed', { skip: 
     'cleo is suspended at charlie',
   );
   await click('Remove cleo');
-  await carryThrough(/emoves the person cleo/, (text) => !text.includes('cleo'));
+  await carryThrough(/emoves the approver cleo/, (text) => !text.includes('cleo'));
 });
 
 test('a signed-in approver can enrol only under their own name, and the form preselects no passkey', {
@@ -262,7 +262,7 @@ test('a signed-in approver can enrol only under their own name, and the form pre
   await page.getByLabel('Approver and new passkey').selectOption(enrolmentId('ben', spare.passkey));
   await click('Preview change');
   await page.getByText('This passkey has no invitation on record').waitFor();
-  await carryThrough(/hanges the person ben/, (text) => text.includes(spare.passkey.key));
+  await carryThrough(/new passkey for ben/, (text) => text.includes(spare.passkey.key));
 });
 
 test('a key is found by its address, frozen, and unfrozen through a proposal', {

@@ -3,11 +3,13 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { OUTDATED } from '#src/approvals/proposal.js';
 import { systemClock } from '#src/core/clock.js';
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
 import { chartOf } from '#src/endpoints/console/sections/cluster.js';
 import type { HistorySearchResult } from '#src/endpoints/console/sections/history.js';
+import { rowOf } from '#src/endpoints/console/sections/history-story.js';
 import type { KeysView } from '#src/endpoints/console/sections/keys.js';
 import { MAX_CHALLENGES, type NonceChallenge } from '#src/endpoints/console/sections/nonces.js';
 import { MAX_HOURLY, MAX_OPEN, type ProposalPreview } from '#src/endpoints/console/sections/proposals.js';
@@ -94,6 +96,40 @@ test('a proposal changes nothing until it is approved, and the audit logs name i
   await approveAt(alice, bob);
   await until(() => daemons.homes.parties.every(hasPayee), 'the payee at all parties');
   assert.match(recordsOf(daemons, 'bob').join(), /Proposed by cleo at the console of alice/);
+});
+
+test('the console names the author of a proposal, what it would void, and a refusal or an outdated end', async () => {
+  const { alice, bob, service, call, propose } = await start();
+  const [first, second] = [await propose('cleo', payee(1)), await propose('bea', payee(2))];
+  const voids = new RegExp(`voids the open proposal ${first.id.slice(0, 16)}`);
+  assert.match(
+    (await call<ProposalPreview>('POST /proposals/preview', 'ann', payee(3))).remarks.join(),
+    voids,
+  );
+  await until(() => bob.waiting.isWaiting(second.id), 'the proposal waits at bob');
+  bob.waiting.reject(second.id, 'not today');
+  alice.context.statements.decide(second.id, decisionAt(alice, 'ann', second.id));
+  const shown = await until(async () => {
+    const snapshot = await ConsoleSnapshot.of(service, new AwaitedApprovers(alice.context));
+    const { json } = await snapshot.stateFor({ person: undefined, page: 1, find: '' });
+    return (JSON.parse(json()) as ConsoleState).requests.find(({ refusals }) => refusals.length > 0);
+  }, "bob's refusal");
+  assert.deepEqual([shown.proposer, shown.refusals], ['bea', ['bob refused the request: not today']]);
+  assert.match(shown.voids.join(), voids);
+  assert.deepEqual(
+    shown.progress[0]!.elsewhere.map(({ party }) => party),
+    ['charlie'],
+  );
+  const note = 'Proposed by bea at the console of alice';
+  const entry = { id: second.id, time: '', since: '', from: 'alice', operation: 'approvals', note };
+  const rowAt = ({ context }: typeof bob, more: object = {}) => {
+    const row = rowOf(context, { ...entry, state: 'rejected', code: 'REJECTED', ...more });
+    return [row.proposer, row.isOnlyHere, row.isOutdated];
+  };
+  assert.deepEqual(rowAt(bob), ['bea', true, false]);
+  assert.deepEqual(rowAt(bob, { code: 'PEER_ABORTED', client: 'shop' }), [undefined, false, false]);
+  assert.deepEqual(rowAt(bob, { from: 'charlie' }), [undefined, true, false]);
+  assert.deepEqual(rowAt(alice, { reason: `the proposal is ${OUTDATED}` }), ['bea', false, true]);
 });
 
 test('only a signed-in, unsuspended approver can propose, and only where the approval policy is enforced', async () => {

@@ -199,6 +199,18 @@ test('a hanging or failing webhook delays neither a freeze nor a shutdown, is re
   }
 });
 
+test("every party posts an operator's unfreeze, and a policy file that was replaced while no daemon ran", async () => {
+  await run('alice', 0, 'keys', 'unfreeze', 'treasury');
+  for (const party of ['alice', 'bob'])
+    assert.match((await posted(party, 'unfrozen')).text, /treasury`\nBy: `the operator of alice`\nhttp/);
+  await team.daemons.stop('bob');
+  const file = at('state/bob/approvals.json');
+  writeFileSync(file, JSON.stringify(JSON.parse(readFileSync(file, 'utf8')), undefined, 3));
+  await team.daemons.startAll();
+  const { hash } = await team.daemons.call('bob', 'approval-policy', {});
+  assert.equal((await posted('bob', 'policy-installed')).policy, hash);
+});
+
 test('a failed backup is posted', async () => {
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   writeFileSync(at('safe.pem'), publicKey.export({ type: 'spki', format: 'pem' }));

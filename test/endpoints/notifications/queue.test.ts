@@ -14,32 +14,35 @@ import { KEY } from '../../support/storage/audit-logs.js';
 
 function start(stored = new Map<string, unknown>(), events?: string[]) {
   const clock = new TestClock();
-  const table = {
-    has: (key: string) => stored.has(key),
-    getIfIntact: (key: string) => stored.get(key),
-    put: (key: string, value: unknown) => stored.set(key, value),
-    delete: (key: string) => stored.delete(key),
-    keys: () => [...stored.keys()],
-  };
+  const tableOf = (values: Map<string, unknown>) => ({
+    has: (key: string) => values.has(key),
+    getIfIntact: (key: string) => values.get(key),
+    put: (key: string, value: unknown) => values.set(key, value),
+    delete: (key: string) => values.delete(key),
+    keys: () => [...values.keys()],
+  });
   const state = {
     answer: (_: ChatMessage): Omit<WebhookAnswer, 'body'> => ({ status: 200 }),
     problems: [] as string[],
     limits: [] as string[],
+    suspenders: [] as string[],
+    unfinished: new Map<string, object>(),
   };
   const [posts, warnings]: [(ChatMessage & { status: number; second: number })[], unknown[]] = [[], []];
   const source = {
     settings: { requestTimeoutMillis: 1e9, notifications: { events } },
     daemon: {
       initiator: { find() {} },
-      participant: { find() {} },
+      participant: { find() {}, askForEnds() {} },
       backups: { problems: () => state.problems },
     },
     context: {
       ...{ self: 'alice', clock, signal: new AbortController().signal, backups: {} },
-      journal: { table: () => table },
-      store: { list: () => [] },
-      audit: { unfinished: () => new Map() },
-      statements: { prohibitions: {} },
+      journal: { table: (name: string) => tableOf(name === 'notifications' ? stored : new Map()) },
+      store: { list: () => [], key() {} },
+      synced: async () => {},
+      audit: { unfinished: () => state.unfinished },
+      statements: { suspended: [], prohibitions: { unnamed: [], authorsOf: () => state.suspenders } },
       limits: { problems: () => state.limits },
       policyApprovals: { file: {}, decides: () => false, waitsForPeople: () => false },
     },
@@ -101,6 +104,52 @@ test('the end of a payment is posted once, with its hash, unless the settings le
     'Asked for by (unverified): `ann`',
   ]);
   assert.match(chatText(few.posts[0]!), /^Payment failed at .*Transaction: `0xc`.*Reason: `reverted`/s);
+});
+
+test('a list of events gets no other end, except one that corrects a listed refusal', async () => {
+  const { notifications, state, posts, pass, wait } = start(undefined, ['waiting', 'denied']);
+  for (const id of ['refused', 'approved']) {
+    state.unfinished.set(id, { request: { from: 'bob', operation: 'sign' } });
+    wait(id);
+  }
+  await pass(3);
+  notifications.onAuditRecord({ event: 'decided', id: 'refused', decision: 'rejected', by: 'policy' });
+  for (const id of ['refused', 'approved']) notifications.onAuditRecord({ event: 'done', id });
+  await pass(5);
+  assert.deepEqual(
+    posts.slice(2).map(({ event, id, text }) => [event, id, text.split('\n')[0]]),
+    [
+      ['denied', 'refused', 'Request denied automatically at `alice` only'],
+      ['done', 'refused', 'Request signed at `alice`'],
+    ],
+  );
+});
+
+test('a policy that is installed by hand, an unfreeze and the lifting of a suspension are posted', async () => {
+  const { notifications, state, posts, pass } = start();
+  notifications.onAuditRecord({ event: 'approval-policy', policy: 'ab', text: '', request: 'cd' });
+  notifications.onAuditRecord({ event: 'approval-policy', policy: 'ef', text: '' });
+  for (const [by, suspended, suspenders] of [
+    ['bob', false, []],
+    ['bob', true, ['bob', 'charlie']],
+    ['bob', false, ['charlie']],
+    ['charlie', false, []],
+  ] as const) {
+    state.suspenders = [...suspenders];
+    notifications.onAuditRecord({ event: 'suspension', person: 'ann', by, suspended });
+  }
+  notifications.onAuditRecord({ event: 'unfreeze', key: KEY, by: 'people' });
+  await pass(8);
+  assert.deepEqual(
+    posts.map(({ event, policy, reason }) => [event, policy ?? reason]),
+    [
+      ['policy-installed', 'ef'],
+      ['suspended', undefined],
+      ['suspension-lifted', 'ann is still suspended by charlie'],
+      ['suspension-lifted', undefined],
+      ['unfrozen', undefined],
+    ],
+  );
 });
 
 test('a burst of 10,000 requests produces a few messages and a summary, and does not delay a freeze notification', async () => {
@@ -266,7 +315,7 @@ test('messages that keep failing hold up only later messages about the same requ
   freeze();
   for (const id of ['a', 'b']) {
     wait(id);
-    const request = { id, from: 'bob', operation: 'sign', person: 'ann', reason: 'no' } as const;
+    const request = { id, from: 'bob', operation: 'sign', person: 'ann', decision: 'rejected' } as const;
     notifications.onAuditRecord({ event: 'rejection', ...request } as never);
   }
   const accepted = () =>

@@ -197,6 +197,20 @@ export const mutants: readonly Mutant[] = [
     named: 'if a signer refuses one request of a session group, only that request fails',
   },
   {
+    name: 'any peer can tell the chat how a request has ended',
+    file: 'endpoints/notifications/reported-requests',
+    edits: [['(this.#initiators.get(id) ?? logged?.request.from) !== from', 'false']],
+    test: 'endpoints/notifications/reported-requests',
+    named: 'only the initiator can report the end of a request',
+  },
+  {
+    name: 'an initiator can tell the chat that a signed request was cancelled',
+    file: 'endpoints/notifications/reported-requests',
+    edits: [["endOf(id) === 'signing'", "endOf(id) === 'never'"]],
+    test: 'endpoints/notifications/reported-requests',
+    named: 'a party that has begun to sign does not pass on that the request was cancelled',
+  },
+  {
     name: 'a note becomes a mention in the chat',
     file: 'endpoints/notifications/message',
     edits: [['+ 0xfee0', '']],

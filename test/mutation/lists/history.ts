@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a refusal hides a signature in the ledger',
     file: 'storage/history/merged-entry',
-    edits: [['2 * weightOf(line)', '0']],
+    edits: [['3 * weightOf(line)', '-3 * weightOf(line)']],
     test: 'cli/history-merge',
     named: 'a rejection never hides a signature, or a partial signature in a log that ends early',
   },

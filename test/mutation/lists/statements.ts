@@ -383,8 +383,8 @@ export const mutants: readonly Mutant[] = [
   ...of('statements', 'freezes/operator', [
     [
       'a refusal is reused after the freeze is lifted',
-      'this.changes += 1; if (of',
-      'if (of',
+      'this.changes += 1; for (const watcher of of',
+      'for (const watcher of of',
       "a client's call succeeds when repeated after the unfreeze, and a client cannot freeze or",
     ],
   ]),

@@ -20,6 +20,7 @@ import {
   payTheRest,
   removeMonthlyLimit,
   restoreOldCopy,
+  waitingAt,
 } from './limits.js';
 import {
   deletionOf,
@@ -247,8 +248,11 @@ async function finishRequests(cluster: Cluster): Promise<void> {
   // A request may wait until it expires if the figures for a limit differ, as after a signing that only one
   // of its signers has counted.
   const disputed = async (): Promise<string[]> => (await Promise.all(sites.map(disputedAt))).flat();
+  // An approved request also waits while its key is frozen.
+  const frozen = async (): Promise<string[]> =>
+    (await Promise.all(sites.map((site) => waitingAt(site, /frozen/)))).flat();
   const mayFinish = async (): Promise<boolean> => {
-    const excused = await disputed();
+    const excused = [...(await disputed()), ...(await frozen())];
     return (await Promise.all(sites.map(openAt))).flat().some(({ id }) => !excused.includes(id));
   };
   const end = world.time + BACK_OFF_MILLIS;
@@ -258,6 +262,7 @@ async function finishRequests(cluster: Cluster): Promise<void> {
   }
   const excused = await disputed();
   if (excused.length > 0) for (const site of sites) await noteDisputes(cluster, site);
+  excused.push(...(await frozen()));
   for (const site of sites)
     for (const { id, waitingFor } of await openAt(site)) {
       if (!excused.includes(id)) cluster.note({ type: 'open', party: site.name, id, waitsFor: waitingFor });

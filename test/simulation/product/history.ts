@@ -17,6 +17,7 @@ import { replaceGroup } from '../stand-ins.js';
 import { Actions } from './actions.js';
 import { aftermath } from './aftermath.js';
 import { ask } from './callers.js';
+import { closeChats } from './chat.js';
 import { Cluster, type Snapshot } from './cluster.js';
 import { bytesOf, FIRST_KEYS, PAYEES, START_MILLIS, startOf } from './fixtures.js';
 import { type Violation, violationsOf } from './model/guarantees.js';
@@ -73,7 +74,7 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Histo
   await cluster.run(world.sleep(START_MILLIS));
   for (const site of sites) site.copyOffSite();
   await cluster.run(actions.play());
-  await cluster.run(aftermath(cluster)).catch((error: unknown) => {
+  await cluster.run(aftermath(cluster).then(() => closeChats(cluster))).catch((error: unknown) => {
     if (!(error instanceof Disconnected && trace.last('broke'))) throw error;
   });
   const plain = (text: string): string =>

@@ -29,9 +29,12 @@ const problemsAt = async (site: Site): Promise<readonly string[]> =>
   (await site.command('status', { limits: true })).limitProblems ?? [];
 
 /** Returns the ids of the requests that wait at this party because the figures for a limit differ. */
-export async function disputedAt(site: Site): Promise<string[]> {
+export const disputedAt = (site: Site): Promise<string[]> => waitingAt(site, /spend totals/);
+
+/** Returns the requests that no approver can help, and that wait for this `reason`. */
+export async function waitingAt(site: Site, reason: RegExp): Promise<string[]> {
   const { requests } = await site.command('requests', { limits: true });
-  return requests.flatMap(({ id, waitsBecause }) => (waitsBecause === undefined ? [] : [id]));
+  return requests.flatMap(({ id, waitsBecause = '' }) => (reason.test(waitsBecause) ? [id] : []));
 }
 
 /** Adds the requests of {@link disputedAt} to the trace, with what the party's `status` says about limits. */

@@ -4,6 +4,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LimitExchange } from '#src/daemon/limits/limit-exchange.js';
 import { StoredReports } from '#src/daemon/limits/stored-reports.js';
+import { ReportedRequests } from '#src/endpoints/notifications/reported-requests.js';
+import type { AuditEvent } from '#src/storage/audit/record.js';
 import { assertNothingNew, explain, findingsOf } from './findings.js';
 import { simulate } from './history.js';
 import { overlapReport, overlapsOf } from './overlaps.js';
@@ -40,6 +42,22 @@ test('finds that each party has its own limit, and shrinks the plan to the payme
   const { least, report } = await explain(plan, finding!);
   assert.deepEqual(least.steps, [payments]);
   assert.match(report, /the cluster signs 1.5 ETH in a day, under a limit of 1 ETH \[NEW\]$/);
+});
+
+test('finds a chat that reports a signed payment as failed', async ({ mock }) => {
+  const plan = { ...TWO_OF_THREE, steps: [burst(5, [30], { approveAfter: 4_000, namesQuorums: false })] };
+  const found = async (): Promise<string> =>
+    findingsOf(await simulate(plan))
+      .map(({ text }) => text)
+      .join();
+  const { recording } = ReportedRequests.prototype;
+  mock.method(ReportedRequests.prototype, 'recording', function (this: ReportedRequests, record: AuditEvent) {
+    recording.call(
+      this,
+      record.event === 'done' ? { ...record, event: 'failed', code: 'X', reason: '' } : record,
+    );
+  });
+  assert.match(await found(), /the last word of alice on sign \w+ is "failed", although it took effect/);
 });
 
 test('the report counts overlapping actions, and names the pairs that never overlap', () => {

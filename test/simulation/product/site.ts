@@ -34,6 +34,7 @@ import { Service } from '#src/service/service.js';
 import { Authority } from '../certificates.js';
 import { type Deployment, type Disk, type Life, Machine } from '../machine.js';
 import { openMultiplication, withoutBackupProofs } from '../stand-ins.js';
+import { Chat } from './chat.js';
 import type { Cluster } from './cluster.js';
 import { originOf, recoveryKeyOf } from './fixtures.js';
 import { readWithForgeries } from './forgeries.js';
@@ -77,6 +78,7 @@ export class Site {
   readonly #cluster: Cluster;
   readonly #deployment: Deployment;
   readonly #observer: Observer;
+  readonly #chat: Chat;
   /** False from the loss of the machine until its settings are restored. */
   #hasSettings = true;
   #running: Running | undefined;
@@ -89,6 +91,7 @@ export class Site {
   ) {
     const { plan, world, wires, folder, authority } = cluster;
     this.#cluster = cluster;
+    this.#chat = new Chat(name, cluster);
     this.isMember = name !== plan.newcomer;
     this.offSitePolicy = cluster.agreedPolicy;
     // A newcomer gets its real bundle when it joins.
@@ -135,6 +138,8 @@ export class Site {
         syncMillis: plan.latency === undefined ? 20 : 1,
         watcher: {
           started: (_, life) => this.#serve(life),
+          waits: (_machine, _id, _over, request) => this.#chat.waits(request),
+          recording: (event) => this.#chat.recording(event),
           recorded: (_, event) => {
             this.#observer.recorded(event);
             cluster.payer.recorded(name, event);
@@ -312,6 +317,7 @@ export class Site {
     this.isLost = true;
     this.#hasSettings = false;
     this.machine.replace();
+    this.#chat.lost();
     for (const folder of [this.#deployment.stateFolder, ...(hasBackups ? [] : [this.backupFolder])]) {
       rmSync(folder, { recursive: true });
       mkdirSync(folder);
@@ -406,6 +412,7 @@ export class Site {
 
   #serve(life: Life): void {
     const { context, daemon, clock, waiting, end } = life;
+    this.#chat.started(life);
     const clients = new Clients(context.store);
     end.signal.addEventListener('abort', () => clients[Symbol.dispose]());
     const party = {

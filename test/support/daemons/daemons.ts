@@ -90,6 +90,7 @@ export interface DaemonSettings {
   readonly refreshEveryMillis?: number;
   /** Called for each request that starts to wait for approvers. */
   readonly waits?: WaitListener;
+  readonly recording?: DaemonParts['recording'];
   /** A party that the cluster file of this daemon does not list. */
   readonly without?: PartyName;
 }
@@ -176,6 +177,7 @@ export class Daemons {
         audit: { facts },
       },
       files: settings.files,
+      recording: settings.recording,
       operationMillis: 90_000,
       peers: {
         cluster: {

@@ -11,6 +11,7 @@ import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-partials
 import { relayedRejection } from '#src/daemon/statements/decisions.js';
 import { prohibitionEntrySchema as prohibitionEntry } from '#src/daemon/statements/prohibition-entry.js';
 import { storedNotification } from '#src/endpoints/notifications/notifications.js';
+import { reportedRequestSchema } from '#src/endpoints/notifications/reported-requests.js';
 import { undeliveredSchema } from '#src/endpoints/webhooks/webhooks.js';
 import { labelsSchema } from '#src/service/clients/key-labels.js';
 import { storedSchema } from '#src/service/ethereum/transaction-store.js';
@@ -41,5 +42,6 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'shares of signatures': entrySchema,
   'signed seconds': z.null(),
   notifications: storedNotification,
+  'reported requests': reportedRequestSchema,
   webhooks: undeliveredSchema,
 };

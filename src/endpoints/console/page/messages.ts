@@ -77,14 +77,19 @@ export const noteFact = (note: string | undefined): DomContent =>
         element('span', { class: 'quiet small' }, 'Requester’s note (unverified)'),
       ]);
 
-/** Names the requester: a party, or a client of a party. */
+/** Names the requester: a party, a client of a party, or the approver who made a proposal at a console. */
 export const requesterOf = ({
   from,
   client,
+  proposer,
 }: {
   readonly from: string;
   readonly client?: string | undefined;
-}): string => (client === undefined ? from : `${from} (client ${client})`);
+  readonly proposer?: string | undefined;
+}): string => {
+  if (proposer !== undefined) return `${proposer} (according to ${from})`;
+  return client === undefined ? from : `${from} (client ${client})`;
+};
 
 /** Returns the key's name, or the first digits of its id if it has no name. */
 export const keyOf = ({

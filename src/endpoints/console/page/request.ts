@@ -8,7 +8,7 @@ import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotic
 import { addressOf } from './page.js';
 import { plainOf, type TextSegment } from './segments.js';
 import { amount, readable, renderSegments } from './text.js';
-import { count, fact, list, shortId, time } from './words.js';
+import { capital, count, fact, list, shortId, time } from './words.js';
 
 export type ConsoleRequest = ConsoleState['requests'][number];
 export type RequestMessages = CommandResult<'request'>['messages'];
@@ -51,6 +51,7 @@ export function content(request: ConsoleRequest, messages: RequestMessages | und
   return [
     riskNotices(request.warnings),
     earlierRejections(request),
+    request.voids.map((text) => notice('caution', `${capital(text)}.`)),
     request.predecessors?.map((id) =>
       notice(
         'plain',
@@ -119,6 +120,7 @@ export function approvalStatus(request: ConsoleRequest): DomContent {
           : undefined,
       ),
     ),
+    request.refusals.map((refusal) => element('p', {}, `${refusal}. Other parties can still complete it.`)),
     text === undefined ? undefined : element('p', {}, text),
     open.map(({ rule, state, reasons }) => {
       const progress = request.progress.find((each) => each.rule === rule);

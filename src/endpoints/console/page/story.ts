@@ -54,14 +54,21 @@ const PAYING: Readonly<Record<NonNullable<HistoryRow['paymentStates']>[number], 
 export const stateLabel = (state: HistoryRow['state']): string =>
   state === 'undecided' ? 'Outcome unknown' : capital(state);
 
-export const stateBadges = ({ state, transaction, paymentStates }: HistoryRow): DomContent => [
+/** Returns the words and the colour for the end of a request. */
+function endLabel({ state, isOutdated, isOnlyHere, paymentStates }: HistoryRow): [string, Tone] {
+  if (isOutdated) return ['Outdated', 'plain'];
+  if (isOnlyHere) return [`${state === 'rejected' ? 'Refused' : stateLabel(state)} at this party`, 'caution'];
   // For the request of a payment, a green "Done" would read as paid.
-  paymentStates && state === 'done' ? badge('Signed', 'plain') : badge(stateLabel(state), STATES[state]),
-  paymentStates?.map((each) => [
+  return paymentStates && state === 'done' ? ['Signed', 'plain'] : [stateLabel(state), STATES[state]];
+}
+
+export const stateBadges = (row: HistoryRow): DomContent => [
+  badge(...endLabel(row)),
+  row.paymentStates?.map((each) => [
     ' ',
     badge(each === 'elsewhere' ? 'Counted elsewhere' : `Payment ${each}`, PAYING[each]),
   ]),
-  transaction && [' ', badge(capital(transaction.state), SENDING[transaction.state])],
+  row.transaction && [' ', badge(capital(row.transaction.state), SENDING[row.transaction.state])],
 ];
 
 export const titleOf = (row: HistoryRow): DomContent =>
@@ -134,7 +141,7 @@ function steps(details: HistoryDetails): DomContent {
     rule,
     rules = rule === undefined ? [] : [rule],
   } = details;
-  const decider = by && `Decided at this party by ${DECIDERS[by] ?? by}`;
+  const decider = details.isOutdated ? undefined : by && `Decided at this party by ${DECIDERS[by] ?? by}`;
   return [
     step('plain', [strong(requesterOf(details)), ' submitted the request'], since),
     batchOperationId &&
@@ -158,7 +165,13 @@ function steps(details: HistoryDetails): DomContent {
           undefined,
         )
       : decider && step('plain', decider, undefined),
-    step(STATES[details.state], endOf(details), details.time, reasonOf(details)),
+    step(
+      details.state === 'done' ? 'good' : endLabel(details)[1],
+      endOf(details),
+      details.time,
+      reasonOf(details),
+    ),
+    details.isOnlyHere ? step('plain', whereItEnds(details), undefined) : undefined,
     details.sending.map((line) =>
       step(SENDING[details.transaction?.state ?? 'queued'], capital(line), undefined),
     ),
@@ -180,15 +193,29 @@ function steps(details: HistoryDetails): DomContent {
  * Shows nothing if an approver rejected the request, because `steps` already shows the reason next to that
  * approver's name.
  */
-const reasonOf = ({ state, reason, people }: HistoryDetails): DomContent =>
-  state === 'rejected' && people.some(({ decision }) => decision === 'rejected')
+const reasonOf = ({ state, reason, people, isOutdated }: HistoryDetails): DomContent =>
+  isOutdated || (state === 'rejected' && people.some(({ decision }) => decision === 'rejected'))
     ? undefined
     : reason && renderSegments(textSegments(reason, true));
 
-function endOf({ state, operation, quorum, receivers, unneeded }: HistoryDetails): DomContent {
+const whereItEnds = ({ id, from, requesterConsole, isOutdated }: HistoryDetails): DomContent => [
+  isOutdated ? undefined : 'Other parties may still complete the request, or may have done so. ',
+  requesterConsole === undefined
+    ? `${from} knows its outcome`
+    : element(
+        'a',
+        { href: `${requesterConsole}/${addressOf(`requests/${id}`)}` },
+        `See its outcome on ${from}`,
+      ),
+  '.',
+];
+
+function endOf(details: HistoryDetails): DomContent {
+  const { state, operation, quorum, receivers, unneeded } = details;
+  if (details.isOutdated) return [strong('Outdated'), ': another change took effect first'];
   if (state === 'undecided')
     return [strong('Outcome unknown'), ': the request may have been signed, or may have taken effect'];
-  if (state !== 'done') return strong(capital(state));
+  if (state !== 'done') return strong(endLabel(details)[0]);
   // Do not name the signers if the request was completed without this party (`unneeded`). This party knows
   // only the quorum that was proposed to it, and another quorum may have signed in the end.
   if (unneeded) return [strong('Done'), ' by other parties, without this one'];

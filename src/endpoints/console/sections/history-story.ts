@@ -3,6 +3,7 @@
  * risky characters are replaced with escapes such as `\u{fc}` for `ü`.
  */
 
+import { isOutdatedProposal, proposerIn } from '../../../approvals/proposal.js';
 import { OPERATION_NAMES } from '../../../config/operations.js';
 import { normalizedAddress } from '../../../content/addresses.js';
 import { type Mark, marked, summaryMarks, withMarks } from '../../../content/marks.js';
@@ -25,6 +26,7 @@ import {
   type RecordedMessage,
 } from '../../../storage/history/describe-message.js';
 import type { HistoryPayment, StoredHistoryEntry } from '../../../storage/history/entry.js';
+import { isEndForAll } from '../../../storage/history/merged-entry.js';
 import { withBatchTitle } from '../batch-title.js';
 import { hasOwnEscapes } from '../escapes.js';
 
@@ -44,6 +46,12 @@ export interface HistoryRow
    */
   readonly isSpelt: boolean;
   readonly people: NonNullable<StoredHistoryEntry['people']>;
+  /** The approver who made the proposal, according to the party `from`. */
+  readonly proposer: string | undefined;
+  /** Whether the request is a proposal that another policy change has overtaken. */
+  readonly isOutdated: boolean;
+  /** Whether the request has ended only at this party, so that other parties may still have completed it. */
+  readonly isOnlyHere: boolean;
   /** Set if the request signs payments: the states that they have, as far as the history knows them. */
   readonly paymentStates: readonly NonNullable<HistoryPayment['state']>[] | undefined;
 }
@@ -71,6 +79,8 @@ export interface HistoryDetails extends HistoryRow, Omit<StoredHistoryEntry, key
   /** The payments of the request with their outcomes, as lines of text. */
   readonly payments: readonly { readonly state: HistoryPayment['state']; readonly lines: string[] }[];
   readonly hashes: readonly string[];
+  /** The origin of the requester's console, whose history has the end of the request. */
+  readonly requesterConsole: string | undefined;
   readonly warnings: readonly string[];
 }
 
@@ -163,6 +173,9 @@ export function rowOf(
     state,
     key,
     keyName: keyNameOf(context, entry),
+    proposer: proposerIn({ operation, from, client, note }),
+    isOutdated: isOutdatedProposal(entry),
+    isOnlyHere: !isEndForAll(entry, context.self),
     transaction: entry.transaction,
     paymentStates: entry.messages?.[0]?.payment && [
       ...new Set(entry.messages.flatMap(({ payment }) => payment?.state ?? [])),
@@ -221,6 +234,7 @@ export function historyDetailsOf(context: PublicContext, entry: StoredHistoryEnt
     ...rowOf(context, entry, undefined, kept),
     reason: entry.reason && escapeUntruncated(entry.reason),
     isKept: kept !== undefined,
+    requesterConsole: context.policyApprovals.file.policy?.consoles.get(entry.from),
     messages,
     hashes: (entry.messages ?? []).map(({ hash }) => hash),
     warnings: riskFlagWords([...new Set(messages.flatMap(({ grave: riskFlags = [] }) => riskFlags))]),

@@ -9,6 +9,7 @@
 import { z } from 'zod';
 import * as edits from '../../../approvals/edits.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
+import { proposalNote } from '../../../approvals/proposal.js';
 import { declarationsIn } from '../../../config/abi-file.js';
 import { parseJson } from '../../../config/json-file.js';
 import type { DecodedMessage, DisplayField } from '../../../content/message-type.js';
@@ -18,6 +19,7 @@ import { whyNot } from '../../../daemon/approvals/refusal.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
+import { voidedByChange } from '../../../service/voided-by-change.js';
 import { hashOfContent } from '../../../storage/audit/request-id.js';
 import type { ConsoleCall } from './section.js';
 
@@ -67,15 +69,13 @@ export interface ProposalPreview {
   readonly fields: readonly DisplayField[];
   readonly marks: DecodedMessage['marks'];
   /**
-   * Warnings about the edit, for example that parts of a contract's ABI were skipped, or that the owner of a
-   * new passkey is uncertain.
+   * Warnings about the edit, for example that parts of a contract's ABI were skipped, that the owner of a new
+   * passkey is uncertain, or that the change voids an approval.
    */
   readonly remarks: readonly string[];
 }
 
 const forbidden = (message: string, hint: string): MpcError => new MpcError('FORBIDDEN', message, { hint });
-
-const noteOf = (person: string, self: string): string => `Proposed by ${person} at the console of ${self}`;
 
 /**
  * Checks that the session's approver may make proposals at this console, and returns the approver and the
@@ -179,7 +179,7 @@ export function preview(call: ConsoleCall): ProposalPreview {
   const next = edited(proposerOf(call).policy, parse(editSchema, call.input), context, remarks);
   context.policyApprovals.checkNext(next);
   const { fields, marks } = context.policyApprovals.describeChange(next);
-  return { hash: hashOfContent(next), fields, marks, remarks };
+  return { hash: hashOfContent(next), fields, marks, remarks: [...remarks, ...voidedByChange(call.service)] };
 }
 
 export function proposeChange(call: ConsoleCall): Promise<{ readonly id: string }> {
@@ -211,7 +211,7 @@ async function propose(
   input: object,
 ): Promise<{ readonly id: string }> {
   const { self, clock } = service.context;
-  const note = noteOf(person, self);
+  const note = proposalNote(person, self);
   const tally = tallyOf(service, person);
   const open = service.daemon.initiator
     .list()

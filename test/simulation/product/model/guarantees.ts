@@ -315,6 +315,28 @@ export const CHECKS = {
     }
   },
 
+  /** The last message that a party posts about a request tells how the request has ended. */
+  *'G4 last word'(trace) {
+    const lastWords = new Map(trace.honest('posted').map((post) => [`${post.party} ${post.id}`, post]));
+    for (const post of lastWords.values()) {
+      const { party, id, event, says } = post;
+      const request = trace.last('requested', { id });
+      const atRequester = request && trace.last('last-open', { party: request.party });
+      const hasEnded =
+        atRequester !== undefined && !atRequester.ids.includes(id) && request!.n < atRequester.n;
+      const isListening = trace.survives(post) && trace.last('last-open', { party }) !== undefined;
+      if (!request || !trace.isHonest(request.party) || !hasEnded || !isListening) continue;
+      const hasEffect = trace.honest('effect', { id }).length > 0;
+      const hasFailed = trace.last('answered', { id, end: 'failed' }) ?? trace.last('failed', { id });
+      // Only the requester knows that a rejection came too late, and a lost machine takes that with it.
+      const isExcused = says === 'undecided' || (says === 'rejected' && !trace.survives(request));
+      const title = `the last word of ${party} on ${titleOf(request)} is "${event}"`;
+      if (says === 'open') yield [post, `${title}, although the request has ended`];
+      else if (says === 'done' && hasFailed && !hasEffect) yield [post, `${title}, although it has failed`];
+      else if (says !== 'done' && !isExcused && hasEffect) yield [post, `${title}, although it took effect`];
+    }
+  },
+
   *'G4 failure'(trace) {
     for (const report of [...trace.honest('answered', { end: 'failed' }), ...trace.honest('failed')])
       for (const effect of trace.honest('effect', { id: report.id ?? '' }))

@@ -87,6 +87,8 @@ const erased = make('erased', { key: 'treasury', why: 'deleted' });
 const frozen = make('frozen', { key: 'treasury' });
 const left = make('left', {});
 const started = make('started', {});
+const posted = make('posted', { id: 'one', event: 'done', says: 'done' });
+const lastOpen = PARTIES.map((party) => make('last-open', { ids: [] })({ party }));
 
 const proposed = requested({ operation: 'approvals', key: undefined, message: undefined });
 const changed = [make('began', { id: 'one' })(), effect()];
@@ -303,6 +305,27 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       requested(),
       ...byTwo,
       signing({ rule: 'large', approvers: wrong ? ['ann'] : ['ann', 'bea'] }),
+    ],
+  },
+  'G4 last word': {
+    'a refusal of a payment that others have signed': (wrong) => [
+      requested(),
+      posted({ event: 'denied', says: 'open' }),
+      effect(),
+      !wrong && posted(),
+      ...lastOpen,
+    ],
+    'a rejection that came too late': (wrong) => [
+      requested(),
+      posted({ event: 'rejected', says: 'rejected' }),
+      wrong && effect(),
+      ...lastOpen,
+    ],
+    'a success that was none': (wrong) => [
+      requested(),
+      wrong && make('failed', { id: 'one', reason: '' })(),
+      posted(),
+      ...lastOpen,
     ],
   },
   'G4 failure': {

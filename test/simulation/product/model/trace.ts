@@ -147,6 +147,13 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   signing: { id: string; quorum: readonly string[]; rule: string | undefined; approvers: readonly string[] };
   /** The request has taken effect at the party: there is a signature, or something has changed. */
   effect: { id: string };
+  /**
+   * The party posts a message about the request to its chat. `says` is the final state that a reader takes
+   * from it, or `open` if the request may go on.
+   */
+  posted: { id: string; event: string; says: string };
+  /** The run is about to end, and these requests are still open at the party. */
+  'last-open': { ids: readonly string[] };
   started: object;
   /** An honest daemon reports a bug, or it exits or fails to start although its disk works. */
   broke: { reason: string };

@@ -1,0 +1,277 @@
+/**
+ * Makes sure that the last notification about a request is true. A party that has told people of a request
+ * remembers that in the journal, and posts the end of the request once, also after a restart.
+ *
+ * Only the initiator knows that a request has ended without effect. If a request ends at another party, for
+ * example by that party's refusal, other parties may still complete it. That party says so, and keeps waiting
+ * for the initiator's report. It asks for the report whenever the initiator connects.
+ */
+import { z } from 'zod';
+import { EVENTS, type NotificationEvent } from '../../config/notification-settings.js';
+import type { PartyName } from '../../core/errors.js';
+import { legible } from '../../core/untrusted.js';
+import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
+import { type ControlBody, MAX_REASON } from '../../daemon/control-messages.js';
+import { type EndState, NO_RECORD } from '../../daemon/requests/states.js';
+import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
+import {
+  aboutRequest,
+  type NotificationDetails,
+  type NotificationSource,
+  voidedApprovalsOf,
+  waitingEvent,
+} from './events.js';
+
+/** The number of requests that are remembered: both the reported ones, and those that have just ended. */
+const MAX_REMEMBERED = 50_000;
+/** How long after its expiry a request's end is still expected from an initiator that stays away. */
+const KEEP_MILLIS = 31 * 24 * 3_600_000;
+const MAX_SUMMARY = 500;
+
+const text = z.string().optional();
+
+export const reportedRequestSchema = z.strictObject({
+  /** What the last message needs, because the request may be gone from memory by then. */
+  about: z.strictObject({
+    from: z.string(),
+    client: text,
+    operation: text,
+    summary: text,
+    total: text,
+    note: text,
+    key: text,
+    keyName: text,
+  }),
+  /** The events that were posted about the request, the latest one last. */
+  events: z.array(z.enum(EVENTS)),
+  /** Whether an approver's rejection was posted. It ends the request everywhere, unless it comes too late. */
+  isRejected: z.boolean(),
+  /** The ends of the signatures of the approvals that were reported as void. */
+  voided: z.array(z.string()),
+});
+export type ReportedRequest = z.output<typeof reportedRequestSchema>;
+
+export interface ReportedRequestsOptions {
+  readonly table: Pick<JournalTable<ReportedRequest>, 'getIfIntact' | 'put' | 'delete' | 'keys'>;
+  /**
+   * Posts an event. It is also for those who get one of the events in `corrects`. `request` is set if the
+   * event is `waiting`.
+   */
+  readonly announce: (
+    details: NotificationDetails,
+    corrects?: readonly NotificationEvent[],
+    request?: ApprovalRequest,
+  ) => void;
+  /** Runs `act`, and keeps its errors from the daemon. */
+  readonly guard: (act: () => void) => void;
+}
+
+/** How a request has ended. If the end is a refusal by this party, `event` may be `denied`. */
+type Outcome = Pick<NotificationDetails, 'event' | 'reason' | 'operator'> & { readonly state: EndState };
+
+const outcome = (state: EndState, reason?: string): Outcome => ({ event: state, state, reason });
+
+export class ReportedRequests {
+  readonly #source: NotificationSource;
+  readonly #options: ReportedRequestsOptions;
+  /** The initiator of each request in the table, oldest first. */
+  readonly #initiators = new Map<string, PartyName>();
+  /** The requests whose ends were posted. A late rejection must not follow such an end. */
+  readonly #ended = new Set<string>();
+
+  constructor(source: NotificationSource, options: ReportedRequestsOptions) {
+    const { context, daemon } = source;
+    const { table, guard } = options;
+    this.#source = source;
+    this.#options = options;
+    daemon.participant.endListener = {
+      awaited: (peer) => [...this.#initiators].flatMap(([id, from]) => (from === peer ? id : [])),
+      reported: (from, id, report) => guard(() => this.#reported(from, id, report)),
+    };
+    context.policyApprovals.stillWaits = (request) => guard(() => this.#stillWaits(request));
+    for (const id of table.keys()) guard(() => this.#resume(id));
+  }
+
+  /**
+   * Called when a request starts to wait. `isAnnounced` says whether the caller posts that, together with the
+   * approvals that are void.
+   */
+  waits(request: ApprovalRequest, isAnnounced: boolean): void {
+    const { id } = request;
+    if (isAnnounced || !this.#initiators.has(id))
+      this.#remember({ event: 'waiting', ...aboutRequest(this.#source, id) }, { voided: this.#voidedOf(id) });
+    else this.#stillWaits(request);
+  }
+
+  /** Called with each audit record, before it is written. */
+  recording(record: AuditEvent): void {
+    switch (record.event) {
+      case 'approval':
+      case 'rejection':
+        if (record.decision === 'rejected') this.#rejectedByApprover(record);
+        return;
+      case 'decided': {
+        const { id, decision, by, reason } = record;
+        if (decision === 'approved') return;
+        const refusal = outcome('rejected', reason);
+        // `rule` means that the request has failed a built-in check, for example because it is outdated.
+        // Nobody has decided to refuse it, so that is no news by itself.
+        if (by === 'rule') this.#endedHere(id, refusal, false);
+        else if (by === 'user')
+          this.#endedHere(id, { ...refusal, operator: this.#source.context.self }, true);
+        else this.#endedHere(id, { ...refusal, event: 'denied' }, true);
+        return;
+      }
+      case 'failed':
+        this.#endedHere(
+          record.id,
+          outcome(record.state ?? 'failed', record.reason),
+          record.state === 'rejected',
+        );
+        return;
+      case 'undecided':
+        this.#endedHere(record.id, outcome('undecided', record.reason), false);
+        return;
+      case 'done':
+        this.#endedHere(record.id, outcome('done'), false);
+        return;
+      case 'approval-policy':
+      case 'unfreeze':
+        // A change can reach a party that has refused it, or has missed its end.
+        if (record.request !== undefined) this.#endedHere(record.request, outcome('done'), false);
+    }
+  }
+
+  /** Takes up a request from before the start, and posts its end if a crash has prevented that. */
+  #resume(id: string): void {
+    const { context, daemon } = this.#source;
+    const from = this.#options.table.getIfIntact(id)?.about.from;
+    if (from === undefined) return;
+    this.#initiators.set(id, from);
+    if (context.audit.begun(from).endOf(id) === 'done') this.#end(id, outcome('done'));
+    else if (from === context.self && !context.audit.unfinished().has(id) && !daemon.durable.isOpen(id))
+      this.#end(id, outcome(daemon.endOf(id) ?? 'failed', `the daemon of ${from} has restarted`));
+  }
+
+  #voidedOf(id: string): string[] {
+    return voidedApprovalsOf(this.#source, id).map(({ signature }) => signature.slice(-16));
+  }
+
+  /** Posts a waiting request again if an approval has become void since the last message. */
+  #stillWaits(request: ApprovalRequest): void {
+    const voided = this.#initiators.has(request.id) ? this.#voidedOf(request.id) : [];
+    const known = voided.length === 0 ? undefined : this.#entryOf(request.id)?.voided;
+    if (known === undefined || voided.every((each) => known.includes(each))) return;
+    const details = waitingEvent(this.#source, request);
+    this.#remember(details, { voided });
+    this.#options.announce(details, [], request);
+  }
+
+  #rejectedByApprover(record: AuditEventOf<'approval' | 'rejection'>): void {
+    const { context, daemon } = this.#source;
+    const { id, person: approver, reason } = record;
+    const entry = this.#entryOf(id);
+    if (this.#ended.has(id) || entry?.isRejected) return;
+    const about =
+      record.event === 'rejection'
+        ? { id, from: record.from, client: record.client, operation: record.operation, key: record.key }
+        : aboutRequest(this.#source, id);
+    const details = { ...entry?.about, ...about, event: 'rejected', approver, reason } as const;
+    // The record `rejection` is for a request that is not open here, so its initiator may not report its end.
+    if (record.event === 'approval' || record.from !== context.self)
+      this.#remember(details, { isRejected: true });
+    if (record.event === 'rejection' && record.from !== context.self)
+      daemon.participant.askForEnds(record.from, [id]);
+    this.#options.announce(details);
+  }
+
+  /** Handles the end of a request at this party. With `isNews`, it is posted even as the first message. */
+  #endedHere(id: string, { state, ...what }: Outcome, isNews: boolean): void {
+    const { self, audit, isUp } = this.#source.context;
+    const from = this.#initiators.get(id) ?? (isNews ? audit.unfinished().get(id)?.request.from : undefined);
+    if (from === undefined || this.#ended.has(id)) return;
+    if (from === self || state === 'done') {
+      this.#end(id, { state, ...what });
+      return;
+    }
+    const entry = this.#entryOf(id);
+    // A connected initiator will report the true end, so only a refusal is worth a message of its own.
+    if (entry?.isRejected || entry?.events.at(-1) === what.event || (!isNews && isUp(from))) return;
+    const details = { ...this.#about(id, entry), ...what, onlyHere: true } as const;
+    this.#remember(details);
+    this.#options.announce(details);
+  }
+
+  #reported(from: PartyName, id: string, { state, code, reason }: ControlBody<'end'>): void {
+    const { audit } = this.#source.context;
+    const logged = state === 'rejected' ? audit.unfinished().get(id) : undefined;
+    if ((this.#initiators.get(id) ?? logged?.request.from) !== from) return;
+    const why = legible(reason, MAX_REASON) || undefined;
+    // The initiator's word cannot take back a partial signature.
+    if (state !== 'done' && audit.begun(from).endOf(id) === 'signing')
+      this.#end(id, outcome('undecided', why));
+    else if (code === NO_RECORD && !this.#entryOf(id)?.isRejected)
+      this.#end(id, outcome('undecided', `${from} has no record of how the request ended`));
+    else this.#end(id, outcome(state, state === 'done' ? undefined : why));
+  }
+
+  /** Posts the true end, as soon as no crash can take it back. */
+  #end(id: string, end: Outcome): void {
+    if (this.#ended.has(id)) return;
+    const { table, announce, guard } = this.#options;
+    const entry = this.#entryOf(id);
+    const details = { ...this.#about(id, entry), ...end };
+    const mayHaveEffect = end.state === 'done' || end.state === 'undecided';
+    const refusals = entry?.events.filter((event) => event !== 'waiting');
+    if (this.#ended.add(id).size > MAX_REMEMBERED) this.#ended.delete(this.#ended.values().next().value!);
+    this.#initiators.delete(id);
+    const post = (): void => {
+      if (mayHaveEffect || !entry?.isRejected) announce(details, mayHaveEffect ? refusals : []);
+      table.delete(id);
+    };
+    // The audit record is appended after this method has returned, so ask for its sync only then. If the sync
+    // fails, the daemon exits, and the next start finds the entry.
+    void Promise.resolve()
+      .then(() => this.#source.context.synced())
+      .then(
+        () => guard(post),
+        () => {},
+      );
+  }
+
+  #entryOf(id: string): ReportedRequest | undefined {
+    return this.#initiators.has(id) ? this.#options.table.getIfIntact(id) : undefined;
+  }
+
+  /** Describes a request by what is still in memory, and otherwise by what was stored. */
+  #about(id: string, entry: ReportedRequest | undefined): Omit<NotificationDetails, 'event'> {
+    const known = Object.entries(aboutRequest(this.#source, id)).filter(([, value]) => value !== undefined);
+    return { ...entry?.about, ...Object.fromEntries(known) };
+  }
+
+  #remember(details: NotificationDetails, change: Partial<ReportedRequest> = {}): void {
+    const { context, settings } = this.#source;
+    const { table } = this.#options;
+    const { id, event, from, client, operation, summary, total, note, key, keyName } = details;
+    if (id === undefined || from === undefined) return;
+    const entry = this.#entryOf(id);
+    const about = {
+      from,
+      client,
+      operation,
+      summary: summary && legible(summary, MAX_SUMMARY),
+      total,
+      note,
+      key,
+      keyName,
+    };
+    const events = [...(entry?.events ?? []).filter((each) => each !== event), event];
+    const until = context.clock.now().getTime() + settings.requestTimeoutMillis + KEEP_MILLIS;
+    table.put(id, { isRejected: false, voided: [], ...entry, about, events, ...change }, until);
+    if (this.#initiators.set(id, from).size <= MAX_REMEMBERED) return;
+    const [oldest] = this.#initiators.keys();
+    this.#initiators.delete(oldest!);
+    table.delete(oldest!);
+  }
+}

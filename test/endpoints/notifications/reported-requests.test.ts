@@ -1,0 +1,190 @@
+// Tests what daemons in memory post about a request, from its first message to its end.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import type { Settings } from '#src/config/settings.js';
+import { fromHex } from '#src/core/bytes.js';
+import { type ControlBody, encodeControl } from '#src/daemon/control-messages.js';
+import { type NotificationDetails, waitingEvent } from '#src/endpoints/notifications/events.js';
+import { chatText } from '#src/endpoints/notifications/message.js';
+import { ReportedRequests, reportedRequestSchema } from '#src/endpoints/notifications/reported-requests.js';
+import { approvals } from '#src/party/operations/approvals.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
+import { freezeByOperator } from '#src/service/freezes.js';
+import { waitsFor } from '#src/service/waits-for.js';
+import { decisionAt, policyWith, TWO_PEOPLE } from '../../support/approvals/people.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import {
+  type DaemonSettings,
+  DaemonsWithKey,
+  nobody,
+  settled,
+  signContent,
+} from '../../support/daemons/daemons.js';
+import { until } from '../../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2);
+after(() => shared[Symbol.dispose]());
+
+const policy = policyWith(TWO_PEOPLE, { name: 'changes', operation: 'approvals', approvals: 2 });
+
+async function start(settings: DaemonSettings = {}) {
+  const { daemons, sharing } = await shared.make();
+  const posts: (NotificationDetails & { party: string })[] = [];
+  const run = async (party: string): Promise<void> => {
+    let requests: ReportedRequests | undefined;
+    const announce = (details: NotificationDetails): void => void posts.push({ party, ...details });
+    const { context, daemon, journal, end } = await daemons.start(party, {
+      policy,
+      ...settings,
+      recording: (record) => requests?.recording(record),
+      waits(request) {
+        requests!.waits(request, true);
+        announce(waitingEvent(source, request));
+      },
+    });
+    const source = { context, daemon, settings: context.settings as Settings };
+    const table = journal.table('reported requests', reportedRequestSchema);
+    requests = new ReportedRequests(source, { table, announce, guard: (act) => end.signal.aborted || act() });
+  };
+  for (const party of PARTIES) await run(party);
+  const alice = daemons.at('alice');
+  /** Makes a request at alice, and waits until all parties have posted it. */
+  const ask = async (content: OperationRequest = signContent(sharing, { receiver: 'alice' })) => {
+    const own = alice.daemon.open(await alice.daemon.validate(content), nobody());
+    const { id } = own.request;
+    alice.daemon.run(own).catch(() => {});
+    await until(() => posts.filter((post) => post.id === id).length === PARTIES.length, 'the first posts');
+    return id;
+  };
+  const propose = (fields: object): Promise<string> => {
+    const previous = alice.context.policyApprovals.file.policy!.hash;
+    const text = JSON.stringify({ ...JSON.parse(policy), previous, ...fields });
+    return ask(approvals.requestOf({ text }, alice.context));
+  };
+  const decide = (id: string, person: 'ann' | 'bea', party: string, decided = {}): void =>
+    daemons.at(party).context.statements.decide(id, decisionAt(daemons.at(party), person, id, decided));
+  const approve = (id: string): void => {
+    decide(id, 'ann', 'alice');
+    decide(id, 'bea', 'charlie');
+  };
+  const at = (party: string, id: string) => posts.filter((post) => post.party === party && post.id === id);
+  /** Asserts that the party posts exactly these events. A `?` marks an end at that party only. */
+  const expect = async (party: string, id: string, ...events: string[]): Promise<string> => {
+    await until(() => at(party, id).length >= events.length, `${party} posts ${events}`);
+    await settled();
+    assert.deepEqual(
+      at(party, id).map(({ event, onlyHere }) => event + (onlyHere ? '?' : '')),
+      events,
+    );
+    return chatText({ time: '', ...at(party, id).at(-1)! });
+  };
+  const reportToBob = (from: string, id: string, state: ControlBody<'end'>['state'], code = '') =>
+    daemons
+      .at('bob')
+      .daemon.receive(from, 'end', encodeControl('end', { id: fromHex(id)!, state, code, reason: '' }));
+  return { daemons, sharing, alice, run, ask, propose, decide, approve, expect, reportToBob };
+}
+
+for (const outage of ['none', 'before the end', 'during the end'])
+  test(`a party that has refused a request posts its true end (outage: ${outage})`, async () => {
+    const { daemons, run, ask, approve, expect } = await start();
+    const id = await ask();
+    daemons.at('bob').waiting.reject(id, 'not today');
+    assert.match(await expect('bob', id, 'waiting', 'rejected?'), /Other parties may still complete/);
+    if (outage !== 'none') {
+      await daemons.at('bob').context.synced();
+      daemons.kill('bob');
+      await daemons.lose('bob');
+    }
+    if (outage === 'before the end') await run('bob');
+    await settled();
+    approve(id);
+    for (const party of ['alice', 'charlie']) await expect(party, id, 'waiting', 'done');
+    if (outage === 'during the end') await run('bob');
+    assert.match(await expect('bob', id, 'waiting', 'rejected?', 'done'), /^Request signed.*Request: /s);
+    await daemons.separate('alice', 'bob');
+    await expect('bob', id, 'waiting', 'rejected?', 'done');
+  });
+
+test('every party posts a rejection, a cancellation or an expiry once', async () => {
+  const clock = new TestClock();
+  const { alice, ask, decide, expect } = await start({ clock });
+  const [rejected, cancelled, expired] = [await ask(), await ask(), await ask()];
+  decide(rejected, 'ann', 'bob', { decision: 'rejected' });
+  alice.daemon.initiator.cancel(cancelled);
+  for (const party of PARTIES) {
+    await expect(party, rejected, 'waiting', 'rejected');
+    await expect(party, cancelled, 'waiting', 'cancelled');
+  }
+  clock.pass(61_000);
+  for (const party of PARTIES) await expect(party, expired, 'waiting', 'expired');
+});
+
+test('a request that is lost in a crash of its initiator gets its end after the restart', async () => {
+  const { daemons, alice, run, ask, expect } = await start();
+  const id = await ask();
+  await alice.context.synced();
+  daemons.kill('alice');
+  await daemons.lose('alice');
+  await expect('bob', id, 'waiting', 'failed?');
+  await run('alice');
+  await expect('alice', id, 'waiting', 'failed');
+  assert.match(await expect('bob', id, 'waiting', 'failed?', 'undecided'), /alice has no record/);
+});
+
+test('only the initiator can report the end of a request', async () => {
+  const { ask, expect, reportToBob } = await start();
+  const id = await ask();
+  await reportToBob('charlie', id, 'cancelled');
+  await expect('bob', id, 'waiting');
+});
+
+test('a party that has begun to sign does not pass on that the request was cancelled', async ({ mock }) => {
+  const { daemons, ask, expect, reportToBob } = await start();
+  const id = await ask();
+  const endOf = mock.method(daemons.at('bob').context.audit.begun('alice'), 'endOf', () => 'signing');
+  await reportToBob('alice', id, 'cancelled');
+  endOf.mock.restore();
+  await expect('bob', id, 'waiting', 'undecided');
+});
+
+test('a proposal says what it will void, and the voided approval and the outdated proposal are posted', async () => {
+  const { daemons, ask, propose, decide, approve, expect } = await start();
+  const [payment, untouched, other] = [await ask(), await ask(), await propose({ tokens: [] })];
+  decide(payment, 'ann', 'alice');
+  await settled();
+  const change = await propose({ rules: JSON.parse(policy).rules.toReversed() });
+  const text = await expect('bob', change, 'waiting');
+  assert.match(text, /^Policy change: `changes the order of the rules`$/m);
+  assert.match(text, new RegExp(`voids the approval of ann for the request ${payment.slice(0, 16)}`));
+  assert.match(text, new RegExp(`voids the open proposal ${other.slice(0, 16)}`));
+  assert.doesNotMatch(text, new RegExp(`${untouched.slice(0, 16)}|proposal ${change.slice(0, 16)}`));
+  approve(change);
+  for (const party of PARTIES) {
+    await expect(party, change, 'waiting', 'done');
+    assert.match(await expect(party, other, 'waiting', 'rejected'), /^Proposal outdated/);
+    daemons.at(party).daemon.reviews.reviewAll();
+    assert.match(
+      await expect(party, payment, 'waiting', 'waiting'),
+      /^Approval needed again.*no longer counts: `ann`.*the approval policy has changed/s,
+    );
+    await expect(party, untouched, 'waiting');
+  }
+});
+
+for (const frozen of [['alice'], ['bob', 'charlie']])
+  test(`the last approval leaves a request waiting until ${frozen.join(' or ')} lifts a freeze`, async () => {
+    const { daemons, alice, ask, approve, expect } = await start();
+    const freeze = (party: string, on: boolean) =>
+      freezeByOperator(daemons.at(party).context.keys, { on }, new Date());
+    const id = await ask();
+    for (const party of frozen) freeze(party, true);
+    await settled();
+    approve(id);
+    await until(() => waitsFor(alice, { id, limits: true }).waitsBecause === 'the key is frozen', 'the wait');
+    await expect('alice', id, 'waiting');
+    freeze(frozen.at(-1)!, false);
+    await expect('alice', id, 'waiting', 'done');
+  });
