@@ -16,6 +16,7 @@ import { normalName } from '../core/display-name.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { approversOf, consolesOf, listedOf } from './checks.js';
 import { itemsOf } from './comparisons.js';
+import { enrolmentId, SHORT_FINGERPRINT, shortFingerprint } from './enrolments.js';
 import { readApprovalPolicy } from './flaws.js';
 import { seatsAmong, seatsOf, unfillableText } from './including.js';
 import { appendAt, type JsonEditPath, removeAt, setAt } from './json-edits.js';
@@ -192,6 +193,38 @@ export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((p
         : removeAt(setAt(text, [...path, other], approvals[name]), [...path, name]);
   }
   return text;
+});
+
+export interface PasskeyName {
+  readonly name: string;
+  /** The start of the passkey's fingerprint, or its credential id. */
+  readonly passkey?: string | undefined;
+}
+
+/** Removes one passkey of an approver, who must keep another. */
+export const removePasskey: PolicyTextEdit<PasskeyName> = edit((policy, { name, passkey = '' }) => {
+  const passkeys = policy.people.get(name)?.passkeys;
+  if (passkeys === undefined)
+    throw refusal(`there is no approver ${show(name)}`, listing('approvers', policy.people.keys()));
+  const digits = passkey.replace(/\s/g, '').toLowerCase();
+  const index = passkeys.findIndex(
+    (each) =>
+      each.id === passkey ||
+      (digits.length >= SHORT_FINGERPRINT && enrolmentId(name, each).startsWith(digits)),
+  );
+  if (index < 0)
+    throw refusal(
+      passkey === ''
+        ? 'the fingerprint of the passkey is missing'
+        : `${name} has no passkey ${show(passkey)}`,
+      `give at least ${SHORT_FINGERPRINT} digits. The passkeys of ${name}, in the order in which they were added: ${passkeys.map((each) => shortFingerprint(name, each)).join(', ')}`,
+    );
+  if (passkeys.length === 1)
+    throw refusal(
+      `this is the only passkey of ${name}`,
+      `first add a new one with \`ecdsa-mpc approvals add-person ${name}\`, or run \`ecdsa-mpc approvals remove-person ${name}\``,
+    );
+  return removeAt(policy.text, ['people', name, 'passkeys', index]);
 });
 
 // Recipients

@@ -59,6 +59,12 @@ const MAX_USES_BYTES = 128 * 1024;
 export const enrolmentId = (person: string, { id, algorithm, key }: Passkey): string =>
   toHex(hash('enrolment', [person, id, BigInt(-algorithm), key]));
 
+/** The number of digits of a fingerprint that commands need. */
+export const SHORT_FINGERPRINT = 16;
+
+export const shortFingerprint = (person: string, passkey: Passkey): string =>
+  enrolmentId(person, passkey).slice(0, SHORT_FINGERPRINT);
+
 /**
  * A first use as it is stored. `invited` is missing in files from versions up to 0.4. Those versions let
  * every signed-in approver enrol under any name, so a missing value counts as false.

@@ -207,6 +207,8 @@ export const APPROVAL_COMMANDS = {
        * only with `on: false`.
        */
       ignore: z.array(z.string()).optional(),
+      /** Asks for `suspectPasskeys`. Released programs refuse a result with a field that they do not know. */
+      passkeys: z.boolean().optional(),
     }),
     result: z.strictObject({
       event: z.literal('suspended'),
@@ -218,6 +220,11 @@ export const APPROVAL_COMMANDS = {
        * party has also suspended this approver.
        */
       suspendedAt: parties.optional(),
+      /**
+       * Only with `on: false` and `passkeys`: the first digits of the fingerprints of the passkeys that the
+       * approver had when suspended, if the policy still lists them all. One of them may be lost.
+       */
+      suspectPasskeys: z.array(z.string()).optional(),
       unreached,
     }),
   },

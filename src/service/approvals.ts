@@ -171,7 +171,7 @@ export function installApprovals(
 
 export function suspend(
   { context: { self, cluster, statements } }: ApprovalCommandParts,
-  { person, on, ignore = [] }: CommandParams<'suspend'>,
+  { person, on, ignore = [], passkeys }: CommandParams<'suspend'>,
 ): CommandResult<'suspend'> {
   if (on && ignore.length > 0)
     throw new MpcError('USAGE', 'parties are ignored only when a suspension is lifted', {
@@ -182,6 +182,7 @@ export function suspend(
     throw new MpcError('USAGE', `${quoted(unknownPeer, 40)} is not a peer of ${self}`, {
       hint: `${didYouMean(unknownPeer, partiesOf(cluster))}see who has suspended the approver: ecdsa-mpc approvals show --json`,
     });
+  const suspects = passkeys && !on ? statements.prohibitions.suspectPasskeys(person) : [];
   statements.prohibitions.suspend(person, on, [...new Set(ignore)]);
   return {
     event: 'suspended',
@@ -189,6 +190,7 @@ export function suspend(
     person,
     suspended: on,
     suspendedAt: on ? undefined : unlessEmpty(statements.reports.peersWith(person, true)),
+    suspectPasskeys: unlessEmpty(suspects),
     unreached: unlessEmpty(statements.reports.unreached),
   };
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import * as edits from '#src/approvals/edits.js';
+import { enrolmentId } from '#src/approvals/enrolments.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { appendAt, removeAt, setAt } from '#src/approvals/json-edits.js';
 import { Authenticator, CONSOLES, PAYEE } from '../support/approvals/approvals.js';
@@ -56,6 +57,26 @@ test('a change followed by its reverse restores the text, including its layout',
   assert.equal(read(paid).names.get(PAYEE.toLowerCase()), 'Acme Ltd');
   for (const payee of ['Acme Ltd', PAYEE.toLowerCase()])
     assert.equal(edits.removePayee(paid, { payee }, 'draft'), same);
+});
+
+test('one passkey is removed by its fingerprint or id, unless it is the last', () => {
+  const [lost, spare] = [new Authenticator().passkey, new Authenticator().passkey];
+  const text = fileWith({ people: { ann: { passkeys: [spare, lost] }, bea: person(), cleo: person() } });
+  const [fingerprint, other] = [enrolmentId('ann', lost), enrolmentId('ann', spare).slice(0, 16)];
+  const remove = (passkey?: string, name = 'ann', from = text) =>
+    edits.removePasskey(from, { name, passkey });
+  for (const passkey of [
+    fingerprint,
+    fingerprint.slice(0, 16).toUpperCase().replace(/..../g, '$& '),
+    lost.id,
+  ])
+    assert.deepEqual(read(remove(passkey)).people.get('ann')?.passkeys, [spare]);
+  const hint = new RegExp(`${other}, ${fingerprint.slice(0, 16)}$`);
+  for (const passkey of [undefined, fingerprint.slice(0, 15), '0'.repeat(16)])
+    assert.throws(() => remove(passkey), { code: 'USAGE', hint });
+  assert.throws(() => remove(fingerprint, 'bea'), /bea has no passkey/);
+  assert.throws(() => remove(fingerprint, 'dora'), /there is no approver "dora"/);
+  assert.throws(() => remove(other, 'ann', remove(fingerprint)), /the only passkey of ann/);
 });
 
 test('adding an existing approver adds new passkeys and groups without duplicates', () => {

@@ -218,7 +218,7 @@ test('goes from the first policy file to a change that approvers approve, and su
   );
   assert.match(
     again[0]!,
-    /^approvals of ann count again at alice\nwarning: ann is still suspended at bob\. /,
+    /^approvals of ann count again at alice\nwarning: no passkey of ann .*\nwarning: ann is still suspended at bob\. /s,
   );
   const elsewhere = `${head}suspended at bob only: ann\n`;
   assert.equal(await shown(), elsewhere);
@@ -226,10 +226,10 @@ test('goes from the first policy file to a change that approvers approve, and su
   assert.equal(await shown(), `${elsewhere}ignored: suspensions of ann by bob\n`);
   const { people } = JSON.parse((await says('alice', 'show', '--json'))[0]!);
   assert.deepEqual([people[0].ignored, people[1].ignored], [['bob'], []]);
-  assert.deepEqual(await says('bob', 'suspend', 'ann', '--off'), [
-    'new approvals of ann count again at all parties\n',
-    '',
-  ]);
+  assert.match(
+    (await says('bob', 'suspend', 'ann', '--off'))[0]!,
+    /^new approvals of ann count again at all parties\nwarning: no passkey of ann was removed.* (\w{16})\n.*remove-passkey ann \1 --self bob\n$/s,
+  );
   const { stdout: log } = await daemons.run('alice', 'audit', 'show');
   assert.match(log, / suspension person=ann by=alice suspended=false ignored=bob\n/);
   await daemons.stopAll();

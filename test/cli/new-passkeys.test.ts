@@ -155,6 +155,23 @@ test('an invited passkey is added to a draft only when add-person names its appr
   assert.match(stderr, /leaves out the new passkeys of .*dora, erik, person1\..*add-person NAME/);
 });
 
+test('remove-passkey removes the passkey that it names, and no other', async () => {
+  const [old, spare] = [team.people.get('ben')!.passkey, await enrol('ben', byInvitation)];
+  const run = (...args: string[]) => team.daemons.run('alice', 'approvals', ...args, '--file', 'swap.json');
+  await refuses(/the only passkey of ben.*add-person ben/s, 'remove-passkey', 'ben', enrolmentId('ben', old));
+  assert.equal((await run('add-person', 'ben')).status, 0);
+  assert.match(
+    unfolded(await run('remove-passkey', 'ben')),
+    new RegExp(`is missing.*, ${spare.slice(0, 16)}`, 's'),
+  );
+  assert.equal((await run('remove-passkey', 'ben', '--passkey', enrolmentId('ben', old))).status, 0);
+  const { people } = JSON.parse(readFileSync(join(team.daemons.cwd, 'swap.json'), 'utf8'));
+  assert.deepEqual(
+    people.ben.passkeys.map((each: FirstUse['passkey']) => enrolmentId('ben', each)),
+    [spare],
+  );
+});
+
 test('a passkey that an approver has rejected is added only by its fingerprint', async () => {
   const fingerprint = await enrol('fay', byInvitation);
   const id = (await team.daemons.run('alice', 'approvals', 'add-person', 'fay', '--detach')).stdout.trim();

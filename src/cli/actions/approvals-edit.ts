@@ -93,6 +93,7 @@ const commandOf =
     change(options, context, (text) => edit(text, what, 'draft'));
 
 export const removeApprover = commandOf(edits.removeApprover);
+export const removePasskey = commandOf(edits.removePasskey);
 export const addPayee = commandOf(edits.addPayee);
 export const removePayee = commandOf(edits.removePayee);
 export const addToken = commandOf<Token>(edits.addToken);

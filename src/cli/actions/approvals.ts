@@ -4,7 +4,7 @@
  */
 
 import { terminalSafe } from '../../core/untrusted.js';
-import { askDaemon, withLimits } from '../daemon.js';
+import { askDaemon, withLimits, withParam } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
 import { findRequest, printEnded } from '../find-request.js';
 import { limitLines } from '../limit-lines.js';
@@ -72,13 +72,25 @@ export async function suspendApprover(
   context: CommandContext,
 ): Promise<void> {
   const { off = false, ignore, json } = options;
-  const told = await askDaemon('suspend', { person, on: !off, ignore }, options, context);
+  const told = await withParam('passkeys', (param) =>
+    askDaemon('suspend', { person, on: !off, ignore, ...(off ? param : {}) }, options, context),
+  );
   if (json) return printJson(told);
-  const { party, suspendedAt, unreached } = told;
+  const { party, suspendedAt, suspectPasskeys, unreached } = told;
   const isEverywhere = suspendedAt === undefined && unreached === undefined;
   if (!off) printLine(`approvals of ${person} no longer count`);
   else if (isEverywhere) printLine(`new approvals of ${person} count again at all parties`);
   else printLine(`approvals of ${person} count again at ${party}`);
+  if (suspectPasskeys !== undefined) {
+    printLine(
+      `warning: no passkey of ${person} was removed during the suspension. Still in the policy: ${suspectPasskeys.join(', ')}`,
+    );
+    printLine(`if one is lost, whoever has it can approve. Suspend ${person} again, and remove it:`);
+    printLine(`  ecdsa-mpc approvals suspend ${person} --self ${party}`);
+    printLine(
+      `  ecdsa-mpc approvals remove-passkey ${person} ${suspectPasskeys.length > 1 ? 'FINGERPRINT' : suspectPasskeys[0]} --self ${party}`,
+    );
+  }
   if (suspendedAt !== undefined)
     printLine(
       `warning: ${person} is still suspended at ${suspendedAt.join(', ')}. Run this command at the party that suspended them, or else at each of these`,

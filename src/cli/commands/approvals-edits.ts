@@ -136,7 +136,21 @@ function approverCommands(context: CommandContext): Command[] {
         context,
       ),
     );
-  return [add, remove];
+  const removePasskey = editing(
+    'remove-passkey',
+    'remove one passkey of an approver',
+    "Remove one passkey, such as that of a lost phone. The approver must keep another. Without a fingerprint, the command lists the approver's passkeys.",
+  )
+    .argument('[name]', "the approver's name")
+    .argument('[fingerprint]', "at least 16 digits of the passkey's fingerprint, or its id in the policy")
+    .addOption(nameFlag())
+    .option('--passkey <fingerprint>', 'alternative to the positional argument')
+    .action(async (name: string | undefined, given: string | undefined, flags, self: Command) => {
+      const passkey = (given ?? flags.passkey) && either(given, flags.passkey, 'the fingerprint');
+      const named = { name: either(name, flags.name, 'the name'), passkey };
+      await (await actions()).removePasskey(named, self.optsWithGlobals(), context);
+    });
+  return [add, remove, removePasskey];
 }
 
 function payeeCommands(context: CommandContext): Command[] {

@@ -102,7 +102,8 @@ export function approvalsCommand(context: CommandContext): Command {
     .description(
       'Suspend an approver at every party, for example after a lost phone or when they leave. Their approvals ' +
         'do not count until the suspension is lifted, even if the policy removes them and names them again. --off lifts ' +
-        "this party's suspension everywhere, and other parties' suspensions at this party only.",
+        "this party's suspension everywhere, and other parties' suspensions at this party only. " +
+        'It warns if the approver still has every passkey that they had when they were suspended.',
     )
     .argument('<person>', "the approver's name in the approval policy")
     .option('--off', "lift this party's suspension everywhere, and other parties' suspensions here")

@@ -68,6 +68,11 @@ export const prohibitionEntrySchema = z.strictObject({
    * earlier freeze may have been lost with the old state folder.
    */
   isRecovered: z.boolean().default(false),
+  /**
+   * Only for a suspension: the short fingerprints of the approver's passkeys when it arrived. One of them may
+   * be lost. Missing if they are not known.
+   */
+  passkeys: z.array(z.string()).optional(),
   /** Version 0.4 stored this field. It has no effect. */
   wasNamed: z.boolean().optional(),
 });

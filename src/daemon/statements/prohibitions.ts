@@ -27,7 +27,7 @@
  *   before it lost its state folder. See `#takeFormerFreeze`.
  */
 import { liftingsIn, MAX_LIFTINGS, type PasskeyApproval } from '../../approvals/assertion.js';
-import { approverField } from '../../approvals/enrolments.js';
+import { approverField, shortFingerprint } from '../../approvals/enrolments.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -248,6 +248,29 @@ export class Prohibitions {
   }
 
   /**
+   * Returns the short fingerprints of the passkeys that a suspended approver may have lost. Nobody tells the
+   * daemon which one is lost, so these are all that the approver had when suspended, until one is removed.
+   */
+  suspectPasskeys(person: string): string[] {
+    const listed = this.#passkeysOf(person) ?? [];
+    const suspects = this.#all('suspension', person)
+      .filter((entry) => this.#suspends(entry))
+      .flatMap(({ passkeys = listed }) => (passkeys.every((each) => listed.includes(each)) ? passkeys : []));
+    return [...new Set(suspects)];
+  }
+
+  #passkeysOf(person: string): string[] | undefined {
+    const passkeys = this.#context.policyApprovals.file.policy?.people.get(person)?.passkeys;
+    return passkeys?.map((each) => shortFingerprint(person, each));
+  }
+
+  /** Returns the field that a new suspension stores for {@link suspectPasskeys}. */
+  #passkeysFor({ of, subject }: ProhibitionEntry): Pick<ProhibitionEntry, 'passkeys'> {
+    const passkeys = of === 'suspension' ? this.#passkeysOf(subject) : undefined;
+    return passkeys === undefined ? {} : { passkeys };
+  }
+
+  /**
    * The suspended approvers who are not in the approval policy. If a later policy adds them again, they are
    * still suspended.
    */
@@ -373,7 +396,12 @@ export class Prohibitions {
 
   #prohibit(entry: ProhibitionEntry, above = 0): void {
     const prohibition = this.#signNextProhibition(entry, above);
-    this.#store(entry, { number: prohibition.number, prohibition, isGivenHere: true });
+    this.#store(entry, {
+      number: prohibition.number,
+      prohibition,
+      isGivenHere: true,
+      ...this.#passkeysFor(entry),
+    });
     this.#listeners.signed(prohibition);
   }
 
@@ -437,7 +465,7 @@ export class Prohibitions {
     this.#check(prohibition, status, sender);
     this.#rateLimit(entry, isProhibitionInForce(entry) || entry.isIgnored);
     if (type === 'operator-freeze' && author === self) this.#freezeAgain(entry, prohibition, [sender]);
-    else this.#store(entry, { number, prohibition });
+    else this.#store(entry, { number, prohibition, ...this.#passkeysFor(entry) });
     if (type === 'operator-freeze' && author !== self) this.frozenByPeer(subject, author, true);
     if (type === 'suspension' && isProhibitionInForce(entry))
       record({ event: 'suspension', person: subject, by: author, suspended: true });
@@ -468,7 +496,7 @@ export class Prohibitions {
     this.#count(`relayed by ${sender}`, sender, holding.length > 0);
     const ended = entry.relayed.filter((each) => !holding.includes(each));
     const relayed = [...ended, ...holding, { author, number, isOverruled: false }];
-    this.#store(entry, { relayed: relayed.slice(-MAX_RELAYED.stored) });
+    this.#store(entry, { relayed: relayed.slice(-MAX_RELAYED.stored), ...this.#passkeysFor(entry) });
     const reason = `relayed for ${author}, whose signature cannot be checked`;
     this.#context.record({ event: 'suspension', person: subject, by: sender, suspended: true, reason });
     return true;

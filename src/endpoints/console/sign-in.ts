@@ -19,10 +19,11 @@ import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { parse } from '../../service/parse.js';
+import { CHALLENGE_MILLIS } from './sections/nonces.js';
 import type { SignedInApprover } from './sessions.js';
 
 /** How long a ticket is valid, and thus how long the approver has to complete the passkey prompt. */
-const TICKET_MICROS = 5 * 60_000_000;
+const TICKET_MICROS = CHALLENGE_MILLIS * 1000;
 
 const NAME = /^[a-z][a-z0-9-]{0,39}$/;
 const nameSchema = z.strictObject({ person: z.string().trim().toLowerCase() });

@@ -109,6 +109,7 @@ main { width: 100%; max-width: 62rem; margin: 0 auto; padding: 2rem 2rem 5rem; }
 .notice a { color: inherit; }
 /* The gaps in an address are margins and not spaces, so that a copied address contains no spaces. */
 .address { font: 0.9em var(--fixed); user-select: all; }
+.address.link { display: block; margin-top: 0.5rem; }
 .address > span:not(:last-of-type) { margin-right: 0.6ch; }
 
 dl { display: grid; grid-template-columns: 9rem minmax(0, 1fr); gap: 0.375rem 1rem; margin: 0.75rem 0; }

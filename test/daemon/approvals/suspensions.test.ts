@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
-import { Enrolments } from '#src/approvals/enrolments.js';
+import { Enrolments, shortFingerprint } from '#src/approvals/enrolments.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import type { UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import { MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
@@ -98,6 +98,32 @@ async function bobAlone() {
     relay('charlie', daemons.at('bob'), signedBy(signer, statement));
   return { daemons, bob, clock, say };
 }
+
+test('a lifting names the passkeys from before the suspension, until one of them is removed', async () => {
+  const { daemons, bob, say } = await bobAlone();
+  const [phone, spare] = [PEOPLE.cleo.passkey, new Authenticator().passkey];
+  const at = (): TestDaemon => daemons.at('bob');
+  const list = (...passkeys: object[]) =>
+    installApprovals(at(), { text: nextAt(at(), { people: { ...OTHERS, cleo: { passkeys } } }) });
+  const lift = (passkeys = true) => suspend(at(), { person: 'cleo', on: false, passkeys }).suspectPasskeys;
+  setAt(bob, true);
+  assert.equal(lift(false), undefined, 'the field is sent only on request');
+  assert.equal(lift(), undefined, 'nobody is suspended');
+  let number = 0;
+  for (const suspendCleo of [() => setAt(at(), true), () => say(suspension(++number))]) {
+    list(phone);
+    suspendCleo();
+    list(phone, spare);
+    assert.deepEqual(lift(), [shortFingerprint('cleo', phone)]);
+    suspendCleo();
+    list(spare);
+    await at().context.synced();
+    daemons.kill('bob');
+    await daemons.start('bob');
+    assert.ok(isSuspended(at()));
+    assert.equal(lift(), undefined);
+  }
+});
 
 const suspension = (number: number, subject = 'cleo', author = 'alice') =>
   ({ type: 'suspension', author, subject, number }) as const;

@@ -219,7 +219,7 @@ test('a suspension needs a fresh signature that names the suspended approver and
     /another console/,
   );
   const old = await signedSuspension('ann', 'cleo');
-  ahead += 5 * 60_000;
+  ahead += 10 * 60_000;
   await assert.rejects(suspend('cleo', old), /has expired/);
   assert.equal(alice.context.statements.suspended.size, 0);
   const signed = await signedSuspension('ann', 'cleo');

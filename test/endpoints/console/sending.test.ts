@@ -162,7 +162,7 @@ test('the signature covers every field of the action, and the approval policy', 
   assert.deepEqual(commands, []);
 });
 
-test('a confirmation works once, for five minutes, at this console, for the signed-in approver', async () => {
+test('a confirmation works once, for ten minutes, at this console, for the signed-in approver', async () => {
   const { clock, commands, sign, submit, actions } = await start();
   const action = actions[1];
   const signed = await sign(action);
@@ -180,7 +180,7 @@ test('a confirmation works once, for five minutes, at this console, for the sign
   );
   await assert.rejects(submit(action, await sign(action), 'bea'), forbidden(/expired or was already used/));
   const late = await sign(action);
-  clock.pass(5 * 60_000);
+  clock.pass(10 * 60_000);
   await assert.rejects(submit(action, late), forbidden(/expired/));
   assert.equal(commands.length, 1);
 });

@@ -55,10 +55,12 @@ test('a challenge can be used for one sign-in, with a passkey of any algorithm',
   }
 });
 
-test('a challenge expires after five minutes', () => {
+test('a challenge expires after ten minutes', () => {
   const { signIn, clock } = consoleOfAlice();
-  const proof = signed(signIn.challenge({ person: 'ann' }));
-  clock.pass(5 * 60_000 + 1);
+  const [early, proof] = [1, 2].map(() => signed(signIn.challenge({ person: 'ann' })));
+  clock.pass(10 * 60_000 - 1);
+  assert.equal(signIn.check(early).person, 'ann');
+  clock.pass(2);
   assert.throws(() => signIn.check(proof), TOO_OLD);
 });
 

@@ -1,8 +1,9 @@
 // Tests the console for a team of 200 approvers in a real browser: sign-in, requests, history and
-// accessibility.
+// accessibility. `PICTURES=FOLDER` saves a picture of each screen that is checked for accessibility.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { Approver } from '../../support/approvals/approvers.js';
@@ -16,6 +17,31 @@ const faults: string[] = [];
 let team: Team;
 let ann: Approver;
 let ben: Approver;
+let pictures = 0;
+
+/**
+ * Makes a window stricter than any Safari: a tap allows one prompt, unless the page first has to fetch the
+ * challenge, as only a sign-in may. Like some password managers, the window also has no `getPublicKey()`.
+ */
+const STRICT_BROWSER = `if ('CredentialsContainer' in window) {
+  let isTapped = false;
+  for (const type of ['click', 'keydown']) addEventListener(type, () => { isTapped = true; }, true);
+  addEventListener('close', () => { isTapped = false; }, true);
+  const { fetch } = window;
+  window.fetch = (path, options) => {
+    if (/challenge$/.test(path) && !/sign-in/.test(path)) isTapped = false;
+    return fetch(path, options);
+  };
+  for (const name of ['create', 'get']) {
+    const prompt = CredentialsContainer.prototype[name];
+    CredentialsContainer.prototype[name] = async function (options) {
+      if (!isTapped) throw new DOMException('no gesture', 'NotAllowedError');
+      isTapped = false;
+      return prompt.call(this, options);
+    };
+  }
+  delete AuthenticatorAttestationResponse.prototype.getPublicKey;
+}`;
 
 before(async () => {
   if (NO_BROWSER) return;
@@ -23,6 +49,7 @@ before(async () => {
   ann = await Approver.arrive('ann', faults, team.people.get('ann'));
   ben = await Approver.arrive('ben', faults, team.people.get('ben'));
   await ann.page.setViewportSize({ width: 390, height: 800 });
+  for (const { page } of [ann, ben]) await page.addInitScript(STRICT_BROWSER);
 });
 
 /** Asserts that axe-core finds no serious accessibility problem, and that nothing overflows the window. */
@@ -31,6 +58,8 @@ async function assertUsable(page: Page): Promise<void> {
   const beyond =
     "[document.documentElement, ...document.querySelectorAll('dialog')].some((each) => each.scrollWidth > each.clientWidth)";
   assert.equal(await page.evaluate(beyond), false);
+  const folder = process.env.PICTURES;
+  if (folder !== undefined) await page.screenshot({ path: join(folder, `team-${pictures++}.png`) });
 }
 
 /** Answers the "Who are you?" dialog, which appears in a session that a sign-in link has opened. */
@@ -49,6 +78,41 @@ test('an approver signs in with a name and passkey, and a wrong name shows an er
   await ann.signIn(team.origins.alice);
   await page.getByText('Signed in as ann').waitFor();
   assert.deepEqual(faults, []);
+});
+
+test('where each prompt needs a tap, enrolling asks for a second one', BROWSER, async () => {
+  const { page } = await Approver.arrive('dora', faults);
+  const tap = (name: string) => page.getByRole('button', { name }).click();
+  await page.setViewportSize({ width: 390, height: 800 });
+  await page.addInitScript(STRICT_BROWSER);
+  await page.goto((await team.daemons.call('alice', 'console', { person: 'dora' })).link);
+  await tap('Create passkey');
+  await page.getByRole('heading', { name: 'use your new passkey' }).waitFor();
+  await assertUsable(page);
+  await tap('Continue with passkey');
+  await page.getByText('Your fingerprint').waitFor();
+
+  await page.goto((await team.daemons.call('bob', 'console', {})).link);
+  await page.getByRole('link', { name: 'Create or confirm a passkey' }).click();
+  await page.getByLabel('New passkey for').fill('erik');
+  await tap('Create a passkey');
+  await tap('Create the passkey');
+  await page.getByRole('dialog', { name: 'Use your new passkey' }).waitFor();
+  await tap('Continue with passkey');
+  await page.getByText('Now confirm the passkey at the console of another party.').waitFor();
+  assert.deepEqual(faults, []);
+
+  // The browser of a chat app.
+  await page.addInitScript('delete Navigator.prototype.credentials; delete window.PublicKeyCredential');
+  const { link } = await team.daemons.call('alice', 'console', { person: 'fay' });
+  for (const address of [link, `${team.origins.alice}/#/requests/${'ab'.repeat(32)}`]) {
+    await page.goto('about:blank');
+    await page.goto(address);
+    await page.getByText('Passkeys do not work in this browser').waitFor();
+    assert.equal(await page.locator('.link').textContent(), address);
+    await assertUsable(page);
+  }
+  await page.context().close();
 });
 
 test('each page has its own URL, which works with reload and the Back button', BROWSER, async () => {

@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a ticket never expires',
     ...SIGN_IN,
     edits: [['|| this.#micros() >= issued + TICKET_MICROS', '']],
-    named: 'a challenge expires after five minutes',
+    named: 'a challenge expires after ten minutes',
   },
   {
     name: 'anybody can forge a ticket',

@@ -148,6 +148,12 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('prohibitions', 'approvals/suspensions', [
     [
+      'a lifting does not warn of a lost passkey',
+      'passkeys.every((each) => listed.includes(each))',
+      'false',
+      'a lifting names the passkeys from before the suspension',
+    ],
+    [
       'an approver who is added again is no longer suspended',
       'keys()) this.#update(person);',
       'keys());',

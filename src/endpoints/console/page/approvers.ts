@@ -6,6 +6,7 @@ import type { ApproversView } from '../sections/approvers.js';
 import type { NonceChallenge } from '../sections/nonces.js';
 import type { PolicyView } from '../sections/policy-view.js';
 import type { ConsoleState } from '../state.js';
+import { Challenges } from './challenges.js';
 import { bullets, wholeFile } from './changes.js';
 import { ask } from './client.js';
 import { address, badge, button, card, empty, head, notice, quiet, rows, section } from './components.js';
@@ -159,7 +160,14 @@ function people(
         'details',
         { class: 'small' },
         element('summary', {}, facts.join(', ')),
-        fingerprints.map((each) => element('p', {}, 'Fingerprint ', address(each))),
+        fingerprints.map((passkey) =>
+          line(
+            element('p', {}, 'Fingerprint ', address(passkey)),
+            fingerprints.length > 1
+              ? remove(`the passkey ${passkey.slice(0, 16)}`, { edit: 'remove-passkey', name, passkey })
+              : undefined,
+          ),
+        ),
       ),
     );
   };
@@ -167,6 +175,8 @@ function people(
 }
 
 function askToSuspend(name: string, { state: { approvals, status }, tell }: PageContext): Promise<void> {
+  const challenges = new Challenges<NonceChallenge>(`/people/${name}/suspension-challenge`);
+  void challenges.prepare({});
   return confirm({
     title: `Suspend ${name}?`,
     content: [
@@ -180,8 +190,9 @@ function askToSuspend(name: string, { state: { approvals, status }, tell }: Page
     verb: 'Suspend with passkey',
     isDanger: true,
     async act() {
-      const challenge = await ask<NonceChallenge>(`/people/${name}/suspension-challenge`, {});
-      await ask(`/people/${name}/suspension`, await signAsPerson(challenge, approvals.people));
+      await challenges.use({}, async (challenge) =>
+        ask(`/people/${name}/suspension`, await signAsPerson(challenge, approvals.people)),
+      );
       tell(`Suspended: ${name}.`);
     },
   });

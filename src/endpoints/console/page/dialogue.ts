@@ -67,17 +67,6 @@ export async function confirm(options: ConfirmationOptions): Promise<void> {
 export const errorText = (error: unknown): string =>
   `${capital(whatIsWrong(error))}.${error instanceof ResponseError && error.hint ? ` ${capital(error.hint)}` : ''}`;
 
-/**
- * Returns the message for an error. A browser's own messages for passkey errors are written for programmers,
- * so they are replaced with plainer ones.
- */
+/** Returns the message of an error. */
 export const whatIsWrong = (error: unknown): string =>
-  error instanceof DOMException
-    ? error.name === 'InvalidStateError'
-      ? 'this device already has a passkey for that approver'
-      : error.name === 'SecurityError'
-        ? 'the browser does not allow this cluster’s passkeys at this URL: tell an operator'
-        : 'the passkey was not used: try again'
-    : error instanceof Error
-      ? error.message
-      : String(error);
+  error instanceof Error ? error.message : String(error);

@@ -7,7 +7,7 @@ import { session } from './client.js';
 import { address, badge, button, card, rows, section } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
-import { confirmFirstUse, type Enrolment, enrol } from './passkeys.js';
+import { createPasskey, type Enrolment, prepareFirstUse } from './passkeys.js';
 import { line } from './rules.js';
 import { list } from './words.js';
 
@@ -88,13 +88,18 @@ export function askToConfirm(
         'parties that it is yours.',
     ),
     verb: 'Confirm with passkey',
-    act: () => confirmFirstUse(enrolment),
+    act: prepareFirstUse(enrolment),
   });
 }
 
-export function askToEnrol(form: HTMLFormElement, { approvals }: ConsoleState): Promise<void> {
+export async function askToEnrol(
+  form: HTMLFormElement,
+  { approvals: { rpId, people } }: ConsoleState,
+): Promise<void> {
   const person = String(new FormData(form).get('person'));
-  return confirm({
+  const own = people.find(({ name }) => name === person)?.passkeys ?? [];
+  let retry: (() => Promise<void>) | undefined;
+  await confirm({
     title: `Create a passkey for ${person}`,
     content: element(
       'p',
@@ -103,8 +108,19 @@ export function askToEnrol(form: HTMLFormElement, { approvals }: ConsoleState): 
     ),
     verb: 'Create the passkey',
     async act() {
-      await enrol(person, approvals);
+      const use = prepareFirstUse({ person, passkey: await createPasskey(person, rpId!, own) });
       form.reset();
+      await use().catch(() => {
+        retry = use;
+      });
     },
   });
+  // Safari may refuse a second prompt without a second tap. Creating the passkey again would not help.
+  if (retry !== undefined)
+    await confirm({
+      title: 'Use your new passkey',
+      content: element('p', {}, 'Your device has created the passkey. Use it once to enrol it.'),
+      verb: 'Continue with passkey',
+      act: retry,
+    });
 }

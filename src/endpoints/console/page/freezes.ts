@@ -9,7 +9,7 @@ import { button } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
 import type { PageContext } from './page.js';
-import { freeze } from './passkeys.js';
+import { prepareFreeze } from './passkeys.js';
 import { proposed } from './proposals.js';
 import { fact, list, time } from './words.js';
 
@@ -57,6 +57,7 @@ export const freezeButton = (
 
 export function askToFreeze(key: ShownKey, { state, tell, refresh }: PageContext): Promise<void> {
   const before = key.frozen?.people.map(({ person }) => person) ?? [];
+  const freeze = prepareFreeze(key.keyId, state.approvals.people);
   return confirm({
     title: `Freeze the key ${nameOf(key)}?`,
     content: [
@@ -77,7 +78,7 @@ export function askToFreeze(key: ShownKey, { state, tell, refresh }: PageContext
     verb: 'Freeze with passkey',
     isDanger: true,
     async act() {
-      await freeze(key.keyId, state.approvals.people);
+      await freeze();
       tell(`Frozen: the key ${nameOf(key)}.`);
       refresh();
     },

@@ -4,12 +4,13 @@
  */
 import type { Challenge } from '../challenge.js';
 import type { InvitationView } from '../invitations.js';
+import { Challenges } from './challenges.js';
 import { ask, ResponseError } from './client.js';
 import { address, button, buttons, card, notice } from './components.js';
 import { errorText } from './dialogue.js';
 import { type DomContent, element, update } from './elements.js';
 import { brand } from './frame.js';
-import { createPasskey, sign } from './passkeys.js';
+import { browserNotice, createPasskey, NoPasskeyUsed, sign } from './passkeys.js';
 import { LAST_NAME } from './sign-in.js';
 
 const POLL_MILLIS = 1_000;
@@ -17,8 +18,20 @@ const POLL_MILLIS = 1_000;
 const step = (title: string, text: string): DomContent => [element('h2', {}, title), element('p', {}, text)];
 const signInLink = (): DomContent => buttons(element('a', { class: 'button', href: '/' }, 'Sign in'));
 
-function unused({ party, enrolments }: InvitationView): DomContent {
-  const created = enrolments.filter(({ seenAt }) => !seenAt.includes(party));
+/** The approver's passkeys that were created at another console, and that this one has not seen. */
+const toConfirm = ({ party, enrolments }: InvitationView): InvitationView['enrolments'] =>
+  enrolments.filter(({ seenAt }) => !seenAt.includes(party));
+
+const unfinished = (): DomContent => [
+  step('Step 1 of 2: use your new passkey', 'Your device has created the passkey. Use it once to enrol it.'),
+  buttons(
+    button('Continue with passkey', 'continue', '', { class: 'first' }),
+    button('Start again', 'enrol', '', { class: 'plain' }),
+  ),
+];
+
+function unused(view: InvitationView): DomContent {
+  const created = toConfirm(view);
   if (created.length === 0)
     return [
       step(
@@ -30,7 +43,7 @@ function unused({ party, enrolments }: InvitationView): DomContent {
   return [
     step(
       'Step 2 of 2: confirm your passkey',
-      `Use your new passkey once more, so that ${party} also knows that it is yours.`,
+      `Use your new passkey once more, so that ${view.party} also knows that it is yours.`,
     ),
     buttons(
       created.map(({ fingerprint }) =>
@@ -46,9 +59,9 @@ function unused({ party, enrolments }: InvitationView): DomContent {
   ];
 }
 
-function steps(view: InvitationView): DomContent {
+function steps(view: InvitationView, isUnfinished: boolean): DomContent {
   const { used, enrolments, otherParties, isActive } = view;
-  if (used === undefined) return unused(view);
+  if (used === undefined) return [browserNotice(), isUnfinished ? unfinished() : unused(view)];
   // Show the passkey's fingerprint (`used`) only in the browser that enrolled it. Otherwise a thief could use
   // the invitation first. The approver would then read the thief's fingerprint to the operators, and they
   // would add the thief's passkey.
@@ -81,10 +94,15 @@ export async function showInvitation(root: HTMLElement, secret: string): Promise
   let view: InvitationView | undefined;
   let problem = '';
   let isBusy = false;
+  /**
+   * The passkey that was just created. Enrolling takes two prompts: one creates the passkey, and one signs
+   * with it. Safari may refuse the second prompt without a second tap, so the page then offers a button.
+   */
+  let created: InvitationView['passkeys'][number] | undefined;
   const draw = (): void => {
     const content = card(
       element('h1', {}, view ? `Welcome, ${view.person}` : 'Invitation'),
-      view && steps(view),
+      view && steps(view, created !== undefined),
       element('p', { id: 'fault', role: 'alert', class: 'warning' }, problem || undefined),
       view ? undefined : signInLink(),
     );
@@ -93,24 +111,20 @@ export async function showInvitation(root: HTMLElement, secret: string): Promise
       element('div', {}, element('main', { class: 'gate' }, brand(view?.party ?? 'Console'), content)),
     );
   };
-  /**
-   * The passkey that was just created. Enrolling takes two prompts: one creates the passkey, and one signs
-   * with it. If the second prompt fails, a retry reuses this passkey, so that the device does not fill up
-   * with unused passkeys.
-   */
-  let created: InvitationView['passkeys'][number] | undefined;
+  // A challenge names the approval policy, which often changes while approvers enrol. So it is kept briefly.
+  const challenges = new Challenges<Challenge>('/invitation', 10_000);
   const enrol = async (
     { person, rpId, passkeys, enrolments }: InvitationView,
-    chosen: string,
+    pressed: HTMLButtonElement,
   ): Promise<void> => {
-    const known = enrolments.find(({ fingerprint }) => fingerprint === chosen)?.passkey;
-    if (known === undefined) created ??= await createPasskey(person, rpId, passkeys);
+    const known = enrolments.find(({ fingerprint }) => fingerprint === pressed.value)?.passkey;
+    if (known === undefined && pressed.dataset.do !== 'continue')
+      created = await createPasskey(person, rpId, passkeys);
     const passkey = known ?? created!;
-    const proof = await sign(
-      await ask<Challenge>('/invitation', { secret, passkey }),
-      new Map([[passkey.id, person]]),
-    );
-    view = await ask<InvitationView>('/invitation', { secret, passkey, proof });
+    view = await challenges.use({ secret, passkey }, async (challenge) => {
+      const proof = await sign(challenge, new Map([[passkey.id, person]]));
+      return await ask<InvitationView>('/invitation', { secret, passkey, proof });
+    });
     localStorage.setItem(view.used!, person);
     localStorage.setItem(LAST_NAME, person);
   };
@@ -118,15 +132,28 @@ export async function showInvitation(root: HTMLElement, secret: string): Promise
     const pressed = (target as Element).closest('button');
     if (pressed === null || view === undefined || isBusy) return;
     isBusy = true;
-    problem = await enrol(view, pressed.value).then(() => '', errorText);
+    const earlier = created;
+    problem = await enrol(view, pressed).then(
+      () => '',
+      (error) =>
+        error instanceof NoPasskeyUsed && created !== earlier
+          ? 'The passkey is not enrolled yet: tap “Continue with passkey”.'
+          : errorText(error),
+    );
     isBusy = false;
     draw();
   });
   document.title = 'Invitation – ecdsa-mpc';
   while (!view?.isActive) {
     try {
-      view = await ask<InvitationView>('/invitation', { secret });
-      if (!isBusy) draw();
+      const polled = await ask<InvitationView>('/invitation', { secret });
+      // The answer to a poll can be overtaken by that to the enrolment.
+      if (view?.used === undefined || polled.used !== undefined) view = polled;
+      if (!isBusy) {
+        const passkey = created ?? toConfirm(view)[0]?.passkey;
+        if (passkey && view.used === undefined) void challenges.prepare({ secret, passkey });
+        draw();
+      }
     } catch (error) {
       if (error instanceof ResponseError) {
         [view, problem] = [undefined, errorText(error)];

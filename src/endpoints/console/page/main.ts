@@ -5,7 +5,7 @@
  *   daemon's state.
  * - `page.ts` defines the interface of a page, and `pages.ts` lists the pages: `requests.ts`, `payments.ts`,
  *   `history.ts`, `keys.ts`, `approvers.ts` and `cluster.ts`.
- * - `client.ts` calls the daemon, and `passkeys.ts` uses WebAuthn.
+ * - `client.ts` calls the daemon, and `passkeys.ts` uses WebAuthn, with `challenges.ts` and `attestation.ts`.
  * - `elements.ts` and `components.ts` build the DOM. `segments.ts` and `text.ts` display untrusted text.
  * - `sign-in.ts` and `invitation.ts` are the screens that need no session.
  */

@@ -6,29 +6,69 @@ import type { CommandResult } from '../../../service/schemas.js';
 import type { Challenge, FreezeChallenge, freezableKeys } from '../challenge.js';
 import type { SignInChallenge } from '../sign-in.js';
 import type { ConsoleState } from '../state.js';
+import { ALGORITHMS, publicKeyIn, textOf } from './attestation.js';
+import { Challenges } from './challenges.js';
 import { ask, openSession, session } from './client.js';
-import { field } from './components.js';
+import { field, notice } from './components.js';
 import { confirm } from './dialogue.js';
-import { element } from './elements.js';
+import { type DomContent, element } from './elements.js';
 
 type People = ConsoleState['approvals']['people'];
 export type Enrolment = ConsoleState['approvals']['enrolments'][number];
 type Passkey = Enrolment['passkey'];
 
-/** The COSE identifiers of ES256, RS256 and EdDSA. */
-const ALGORITHMS = [-7, -257, -8];
+/** The maximum number of passkeys that one prompt offers. Firefox rejects a longer list. */
+const MAX_OFFERED = 20;
 
-/** The maximum number of passkeys that one prompt offers. Chromium rejects a longer list. */
-const MAX_OFFERED = 64;
+/**
+ * How long a prompt waits, so that there is time to find a security key and type its PIN. Firefox would
+ * otherwise give up after 30 seconds. Browsers may shorten the time: Firefox allows two minutes.
+ */
+export const PROMPT_MILLIS = 5 * 60_000;
 
 const bytesOf = (text: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (each) => each.charCodeAt(0));
 
-const textOf = (bytes: ArrayBuffer): string =>
-  btoa(String.fromCharCode(...new Uint8Array(bytes)))
-    .replaceAll('+', '-')
-    .replaceAll('/', '_')
-    .replaceAll('=', '');
+/** Whether the browser has WebAuthn. The browsers that are built into some chat apps do not. */
+const hasWebAuthn = (): boolean => 'PublicKeyCredential' in globalThis && navigator.credentials !== undefined;
+
+/** Tells the user of a browser without WebAuthn what to do, before they try a passkey. */
+export const browserNotice = (): DomContent =>
+  hasWebAuthn()
+    ? undefined
+    : notice(
+        'caution',
+        element('strong', {}, 'Passkeys do not work in this browser. '),
+        'If a chat app has opened this page, choose “Open in browser” in its menu. Or copy this link into Safari, Chrome or Firefox:',
+        element('span', { class: 'address link', translate: 'no' }, location.href),
+      );
+
+/** The error for a prompt that was dismissed, has timed out, or was refused by the browser. */
+export class NoPasskeyUsed extends Error {}
+
+/**
+ * Apple's in-app browsers have WebAuthn, but refuse every prompt with the error of a dismissed one. So the
+ * message for a dismissed prompt must cover them, too.
+ */
+export const IF_NO_PROMPT = 'If no prompt appears, open this page in your browser, outside any chat app';
+
+/** Runs a WebAuthn call. The browser's errors are written for programmers, so they are replaced. */
+async function prompt(call: () => Promise<Credential | null>): Promise<PublicKeyCredential> {
+  let name: string | undefined;
+  try {
+    const credential = await call();
+    if (credential) return credential as PublicKeyCredential;
+  } catch (error) {
+    // Go by the name, because the errors of password managers need not be a `DOMException`.
+    name = (error as Error | undefined)?.name;
+  }
+  if (name === 'InvalidStateError') throw new Error('this device already has a passkey for that approver');
+  if (name === 'SecurityError')
+    throw new Error('the browser does not allow this cluster’s passkeys at this URL: tell an operator');
+  if (name === 'NotSupportedError' || !hasWebAuthn())
+    throw new Error('this browser cannot use passkeys: open the page in Safari, Chrome or Firefox');
+  throw new NoPasskeyUsed(`no passkey was used: try again. ${IF_NO_PROMPT}`);
+}
 
 /**
  * Prompts the user to sign a challenge with one of the given passkeys. `passkeys` maps each passkey id to the
@@ -38,14 +78,17 @@ export async function sign<C extends Pick<Challenge, 'challenge' | 'rpId'>>(
   { challenge, rpId, ...signed }: C,
   passkeys: ReadonlyMap<string, string>,
 ) {
-  const credential = (await navigator.credentials.get({
-    publicKey: {
-      challenge: bytesOf(challenge),
-      rpId,
-      allowCredentials: [...passkeys.keys()].map((id) => ({ type: 'public-key', id: bytesOf(id) })),
-      userVerification: 'required',
-    },
-  })) as PublicKeyCredential;
+  const credential = await prompt(() =>
+    navigator.credentials.get({
+      publicKey: {
+        challenge: bytesOf(challenge),
+        rpId,
+        allowCredentials: [...passkeys.keys()].map((id) => ({ type: 'public-key', id: bytesOf(id) })),
+        userVerification: 'required',
+        timeout: PROMPT_MILLIS,
+      },
+    }),
+  );
   const response = credential.response as AuthenticatorAssertionResponse;
   return {
     person: passkeys.get(credential.id),
@@ -58,39 +101,68 @@ export async function sign<C extends Pick<Challenge, 'challenge' | 'rpId'>>(
 }
 
 /**
- * Prompts the approver to sign a decision on the request `id`, and submits it. A rejection may have a reason.
+ * Prepares a decision on the request `id`. Returns a function that prompts the approver to sign it, and
+ * submits it. `reason` is the field for the reason of a rejection, which the challenge covers.
  */
-export async function decide(
+export function prepareDecision(
   id: string,
   decision: Challenge['decision'],
   people: People,
-  reason?: string,
-): Promise<CommandResult<'give-approval'>> {
-  const passkeys = await passkeysOf(people);
-  const approval = await sign(await ask<Challenge>('/challenge', { id, decision, reason }), passkeys);
-  return await ask('/give-approval', { id, approval });
+  reason: HTMLInputElement,
+): () => Promise<CommandResult<'give-approval'>> {
+  const challenges = new Challenges<Challenge>('/challenge');
+  const input = (): object => ({ id, decision, reason: reason.value });
+  void challenges.prepare(input());
+  reason.addEventListener('input', () => void challenges.prepare(input()));
+  return () =>
+    challenges.use(input(), async (challenge) =>
+      ask('/give-approval', { id, approval: await signAsPerson(challenge, people) }),
+    );
 }
 
-/** Prompts the approver to sign a freeze, and submits the freeze. `key` is the id of the key to freeze. */
-export async function freeze(key: string, people: People): Promise<CommandResult<'give-freeze'>> {
-  const passkeys = await passkeysOf(people);
-  const signed = await sign(await ask<FreezeChallenge>('/freeze-challenge', { key }), passkeys);
-  return await ask('/give-freeze', { freeze: signed });
+/** Like {@link prepareDecision}, for a freeze of the key with the id `key`. */
+export function prepareFreeze(key: string, people: People): () => Promise<CommandResult<'give-freeze'>> {
+  const challenges = new Challenges<FreezeChallenge>('/freeze-challenge');
+  void challenges.prepare({ key });
+  return () =>
+    challenges.use({ key }, async (challenge) =>
+      ask('/give-freeze', { freeze: await signAsPerson(challenge, people) }),
+    );
 }
 
 /**
  * Prompts the user of this window to sign a challenge with one of their passkeys. The result contains the
  * signature, and all fields of the first argument except `challenge` and `rpId`.
+ *
+ * A signed-in approver is offered only their own passkeys. A session that was opened with a sign-in link
+ * belongs to no particular approver, so it is offered everybody's passkeys, or is asked for a name.
  */
-export const signAsPerson = async <C extends Pick<Challenge, 'challenge' | 'rpId'>>(
+export async function signAsPerson<C extends Pick<Challenge, 'challenge' | 'rpId'>>(
   challenge: C,
   people: People,
-) => sign(challenge, await passkeysOf(people));
+) {
+  const passkeys = passkeysOf(people.filter(({ name }) => name === (session.person ?? name)));
+  if (passkeys.size === 0) throw new Error('nobody has a passkey yet: create one under Approvers and rules');
+  if (passkeys.size <= MAX_OFFERED) return await sign(challenge, passkeys);
+  return await askWho(people, (person) => sign(challenge, passkeysOf([person])));
+}
+
+/**
+ * A sign-in challenge is kept only for an immediate retry. It lists the approver's passkeys, and a sign-in in
+ * another tab voids it.
+ */
+const signIns = new Challenges<SignInChallenge>('/sign-in-challenge', 20_000);
+
+/** Prompts the approver `person` to prove who they are. Returns the proof and the approver's passkeys. */
+const identify = (person: string) =>
+  signIns.use({ person }, async ({ passkeys, ...challenge }) => {
+    const own = new Map(passkeys.map((id) => [id, challenge.person]));
+    return { own, proof: await sign(challenge, own) };
+  });
 
 /** Prompts the approver `name` to sign in with a passkey, and opens a session. */
 export async function signInAs(name: string): Promise<void> {
-  const { passkeys, ...challenge } = await ask<SignInChallenge>('/sign-in-challenge', { person: name });
-  await openSession('/sign-in', await sign(challenge, new Map(passkeys.map((id) => [id, challenge.person]))));
+  await openSession('/sign-in', (await identify(name)).proof);
 }
 
 /**
@@ -98,9 +170,8 @@ export async function signInAs(name: string): Promise<void> {
  * key, or undefined if the approver cancels.
  */
 export async function freezeAs(person: string): Promise<string | undefined> {
-  const { passkeys, ...challenge } = await ask<SignInChallenge>('/sign-in-challenge', { person });
-  const own = new Map(passkeys.map((id) => [id, challenge.person]));
-  const { keys } = await ask<ReturnType<typeof freezableKeys>>('/sign-in/keys', await sign(challenge, own));
+  const { own, proof } = await identify(person);
+  const { keys } = await ask<ReturnType<typeof freezableKeys>>('/sign-in/keys', proof);
   if (keys.length === 0) throw new Error('this party has no key');
   const choice = element(
     'select',
@@ -122,49 +193,35 @@ export async function freezeAs(person: string): Promise<string | undefined> {
   return frozen;
 }
 
-/**
- * Returns the passkeys to offer in a prompt, as a map from passkey id to the owner's name. A signed-in
- * approver is offered only their own passkeys. A session that was opened with a sign-in link belongs to no
- * particular approver, so it is offered everybody's passkeys.
- */
-async function passkeysOf(people: People): Promise<ReadonlyMap<string, string>> {
-  const of = (owners: People) =>
-    new Map(owners.flatMap(({ name, passkeys }) => passkeys.map((each) => [each.id, name])));
-  const passkeys = of(people.filter(({ name }) => name === (session.person ?? name)));
-  if (passkeys.size === 0) throw new Error('nobody has a passkey yet: create one under Approvers and rules');
-  return passkeys.size <= MAX_OFFERED ? passkeys : of([await askWho(people)]);
-}
+/** Maps the id of each passkey of these approvers to the owner's name. */
+const passkeysOf = (owners: People): ReadonlyMap<string, string> =>
+  new Map(owners.flatMap(({ name, passkeys }) => passkeys.map((each) => [each.id, name])));
 
 /** The name that the user last typed into the dialog of {@link askWho}. */
 let lastName = '';
 
 /**
- * Asks the user for their name. This is needed if the session belongs to no particular approver, and there
- * are too many passkeys for one prompt.
+ * Asks the user for their name, and returns the result of `signAs` for that approver. The dialog's button
+ * calls `signAs` itself, so that the prompt directly follows a tap.
  */
-async function askWho(people: People): Promise<People[number]> {
+async function askWho<T>(people: People, signAs: (person: People[number]) => Promise<T>): Promise<T> {
   const name = element('input', { value: lastName, autocomplete: 'username', autocapitalize: 'none' });
-  let person: People[number] | undefined;
+  let signed: T | undefined;
   const asked = confirm({
     title: 'Who are you?',
     content: field('Your name', name),
     verb: 'Continue',
     async act() {
       lastName = name.value.trim().toLowerCase();
-      person = people.find((each) => each.name === lastName);
+      const person = people.find((each) => each.name === lastName);
       if (person === undefined) throw new Error('the approval policy has no approver with that name');
+      signed = await signAs(person);
     },
   });
   name.focus();
   await asked;
-  if (person === undefined) throw new Error('no name was given, so no passkey was used');
-  return person;
-}
-
-/** Creates a passkey for an approver. The daemon then announces the new passkey to all parties. */
-export async function enrol(person: string, { rpId, people }: ConsoleState['approvals']): Promise<void> {
-  const own = people.find(({ name }) => name === person)?.passkeys ?? [];
-  await confirmFirstUse({ person, passkey: await createPasskey(person, rpId!, own) });
+  if (signed === undefined) throw new Error('no passkey was used');
+  return signed;
 }
 
 /**
@@ -172,35 +229,40 @@ export async function enrol(person: string, { rpId, people }: ConsoleState['appr
  * it already holds one of them.
  */
 export async function createPasskey(person: string, rpId: string, own: readonly Passkey[]): Promise<Passkey> {
-  const credential = (await navigator.credentials.create({
-    publicKey: {
-      rp: { id: rpId, name: 'ecdsa-mpc' },
-      user: { id: crypto.getRandomValues(new Uint8Array(16)), name: person, displayName: person },
-      // Any random challenge will do, because the daemon does not verify the creation of a passkey. It
-      // verifies the first signature that the new passkey makes.
-      challenge: crypto.getRandomValues(new Uint8Array(32)),
-      pubKeyCredParams: ALGORITHMS.map((alg) => ({ type: 'public-key', alg })),
-      excludeCredentials: own.map(({ id }) => ({ type: 'public-key', id: bytesOf(id) })),
-      authenticatorSelection: { residentKey: 'preferred', userVerification: 'required' },
-    },
-  })) as PublicKeyCredential;
-  const response = credential.response as AuthenticatorAttestationResponse;
-  return {
-    id: credential.id,
-    algorithm: response.getPublicKeyAlgorithm() as Passkey['algorithm'],
-    key: textOf(response.getPublicKey()!),
-  };
+  const credential = await prompt(() =>
+    navigator.credentials.create({
+      publicKey: {
+        rp: { id: rpId, name: 'ecdsa-mpc' },
+        user: { id: crypto.getRandomValues(new Uint8Array(16)), name: person, displayName: person },
+        // Any random challenge will do, because the daemon does not verify the creation of a passkey. It
+        // verifies the first signature that the new passkey makes.
+        challenge: crypto.getRandomValues(new Uint8Array(32)),
+        pubKeyCredParams: ALGORITHMS.map((alg) => ({ type: 'public-key', alg })),
+        excludeCredentials: own.map(({ id }) => ({ type: 'public-key', id: bytesOf(id) })),
+        authenticatorSelection: { residentKey: 'preferred', userVerification: 'required' },
+        timeout: PROMPT_MILLIS,
+      },
+    }),
+  );
+  const { attestationObject } = credential.response as AuthenticatorAttestationResponse;
+  const publicKey = await publicKeyIn(attestationObject).catch(() => {
+    throw new Error('the new passkey has no usable public key: try another device or password manager');
+  });
+  return { id: credential.id, ...publicKey };
 }
 
 /**
- * Prompts an approver to sign with a new passkey, and submits the signature to enrol the passkey at this
- * console. The passkey may have been created at another party's console.
+ * Prepares the first use of a new passkey at this console. Returns a function that prompts the approver to
+ * sign with it, and enrols it. The passkey may have been created at another party's console.
  */
-export async function confirmFirstUse({
+export function prepareFirstUse({
   person,
   passkey,
-}: Pick<Enrolment, 'person' | 'passkey'>): Promise<void> {
-  const challenge = await ask<Challenge>('/challenge', { person, passkey });
-  const proof = await sign(challenge, new Map([[passkey.id, person]]));
-  await ask('/enrol', { person, passkey, proof });
+}: Pick<Enrolment, 'person' | 'passkey'>): () => Promise<void> {
+  const challenges = new Challenges<Challenge>('/challenge');
+  void challenges.prepare({ person, passkey });
+  return () =>
+    challenges.use({ person, passkey }, async (challenge) => {
+      await ask('/enrol', { person, passkey, proof: await sign(challenge, new Map([[passkey.id, person]])) });
+    });
 }

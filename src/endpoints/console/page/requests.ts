@@ -11,7 +11,7 @@ import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { pager, search } from './paging.js';
-import { decide } from './passkeys.js';
+import { prepareDecision } from './passkeys.js';
 import {
   approvalStatus,
   type ConsoleRequest,
@@ -185,6 +185,7 @@ function askToDecide(
   const isApproval = decision === 'approved';
   const verb = isApproval ? 'Approve' : 'Reject';
   const reason = element('input', { id: 'reason', maxlength: '200', autocomplete: 'off' });
+  const decide = prepareDecision(id, decision, state.approvals.people, reason);
   return confirm({
     title: `${verb} this request?`,
     content: [
@@ -201,7 +202,7 @@ function askToDecide(
     verb: `${verb} with passkey`,
     isDanger: !isApproval,
     async act() {
-      const { decision: stand } = await decide(id, decision, state.approvals.people, reason.value);
+      const { decision: stand } = await decide();
       const more = stand === 'waiting' ? ' The request needs more approvals.' : '';
       tell(`${isApproval ? 'Approved' : 'Rejected'}: ${title(request)}.${more}`);
     },

@@ -4,6 +4,7 @@ import type { PaymentResult } from '../../../service/payment-schemas.js';
 import type { NonceChallenge } from '../sections/nonces.js';
 import type { AccountView, Balances } from '../sections/payments.js';
 import type { PaymentAction } from '../sections/sending.js';
+import { Challenges } from './challenges.js';
 import { ask, ResponseError } from './client.js';
 import { address, field, notice, quiet } from './components.js';
 import { type ConfirmationOptions, confirm } from './dialogue.js';
@@ -25,25 +26,28 @@ export const recipient = ({ to, payee }: Pick<Payment, 'to' | 'payee'>): DomCont
 
 /**
  * Shows a dialog whose button prompts for the passkey and performs the action. Returns whether that happened.
- * Safari prompts only directly after a tap, so each challenge is fetched before the tap that signs it.
  */
 async function confirmWithPasskey(
   action: PaymentAction,
   dialog: Omit<ConfirmationOptions, 'act'>,
   { state, tell, refresh }: PageContext,
 ): Promise<boolean> {
-  const newChallenge = (): Promise<NonceChallenge> => ask('/payments/challenge', action);
-  let challenge = await newChallenge();
+  const challenges = new Challenges<NonceChallenge>('/payments/challenge');
+  await challenges.prepare(action);
   let isDone = false;
   await confirm({
     ...dialog,
     async act() {
       try {
-        const signed = await signAsPerson(challenge, state.approvals.people);
-        tell(outcomeOf(action, await ask<Payment>('/payments', { action, signed })));
+        const payment = await challenges.use(action, async (challenge) =>
+          ask<Payment>('/payments', {
+            action,
+            signed: await signAsPerson(challenge, state.approvals.people),
+          }),
+        );
+        tell(outcomeOf(action, payment));
         isDone = true;
       } catch (error) {
-        challenge = await newChallenge().catch(() => challenge);
         // `fetch` throws a TypeError if the connection fails. The daemon may have received the call.
         if (!(error instanceof TypeError)) throw error;
         throw new Error(

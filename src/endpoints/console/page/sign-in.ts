@@ -7,11 +7,17 @@ import { field, notice } from './components.js';
 import { errorText } from './dialogue.js';
 import { element } from './elements.js';
 import { brand } from './frame.js';
-import { freezeAs, signInAs } from './passkeys.js';
+import { browserNotice, freezeAs, IF_NO_PROMPT, NoPasskeyUsed, signInAs } from './passkeys.js';
 
 const COMMAND = 'ecdsa-mpc console';
 /** The key in `localStorage` under which the browser remembers the approver's name. */
 export const LAST_NAME = 'name';
+
+/** A wrong name is offered invented passkeys, so it looks like a dismissed prompt. */
+const problemText = (error: unknown): string =>
+  error instanceof NoPasskeyUsed
+    ? `No passkey was used. Check the name, and use the device that has your passkey. ${IF_NO_PROMPT}.`
+    : errorText(error);
 
 /**
  * Renders the sign-in screen into `root`, and resolves once an approver has signed in. `why` is the reason
@@ -36,7 +42,7 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
     if (name.reportValidity())
       problem.textContent = await freezeAs(name.value).then(
         (key) => (key ? `The key ${key} is frozen.` : ''),
-        errorText,
+        problemText,
       );
   });
   const form = element(
@@ -67,7 +73,7 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
             element('a', { href: `${elsewhere}/${location.hash}` }, elsewhere),
             '.',
           ),
-        signIn ? form : undefined,
+        signIn ? [browserNotice(), form] : undefined,
         element('p', { class: signIn ? 'quiet small' : undefined }, link),
       ),
     ),
@@ -82,10 +88,7 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
         localStorage.setItem(LAST_NAME, name.value);
         resolve();
       } catch (error) {
-        problem.textContent =
-          error instanceof DOMException
-            ? 'No passkey was used. Check the name, and use the device that has your passkey.'
-            : errorText(error);
+        problem.textContent = problemText(error);
         submit.disabled = false;
         name.focus();
       }

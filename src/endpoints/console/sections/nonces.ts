@@ -8,7 +8,11 @@ import { memoized } from '../../../core/memoized.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import { passkeyAssertion } from '../../../storage/audit/fields.js';
 
-const CHALLENGE_MILLIS = 5 * 60_000;
+/**
+ * How long the daemon accepts a challenge. The page may have fetched it minutes before the tap, and the
+ * passkey's prompt then waits for up to five minutes.
+ */
+export const CHALLENGE_MILLIS = 10 * 60_000;
 /**
  * The maximum number of unused challenges that are kept for one approver. At the limit, a new challenge
  * replaces the oldest one. All users who signed in with a link, and not with a passkey, count as one

@@ -39,6 +39,7 @@ const tokenChain = z.union([chain, z.literal('solana')]);
 const editSchema = z.discriminatedUnion('edit', [
   z.strictObject({ edit: z.literal('add-person'), fingerprint: text, groups: texts, asks: texts }),
   z.strictObject({ edit: z.literal('remove-person'), name: text }),
+  z.strictObject({ edit: z.literal('remove-passkey'), name: text, passkey: text }),
   z.strictObject({
     edit: z.literal('add-payee'),
     address: text,
@@ -153,6 +154,8 @@ function edited(
     }
     case 'remove-person':
       return edits.removeApprover(text, edit);
+    case 'remove-passkey':
+      return edits.removePasskey(text, edit);
     case 'add-payee':
       return edits.addPayee(text, edit);
     case 'remove-payee':
