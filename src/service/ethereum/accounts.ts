@@ -100,7 +100,7 @@ export class EthereumAccounts {
     if (same.length > 0)
       throw forbidden(
         session.client,
-        `have ${kind} signed with ${address}`,
+        `sign the message type ${kind} with ${address}`,
         `both the key and the client need the message type ${kind}: see \`ecdsa-mpc keys\` and \`ecdsa-mpc clients list\``,
       );
     throw new MpcError('FORBIDDEN', `${address} is not an account of the client ${session.client.name}`, {

@@ -173,7 +173,7 @@ test('a client can sign only its own message types, and can use the node only if
   const { error } = await endpoint.call('eth_sendTransaction', [{ from, to: PAYEE }], { client: texts });
   assert.match(
     `${error?.code} ${error?.message}`,
-    /^4100 the client texts may not have ethereum signed with 0x/,
+    /^4100 the client texts may not sign the message type ethereum with 0x/,
   );
   for (const client of [add('watcher', { may: ['status'] }), add('files', { keys: [pair.key] })])
     for (const method of ['eth_accounts', 'eth_blockNumber'])
