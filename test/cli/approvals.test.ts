@@ -198,7 +198,7 @@ test('goes from the first policy file to a change that approvers approve, and su
     ),
   );
   const waits = 'waits for 1 more: bea\n  waits for an approval at a console other than that of alice\n';
-  assert.ok(explained.endsWith(`"changes of this file" waits\n  ${waits}`));
+  assert.ok(explained.endsWith(`"policy changes" waits\n  ${waits}`));
 
   await approve('bob', 'bea');
   const { status, stdout } = await proposed.ended;
