@@ -309,7 +309,7 @@ describe('a running daemon', () => {
     await daemons.linked();
     assert.equal(daemons.at('bob').child.pid, pid);
     const { stdout } = await daemons.run('bob', 'status');
-    assert.equal(stdout.match(/^Link: +\w+ is up, version \d+\.\d+/gm)?.length, 3);
+    assert.equal(stdout.match(/^Peer: +\w+ is connected, version \d+\.\d+/gm)?.length, 3);
     await daemons.atRest();
   });
 });
