@@ -10,14 +10,18 @@ import { after, mock, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { describeError, MpcError } from '#src/core/errors.js';
 import { DiskWatch, RECOVERY_MILLIS, SLOW_SYNCS, STALL_MILLIS } from '#src/daemon/disk-watch.js';
+import { ControlServer } from '#src/endpoints/control/server.js';
 import { describeHttpError } from '#src/endpoints/http/answers.js';
 import { validManifest } from '#src/party/backups/manifests.js';
+import { describeStatus } from '#src/service/describe.js';
+import { Service } from '#src/service/service.js';
 import { exists, isTransient } from '#src/storage/files/files.js';
 import { freePort } from '../network/node.js';
 import { TestClock } from '../support/daemons/clock.js';
 import type { TestDaemon } from '../support/daemons/daemons.js';
 import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
 import { APPROVED, DurablePair, paramsOf } from '../support/daemons/durable.js';
+import { command } from '../support/processes/command.js';
 import { until } from '../support/until.js';
 
 const two = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -135,6 +139,29 @@ test('a disk is slow from its third slow sync until these are two minutes old, a
   assert.deepEqual([sync(30, 1_000), disks.conditionOf('alice')], ['stalled', 'slow']);
   clock.pass(SLOW_SYNCS.windowMillis);
   assert.deepEqual(disks.problems(), []);
+});
+
+test('`status` names a peer with a slow disk, but a released SDK does not get that field', async (t) => {
+  const { alice } = await DurablePair.of(two);
+  alice.context.disks.receiveReport('bob', 'slow');
+  const party = { certificateExpires: new Date(), peerFacts: () => ({ up: true }) } as never;
+  const facts = { party, version: '0', since: new Date(), approval: 'auto' };
+  const status = async () => ({ ...describeStatus({ ...alice, ...facts }), address: '' });
+  const service = new Service({ ...alice, approvals: alice.waiting, status });
+  const { folder } = alice.keystore;
+  const server = await ControlServer.listen({
+    path: join(folder, 'control.sock'),
+    party: 'alice',
+    handle: (call) => service.run('status', { limits: Object(call).limits }, nobody()),
+  });
+  t.after(() => server.close());
+  const { stdout, stderr } = await command(['status', '--self=alice', `--state=${folder}`]);
+  assert.match(
+    stdout,
+    /^Disk: +the disk of bob takes more than a second .* other signers are preferred$/m,
+    stderr,
+  );
+  assert.equal((await service.run('status', {}, nobody())).diskProblems, undefined);
 });
 
 test('a request can be cancelled, and stays readable, when no file descriptor is free', async () => {

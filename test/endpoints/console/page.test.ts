@@ -103,6 +103,36 @@ test('a request shows its risk warnings first', { skip: NO_BROWSER }, async () =
   assert.deepEqual(faults, []);
 });
 
+test('notices name a peer of another version, an expiring web certificate and a slow disk', {
+  skip: NO_BROWSER,
+}, async () => {
+  const page = await newPage(await newBrowser(), faults);
+  await page.route('**/state?*', async (route, request) => {
+    // Leave later polls unanswered, so that the page keeps the edited state.
+    if (!request.url().includes('seen=0')) return;
+    const json = await (await route.fetch()).json();
+    Object.assign(json.state.status, {
+      links: [
+        { peer: 'alice', up: false, version: '0.4.0' },
+        { peer: 'charlie', up: false },
+        { peer: 'dave', up: true, version: '0.5.1' },
+      ],
+      certificateProblems: ['the web certificate expires'],
+      diskProblems: ['the disk of dave is slow'],
+    });
+    await route.fulfill({ json });
+  });
+  await page.goto(await linkOf('bob'));
+  const upgrade = page.getByText('Not reached because of their version: alice (version 0.4.0). Until');
+  await upgrade.waitFor();
+  await goTo(page, 'Cluster');
+  await upgrade.waitFor();
+  for (const words of ['the web certificate expires', 'The disk of dave is slow'])
+    await page.getByText(words, { exact: true }).waitFor();
+  await page.getByRole('row', { name: /^dave connected 0\.5\.1/ }).waitFor();
+  assert.deepEqual(faults, []);
+});
+
 test('a narrow window needs no horizontal scrolling', { skip: NO_BROWSER }, async () => {
   const page = await openPage(await newBrowser(320), await linkOf('bob'), faults);
   await goTo(page, 'Keys');
