@@ -123,6 +123,10 @@ test('the file follows freezes and suspensions, and has no secret', async () => 
 });
 
 test('a recovery needs only the folder, asks first, and says what must be set again', async () => {
+  // Repeat the prohibitions of the previous test, because mutants run this test by itself.
+  alice.context.statements.prohibitions.suspend('ann', true);
+  alice.context.keys.freezer.freeze(id, new Date());
+  await alice.daemon.configuration.saved();
   const [cwd, copy] = [folderOf(), copyOf('alice')];
   const before = contentOf(copy);
   const refused = await recover(cwd, copy);

@@ -6,6 +6,7 @@ import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { checkClusterUnalterable, clusterParty, loadCluster } from '#src/config/cluster.js';
 import { formatPolicy } from '#src/crypto/access/policy.js';
+import { displayPath } from '#src/storage/files/files.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-cluster-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -38,7 +39,7 @@ function refused(json: unknown, message: string, hint: RegExp): void {
     () => load(json),
     (error: Error & { code?: string; hint?: string }) => {
       assert.equal(error.code, 'CONFIG');
-      assert.equal(error.message, `${path}: ${message}`);
+      assert.equal(error.message, `${displayPath(path)}: ${message}`);
       assert.match(error.hint ?? '', hint);
       assert.doesNotMatch(error.message + error.hint, /\n/);
       return true;
