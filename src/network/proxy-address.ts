@@ -12,7 +12,7 @@ export interface ProxyAddress {
   readonly port: number;
 }
 
-export const withoutBrackets = (host: string): string => host.replace(/^\[(.*)\]$/, '$1');
+const withoutBrackets = (host: string): string => host.replace(/^\[(.*)\]$/, '$1');
 
 /**
  * Parses `[http://|https://][USER:PASSWORD@]HOST[:PORT]`. Returns undefined for anything else. `credentials`

@@ -7,7 +7,7 @@ import { DAY_MILLIS, MAX_KEEP_DAYS } from '../../core/duration.js';
 import { MpcError } from '../../core/errors.js';
 
 /** Several old secrets are kept, so that repeating a rotation whose output was lost locks nobody out. */
-export const MAX_OLD_SECRETS = 4;
+const MAX_OLD_SECRETS = 4;
 export const MAX_KEEP_MILLIS = MAX_KEEP_DAYS * DAY_MILLIS;
 
 export interface OldSecret<S> {
