@@ -27,10 +27,13 @@ interface Way {
 /** The CPU time of all daemons in milliseconds, and their calls to the node, for one transaction. */
 type Cost = Readonly<Record<'cpu' | 'calls', number>>;
 
-const pay = ({ key }: HttpsClient): Promise<unknown> =>
-  key.pay({ id: randomUUID(), amount: '1', asset: 'ETH', to: `0x${PAYEE}` });
+const pay = ({ key }: HttpsClient, amount: string): Promise<unknown> =>
+  key.pay({ id: randomUUID(), amount, asset: 'ETH', to: `0x${PAYEE}` });
 
-/** The durable signature comes first, because the ratios refer to it. */
+/**
+ * The durable signature comes first, because the ratios refer to it. The rule allows 2 ETH in one request, so
+ * the amount decides how many concurrent payments can share one.
+ */
 function waysOf(client: HttpsClient): Way[] {
   let count = 0;
   return [
@@ -38,7 +41,8 @@ function waysOf(client: HttpsClient): Way[] {
       name: 'a durable signature',
       send: () => client.key.sign({ message: unsignedPayment(count++) }, { idempotencyKey: randomUUID() }),
     },
-    { name: 'a payment, until it is paid', send: () => pay(client) },
+    { name: 'a payment of 0.1 ETH, until it is paid', send: () => pay(client, '0.1') },
+    { name: 'a payment of 1 ETH, until it is paid', send: () => pay(client, '1') },
   ];
 }
 
@@ -57,11 +61,13 @@ async function measureCpu(): Promise<void> {
   const presignatures = MAX_POOL_SIZE.ot;
   await using daemons = await Daemons.start({ ...LIMITED, presignatures, nodes: [node.address] });
   await daemons.keygen(WALLET.curve, ['ethereum']);
-  const ways = waysOf(await daemons.clientOverHttps());
+  const all = waysOf(await daemons.clientOverHttps());
   for (let turn = 0; turn < WARM_UP_TURNS; turn += 1)
-    for (const way of ways) await costOf(daemons, node, way, loadAt());
+    for (const way of all) await costOf(daemons, node, way, loadAt());
   const rows: Row[] = [];
   for (const atATime of [loadAt(), 1]) {
+    // A lone payment shares nothing, whatever its amount.
+    const ways = atATime === 1 ? all.slice(0, 2) : all;
     const samples = new Map(ways.map((way): [Way, Cost[]] => [way, []]));
     // Every second turn has the reverse order, because Node.js keeps optimising the daemons' code.
     for (let turn = 0; turn < TURNS; turn += 1)
@@ -87,7 +93,7 @@ async function measureMemory(): Promise<void> {
   using node = await StandInNode.start();
   await using daemons = await Daemons.start({ ...LIMITED, nodes: [node.address] });
   await daemons.keygen(WALLET.curve, ['ethereum']);
-  await pay(await daemons.clientOverHttps());
+  await pay(await daemons.clientOverHttps(), '1');
   await measureKeptIds(daemons);
 }
 

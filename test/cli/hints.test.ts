@@ -26,7 +26,9 @@ function* stringsIn(node: unknown): Generator<string> {
   for (const each of inserted.flat()) yield* stringsIn(each);
 }
 
-/** A command follows a backquote, a colon, a prompt or the like. Anything else is a sentence or a hash tag. */
+/**
+ * A command follows a backquote, a colon, a prompt or the like. Anything else is a sentence or a hash tag.
+ */
 const COMMAND =
   /(?<=[`(]|[:$] |for example |, or |\n *)ecdsa-mpc (?!signs )([a-z-](?:(?![`;)\n|<>\\]|, | {2}).)*)/g;
 

@@ -1,4 +1,5 @@
 /** Creates and withdraws the signing requests of a queue's jobs, and takes their results. */
+import type { SpendCount } from '../../approvals/rules.js';
 import { contentOf } from '../../content/ethereum/transfer.js';
 import type { Fees } from '../../content/ethereum/unsigned.js';
 import { boundsOf } from '../../core/clock.js';
@@ -18,7 +19,7 @@ import {
 import type { Job, Jobs } from './jobs.js';
 import type { ChainAccount, NonceLine } from './nonce-line.js';
 import type { PaymentParts } from './parts.js';
-import { type PlannedRequest, planRequests } from './plan.js';
+import { type PlannedRequest, planRequests, totalsOf } from './plan.js';
 import { requestOf, requestSignatures, resultOf, signingsOf, withdraw } from './signing.js';
 
 /** The errors of a signing call that a later try would get, too. */
@@ -53,6 +54,11 @@ export class JobRequests {
   readonly #store: Jobs;
   readonly #account: ChainAccount;
   readonly #queue: JobQueue;
+  /**
+   * How many calls one request may hold, as far as that is known. The rules limit a request's sum, so this is
+   * halved when they refuse, and doubled for each new try.
+   */
+  #callsPerRequest = MAX_ITEMS;
 
   constructor(parts: PaymentParts, store: Jobs, account: ChainAccount, queue: JobQueue) {
     this.#parts = parts;
@@ -121,13 +127,11 @@ export class JobRequests {
     const groups = new Map<readonly Job[], Drafted>();
     for (const alike of groupsOf(due, ({ stored, order }) => `${stored.owner} ${order.token}`)) {
       const doubtful = firstDoubtful(alike);
-      const jobs = alike
-        .filter(({ stored }) => stored.nonce! < doubtful && stored.isShared !== false)
-        .slice(0, MAX_ITEMS);
-      const drafted = await this.#draftShared(jobs, node, usual);
-      if (drafted === undefined) continue;
-      for (const job of jobs) [job.needsNobody, job.reason] = [true, undefined];
-      groups.set(jobs, drafted);
+      const jobs = alike.filter(({ stored }) => stored.nonce! < doubtful && stored.isShared !== false);
+      for (const [group, drafted] of await this.#draftShared(jobs, node, usual)) {
+        for (const job of group) [job.needsNobody, job.reason] = [true, undefined];
+        groups.set(group, drafted);
+      }
     }
     const shared = new Set([...groups.keys()].flat());
     await Promise.all(
@@ -155,20 +159,45 @@ export class JobRequests {
   }
 
   /**
-   * Drafts one request for the jobs of several calls, which costs far less than one for each. Returns
-   * undefined unless the rules of all parties allow it without approvers, because nobody should have to
-   * decide on unrelated payments together.
+   * Drafts requests for the jobs of several calls, which cost far less than one for each. A request is shared
+   * only if the rules of all parties allow it without approvers, because nobody should have to decide on
+   * unrelated payments together. The result leaves out the jobs that share none.
    */
-  async #draftShared(jobs: readonly Job[], node: ChainNode, usual: Fees): Promise<Drafted | undefined> {
+  async #draftShared(
+    jobs: readonly Job[],
+    node: ChainNode,
+    usual: Fees,
+  ): Promise<Map<readonly Job[], Drafted>> {
+    const groups = new Map<readonly Job[], Drafted>();
     if (!isOfSeveralCalls(jobs) || this.#parts.service.daemon.exchange.peersWithOtherPolicy().length > 0)
-      return undefined;
+      return groups;
+    const calls = groupsOf(jobs, callOf);
+    let ahead: readonly SpendCount[] = [];
+    this.#callsPerRequest = Math.min(2 * this.#callsPerRequest, MAX_ITEMS);
+    while (Math.min(calls.length, this.#callsPerRequest) > 1) {
+      const next = calls.slice(0, this.#callsPerRequest);
+      const group = next.flat();
+      const drafted = await this.#draftIfAllowed(group, node, usual, ahead);
+      if (drafted === undefined) this.#callsPerRequest = Math.ceil(next.length / 2);
+      else {
+        groups.set(group, drafted);
+        calls.splice(0, next.length);
+        if (calls.length > 1) ahead = totalsOf([...ahead, ...drafted.counts()]);
+      }
+    }
+    return groups;
+  }
+
+  async #draftIfAllowed(
+    jobs: readonly Job[],
+    node: ChainNode,
+    usual: Fees,
+    ahead: readonly SpendCount[],
+  ): Promise<Drafted | undefined> {
+    if (jobs.length > MAX_ITEMS) return undefined;
     try {
-      const drafted = await draftWithCap(
-        this.#parts,
-        await this.#draftsOf(jobs, node),
-        usual,
-        this.#optionsFor(jobs),
-      );
+      const drafts = await this.#draftsOf(jobs, node);
+      const drafted = await draftWithCap(this.#parts, drafts, usual, { ...this.#optionsFor(jobs), ahead });
       return drafted.verdict?.is === 'allow' ? drafted : undefined;
     } catch (cause) {
       // The error comes again when the calls are drafted apart, and then concerns only its own call.

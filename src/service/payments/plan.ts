@@ -75,7 +75,7 @@ async function largestFitting(
   return good;
 }
 
-function totalsOf(counts: readonly SpendCount[]): SpendCount[] {
+export function totalsOf(counts: readonly SpendCount[]): SpendCount[] {
   const totals = new Map<string, SpendCount>();
   for (const { rule, sum, amount } of counts) {
     const name = `${sum} ${rule}`;

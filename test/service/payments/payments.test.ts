@@ -355,6 +355,7 @@ test('concurrent calls share a request only if nobody must approve it', async ()
   assert.equal(await requestsOf('0.1', '0.2', '0.3'), 1);
   // The sum is above the amount that needs nobody.
   assert.equal(await requestsOf('0.6', '0.7'), 2);
+  assert.equal(await requestsOf('0.4', '0.5', '0.5', '0.5'), 2);
 });
 
 test('payments that arrive during a signature share the next request, and wait for it only briefly', async () => {

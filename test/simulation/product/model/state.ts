@@ -99,7 +99,8 @@ export const knows = (trace: Trace, at: Moment, prohibition: Fact<'prohibited'>)
  * Whether the recovery from `loss` must bring back what the party has stored at `stored`. The daemon must
  * have had a moment to write its backup folder, and the operator must use that folder and not an old copy.
  *
- * The party must also hold a key, whose manifest can vouch for the configuration. It may have left all of them.
+ * The party must also hold a key, whose manifest can vouch for the configuration. It may have left all of
+ * them.
  */
 export function isSaved(trace: Trace, stored: Moment, loss: Fact<'lost'>): boolean {
   const { party, n, time } = loss;
