@@ -176,8 +176,9 @@ export function breakdownOf(
   const quorums = Array.from(claimsOf(folders), ([label, claims]): QuorumFigure => {
     const [{ party, units }] = claims.sort(byUnits) as [Claim];
     const sure = undisputedOf(label, claims, witnesses);
-    chosen.push([sure]);
     const contradiction = sure.units < units ? { party: sure.party, units: sure.units } : undefined;
+    // Equal figures can name different messages. That is no dispute, because no operator could resolve it.
+    chosen.push(contradiction === undefined ? claims : [sure]);
     return { signers: [...membersOf(label).keys()], units, party, contradiction };
   });
   return { quorums: quorums.filter(({ units }) => units > 0n), undisputed: sumOf(chosen) };

@@ -82,6 +82,15 @@ test('a figure is contradicted by a lower one of a witness, and a party believes
   assert.equal(seenBy('c', folders, ['b']).undisputed, 9n);
 });
 
+test('equal figures that name different messages leave nothing in dispute', () => {
+  const folders = [
+    folder('a', { [AB]: figure(5, { x: 2 }), [AC]: figure(2, { x: 2 }) }),
+    folder('b', { [AB]: 5 }),
+    folder('c', { [AC]: figure(2, { x: 2 }) }),
+  ];
+  for (const self of 'abc') assert.equal(seenBy(self, folders).undisputed, totalOf(folders));
+});
+
 const PARTIES = [...'abcd'];
 const QUORUMS = ['a,b', 'a,c', 'a,d', 'b,c', 'b,d', 'c,d', 'a,b,c', 'b,c,d'];
 const DIGESTS = [...'uvwxyz'];
