@@ -2,7 +2,7 @@
  * Runs an operation, such as signing, from the API call to the result. The steps are the same for every
  * endpoint. The section "The way of a payment" in CONTRIBUTING.md explains them.
  */
-import { pause } from '../core/clock.js';
+import { type Clock, pause } from '../core/clock.js';
 import { compiled } from '../core/codec.js';
 import { MpcError } from '../core/errors.js';
 import type { Daemon } from '../daemon/daemon.js';
@@ -57,12 +57,13 @@ export async function handleRequest<N extends OperationName>(
 
   // 3. Decode. Choose a quorum and build the request. Then decode each message in the same way as the peers
   //    will.
-  const build = () => operation.requestOf(params, requesterContextOf(parts, client, asking.note, requester));
-  // A new certificate or pin replaces connections. A call in that moment waits for them, instead of failing.
+  const build = operation.requestOf.bind(
+    operation,
+    params,
+    requesterContextOf(parts, client, asking.note, requester),
+  );
   const waitMillis = Math.min(context.reconnectingMillis?.() ?? 0, asking.connectTimeout ?? Infinity);
-  const end = context.clock.millis() + waitMillis;
-  while (context.clock.millis() < end && lacksPeers(build))
-    await pause(context.clock, RECONNECT_POLL_MILLIS, limits.signal);
+  if (waitMillis > 0) await untilConnected(build, waitMillis, context.clock, limits.signal);
   const content = build();
   const { idempotencyKey } = asking;
   if (idempotencyKey !== undefined && !OWN_KEY.test(idempotencyKey)) content.idempotencyKey = idempotencyKey;
@@ -101,6 +102,21 @@ export async function handleRequest<N extends OperationName>(
   // thousands of requests may wait for days. But a key import must `await`. Otherwise `using` would wipe
   // `privateKey` while the import still needs it.
   return privateKey === undefined ? answer : await answer;
+}
+
+/**
+ * Waits until `build` finds enough connected parties, but no longer than `millis`. A new certificate or pin
+ * replaces connections, and a call in that moment should not fail. `build` must not be a closure of
+ * {@link handleRequest}, whose variables would then be kept for as long as the request is open.
+ */
+async function untilConnected(
+  build: () => unknown,
+  millis: number,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<void> {
+  const end = clock.millis() + millis;
+  while (clock.millis() < end && lacksPeers(build)) await pause(clock, RECONNECT_POLL_MILLIS, signal);
 }
 
 /** Whether a request cannot be built because too few parties are connected. */
