@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { MpcError } from '../core/errors.js';
+import { CHAT_FORMATS } from './chat-formats.js';
 import { pathField, type SchemaOutput } from './setting-fields.js';
 
 export const EVENTS = [
@@ -27,10 +28,6 @@ export const EVENTS = [
   'payment-undecided',
 ] as const;
 export type NotificationEvent = (typeof EVENTS)[number];
-
-/** The forms of the posted body. `slack` also suits Mattermost, and programs that read the fields. */
-export const CHAT_FORMATS = ['slack', 'teams', 'google-chat', 'discord'] as const;
-export type ChatFormat = (typeof CHAT_FORMATS)[number];
 
 export const eventsField = z.array(z.enum(EVENTS)).optional();
 

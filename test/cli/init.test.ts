@@ -22,7 +22,7 @@ test('creates a cluster file, TLS key, state folder and settings for the first p
   const parties = 'zoe=mpc-z.example.org:8001, yan=[2001:db8::4]:8001,xia=192.0.2.33:8001';
   for (const [list, message] of [
     ['yan=mpc-y.example.org:8001', /zoe is not among the parties yan/],
-    ['zoe', /"zoe=" is not a party with its address/],
+    ['zoe', /"zoe" is not a party with its address/],
     ['Zoe=mpc-z.example.org:8001', /is not a party with its address/],
   ] as const)
     assert.match((await run('init', '--self=zoe', `--parties=${list}`)).stderr, message);

@@ -2,14 +2,12 @@
  * `ecdsa-mpc notifications`: sets up and tests the webhook that receives notifications. The webhook's URL is
  * a secret, so it is never accepted as a command-line argument and never printed.
  */
+
 import { randomUUID } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { setAt } from '../../approvals/json-edits.js';
-import {
-  type ChatFormat,
-  looksLikeUrl,
-  type NotificationSettings,
-} from '../../config/notification-settings.js';
+import type { ChatFormat } from '../../config/chat-formats.js';
+import { looksLikeUrl, type NotificationSettings } from '../../config/notification-settings.js';
 import { loadSetting, loadSettings, SETTINGS_FILE, type SettingsSource } from '../../config/settings.js';
 import { systemClock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';

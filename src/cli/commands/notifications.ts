@@ -1,6 +1,6 @@
 /** Flags and help of `ecdsa-mpc notifications`. */
 import { Command, Option } from 'commander';
-import { CHAT_FORMATS } from '../../config/notification-settings.js';
+import { CHAT_FORMATS } from '../../config/chat-formats.js';
 import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
 

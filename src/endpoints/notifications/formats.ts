@@ -2,7 +2,7 @@
  * The body that each chat service expects, and how it confirms a message. All bodies are built from the text
  * of `message.ts`, in which whatever users wrote is escaped and stands between backticks.
  */
-import type { ChatFormat } from '../../config/notification-settings.js';
+import type { ChatFormat } from '../../config/chat-formats.js';
 import { fieldOf } from '../webhooks/post.js';
 import type { Notification } from './message.js';
 

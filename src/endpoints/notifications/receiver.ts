@@ -2,7 +2,8 @@
  * The webhook of the chat service that receives notifications. Its URL is secret, so no error from this
  * module contains any part of the URL.
  */
-import type { ChatFormat, NotificationSettings } from '../../config/notification-settings.js';
+import type { ChatFormat } from '../../config/chat-formats.js';
+import type { NotificationSettings } from '../../config/notification-settings.js';
 import { Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError } from '../../core/errors.js';

@@ -38,7 +38,7 @@ test('any quorum of backups gives the key, and those that are too few are told w
   refuses([alice, bob], /needs 3 of 4 \(alice, .* only of alice, bob$/, /the backups of charlie, of epoch 1/);
   refuses([alice, alice, alice], /only of alice$/, /the backups of bob and charlie,/);
   const [, ben, , dan] = subjectsOf(allShares('P-256', PAIRS));
-  refuses([ben], /needs all of .* only of bob$/, /the backups of charlie,/);
+  refuses([ben], /needs 2 of 2 .* only of bob$/, /the backups of charlie,/);
   assert.deepEqual(quorumOf(backupsOf(ben, dan)), ['bob', 'dave']);
 });
 

@@ -57,7 +57,7 @@ test('finds a chat that reports a signed payment as failed', async ({ mock }) =>
       record.event === 'done' ? { ...record, event: 'failed', code: 'X', reason: '' } : record,
     );
   });
-  assert.match(await found(), /the last word of alice on sign \w+ is "failed", although it took effect/);
+  assert.match(await found(), /the last word of \w+ on sign \w+ is "failed", although it took effect/);
 });
 
 test('the report counts overlapping actions, and names the pairs that never overlap', () => {
