@@ -258,7 +258,7 @@ export class Payments {
       const isEarly = payment.state === 'waiting';
       const state = isEarly
         ? `has not been sent: it ${payment.reason}`
-        : `is not waiting to be mined: it is ${payment.state}`;
+        : `is not waiting to be mined: ${payment.state === 'sent' ? payment.reason : `it is ${payment.state}`}`;
       if (kind === 'cancel' && payment.state === 'sent') return answer(payment);
       throw new MpcError('USAGE', `the payment ${idText(payment.id)} ${state}`, {
         hint: isEarly ? 'only a sent payment can be sped up' : 'it is too late to change it',

@@ -156,16 +156,15 @@ export class Replacements {
     const claim = claims.store.get(name);
     if (!isCurrent()) return;
     if ('signed' in result && claim !== undefined && before !== undefined) {
-      const { nonce, revision, earlier, isContested } = boundOf(claim)!;
+      const binding = boundOf(claim)!;
       if (before.transaction !== result.signed)
         claims.replace(claim, {
-          nonce,
+          ...binding,
           transaction: result.signed,
           request: request!,
           firstRequest: before.firstRequest ?? before.request,
-          revision: revision + 1,
-          isContested,
-          earlier: [...earlier, replaced!].slice(-MAX_EARLIER),
+          revision: binding.revision + 1,
+          earlier: [...binding.earlier, replaced!].slice(-MAX_EARLIER),
         });
       await this.#tracker.send(claims.store.get(name)!, signing.owner, true);
     }

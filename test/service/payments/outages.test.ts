@@ -221,7 +221,12 @@ async function startContest(...amounts: [string, string]): Promise<PayingDaemons
 test('two equal payments in a contest for one nonce are undecided, and do not hold up the account', async () => {
   const cluster = await startContest('0.1', '0.1');
   const { ledger } = cluster;
+  // A speed-up must not make a payment forget its twin.
+  ledger.baseFee *= 3n;
+  for (const id of ['one', 'other']) await cluster.reaches('bob', id, 'sent');
+  await cluster.run('bob', 'speed-up-payment', { id: 'one' });
   await cluster.passUntil(() => ledger.mined.length > 0, 'a block', 5_000);
+  assert.equal(boundOf(claimAt(cluster, 'bob', 'one'))!.revision, 1);
   await cluster.pay('bob', 'next', '0.3');
   await cluster.reaches('bob', 'next', 'paid');
   ledger.final = ledger.height;
