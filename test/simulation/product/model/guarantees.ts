@@ -327,7 +327,11 @@ export const CHECKS = {
       const isListening = trace.survives(post) && trace.last('last-open', { party }) !== undefined;
       if (!request || !trace.isHonest(request.party) || !hasEnded || !isListening) continue;
       const hasEffect = trace.honest('effect', { id }).length > 0;
-      const hasFailed = trace.last('answered', { id, end: 'failed' }) ?? trace.last('failed', { id });
+      // The command of a batch operation also fails for the keys that its request has left out.
+      const failedCall = request.operation.endsWith('-all')
+        ? undefined
+        : trace.last('answered', { id, end: 'failed' });
+      const hasFailed = failedCall ?? trace.last('failed', { id });
       // Only the requester knows that a rejection came too late, and a lost machine takes that with it.
       const isExcused = says === 'undecided' || (says === 'rejected' && !trace.survives(request));
       const title = `the last word of ${party} on ${titleOf(request)} is "${event}"`;

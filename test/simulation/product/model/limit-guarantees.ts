@@ -197,6 +197,9 @@ export const LIMIT_CHECKS = {
           each.gates.at(-1)!.n < n && fallsUnder(limit, each, time) && witnessesOf(trace, each, n).length > 0,
       );
       const least = totalOf(limit, remembered, payments);
+      // G7 needs the party's clock to be right, or else those of all its peers.
+      const wrongClocks = new Set(trace.all('step', { action: 'jump-clock' }, n).map((each) => each.party));
+      if (wrongClocks.has(party) && wrongClocks.size > 1) continue;
       if (used < least) yield [figure, `${shows}, but ${etherOf(limit, least)} were signed`];
       // A payment that was counted with a wrong clock may count for longer.
       if (trace.actions().includes('jump-clock')) continue;
