@@ -210,9 +210,11 @@ export class Daemon implements Disposable {
   /** Returns the final state of this party's ended request `id`, or undefined if there is no record of it. */
   endOf(id: string): EndState | undefined {
     const { self, audit } = this.#options.context;
-    const end = audit.begun(self).endOf(id);
-    // The audit log does not remember a refusal by this party's own rules, but a durable request has it.
-    return end ? STATE_OF_END[end] : this.durable.entry(id)?.state === 'rejected' ? 'rejected' : undefined;
+    const begun = audit.begun(self);
+    const end = begun.endOf(id);
+    if (end !== undefined) return STATE_OF_END[end];
+    // A durable request remembers a refusal by this party's own rules for longer than the audit log.
+    return this.durable.entry(id)?.state === 'rejected' ? 'rejected' : begun.failures.get(id);
   }
 
   /**

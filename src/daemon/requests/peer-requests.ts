@@ -21,7 +21,7 @@ import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
 import { failureRecord, unfinished } from './request-errors.js';
 import { effectRecord, recordRequested } from './request-records.js';
-import { type EndReason, type EndState, stateAfter } from './states.js';
+import { type EndReason, type EndState, NO_RECORD, stateAfter } from './states.js';
 
 export class PeerRequests {
   readonly pacing: PeerPacing;
@@ -283,10 +283,11 @@ export const unneededRecord = (
     : { event: 'undecided', id, reason: legible(reason, MAX_REASON), unneeded: true };
 
 /** Converts the final state that an initiator has reported into the reason for ending its request here. */
-export const reportedEnding = (from: PartyName, { state, reason }: ControlBody<'end'>): EndReason => ({
+export const reportedEnding = (from: PartyName, { state, code, reason }: ControlBody<'end'>): EndReason => ({
   state,
   error: new MpcError(
-    'PEER_ABORTED',
+    // An initiator without a record cannot say that the request has failed everywhere.
+    code === NO_RECORD ? 'PEER_LEFT' : 'PEER_ABORTED',
     state === 'done'
       ? `${from} has ended the request as done`
       : `${from} gave the request up: ${legible(reason, MAX_REASON)}`,

@@ -22,6 +22,7 @@ export type FinalEnd = (typeof FINAL_ENDS)[number];
 export const MAX_BEGUN = 50_000;
 /** When {@link MAX_BEGUN} is exceeded, this many of the newest requests are kept. */
 const KEPT_AFTER_TRIM = 45_000;
+const MAX_FAILURES = 10_000;
 
 /**
  * Returns the first half of an id, which is enough to identify a request. Two requests with the same first
@@ -38,6 +39,20 @@ export class BegunRequests {
   readonly #ends = new Map<string, FinalEnd>();
   #forgotten = 0;
   readonly #rejections = new Map<string, SignedRejection>();
+  readonly #failures = new Map<string, 'failed' | 'rejected'>();
+
+  /**
+   * The latest requests that have failed or were denied, but may start again. They are not carried into the
+   * next file of the log, and serve only to tell peers how a request has ended.
+   */
+  get failures(): ReadonlyMap<string, 'failed' | 'rejected'> {
+    return this.#failures;
+  }
+
+  addFailure(id: string, end: 'failed' | 'rejected'): void {
+    this.#failures.set(id, end);
+    if (this.#failures.size > MAX_FAILURES) this.#failures.delete(this.#failures.keys().next().value!);
+  }
 
   /** The cutoff time, in milliseconds since 1970. All requests created up to this time count as begun. */
   get forgotten(): number {

@@ -339,6 +339,8 @@ export class RequestTracker {
       // end as final, because those old versions let the initiator send the request again.
       const end = open.request.nonce === undefined ? undefined : finalEndOf(event);
       if (end !== undefined) this.#forbidRestart(open.request, end);
+      else if (event.event === 'failed' || event.event === 'decided')
+        this.begun(open.request.from).addFailure(event.id, event.event === 'failed' ? 'failed' : 'rejected');
       this.#unfinished.delete(event.id);
     }
   }

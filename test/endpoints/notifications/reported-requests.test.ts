@@ -5,6 +5,7 @@ import { after, test } from 'node:test';
 import type { Settings } from '#src/config/settings.js';
 import { fromHex } from '#src/core/bytes.js';
 import { type ControlBody, encodeControl } from '#src/daemon/control-messages.js';
+import { NO_RECORD } from '#src/daemon/requests/states.js';
 import { type NotificationDetails, waitingEvent } from '#src/endpoints/notifications/events.js';
 import { chatText } from '#src/endpoints/notifications/message.js';
 import { ReportedRequests, reportedRequestSchema } from '#src/endpoints/notifications/reported-requests.js';
@@ -131,7 +132,14 @@ test('a request that is lost in a crash of its initiator gets its end after the 
   await expect('bob', id, 'waiting', 'failed?');
   await run('alice');
   await expect('alice', id, 'waiting', 'failed');
-  assert.match(await expect('bob', id, 'waiting', 'failed?', 'undecided'), /alice has no record/);
+  await expect('bob', id, 'waiting', 'failed?', 'failed');
+});
+
+test('the end of a request is unknown if its initiator has no record of it', async () => {
+  const { ask, expect, reportToBob } = await start();
+  const id = await ask();
+  await reportToBob('alice', id, 'failed', NO_RECORD);
+  assert.match(await expect('bob', id, 'waiting', 'undecided'), /alice has no record/);
 });
 
 test('only the initiator can report the end of a request', async () => {
