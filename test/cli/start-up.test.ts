@@ -23,6 +23,7 @@ test('help loads only the command-line code', async () => {
   assert.deepEqual(packagesIn(stdout), ['commander']);
   const others = modulesIn(stdout).filter((name) => !/^cli\/(commands\/)?[^/]+$/.test(name));
   assert.deepEqual(others.sort(), [
+    'config/chat-formats',
     'content/message-type-names',
     'core/bytes',
     'core/duration',
