@@ -64,8 +64,13 @@ export const INVOICE_CHECKS = {
 
   *'G8 payment without obstacle'(trace) {
     if (!trace.actions().every((action) => HARMLESS.includes(action))) return;
-    for (const told of trace.all('told', { state: 'failed' }))
-      if (!/denied by the approval policy|exceed a limit|belongs to a payment/.test(told.reason ?? ''))
-        yield [told, `${told.id} fails without a reason to: ${told.reason}`];
+    // In the end, operators cancel the requests that wait because the figures for a limit differ.
+    const hasDispute = trace.all('obstacles').some(({ disputed }) => disputed.length > 0);
+    for (const told of trace.all('told', { state: 'failed' })) {
+      const { id, reason = '' } = told;
+      if (hasDispute && reason === 'the request was cancelled') continue;
+      if (!/denied by the approval policy|exceed a limit|belongs to a payment/.test(reason))
+        yield [told, `${id} fails without a reason to: ${reason}`];
+    }
   },
 } satisfies Record<`G${number} ${string}`, Check>;
