@@ -92,8 +92,10 @@ async function rounds(): Promise<void> {
 
 beforeEach(async () => {
   timers.clear();
-  [sent, faults, endpoint.decision, isHurried] = [[], {}, APPROVED, true];
+  [faults, endpoint.decision, isHurried] = [{}, APPROVED, true];
   account = await endpoint.newAccount();
+  // Until the account has changed, the previous test's transactions would still be recorded.
+  sent = [];
   await anvil.call('evm_setAutomine', true);
   await anvil.fund(account.from);
 });
@@ -552,8 +554,8 @@ test('the outboxes of all accounts poll in turn', async () => {
   const [start, before] = [performance.now(), node.calls.length];
   const polls = () => node.calls.slice(before).filter(({ text }) => text.includes('"latest"]')).length;
   await ticking(() => polls() >= 12, 'twelve polls');
-  // A poll makes at least two calls.
-  assert.ok(performance.now() - start >= 16 * POLL_MILLIS);
+  // A poll makes at least one call, and the first poll of each account need not wait.
+  assert.ok(performance.now() - start >= 8 * POLL_MILLIS);
 });
 
 test('a transaction that the node drops keeps its nonce, and is resent until its block is final', async (t) => {
