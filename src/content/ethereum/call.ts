@@ -119,10 +119,12 @@ function unlistedContract({ to, value, data }: EthereumCall, { chain, context }:
   const elsewhere = [...(context.tokens ?? []), ...(context.contracts ?? [])].find(
     ({ address }) => address.toLowerCase() === to.toLowerCase(),
   );
+  // Without an approval policy, the hint for a token has named the file already.
+  const where = context.names === undefined ? '' : ` in ${catalogFile(context)}`;
   const hints = [
     ...(elsewhere === undefined ? [] : [`the address is listed for chain ${elsewhere.chain} only`]),
     isLikeToken
-      ? `if it is a token, ${addTokenHint(context, chain, to)}; add any other contract to contracts`
+      ? `if it is a token, ${addTokenHint(context, chain, to)}; add any other contract to contracts${where}`
       : `add it to contracts in ${catalogFile(context)}, with the function ${selector}: ${entryHint(chain, to)}`,
     ...(value === 0n
       ? []
