@@ -321,6 +321,8 @@ export class Queue {
     );
     const behind = { nonce: next, payment: claims.holderOf(this.#account, next)?.order.id };
     for (const job of led) job.behind = job.stored.nonce! > next ? behind : undefined;
+    // An obstacle of an earlier round may be gone. If it is not, this round meets it again.
+    for (const job of led) if (job.signed !== undefined) job.reason = undefined;
     const signed = led.filter((job) => job.signed !== undefined && job.stored.nonce! < next);
     await this.#decide(new Map(signed.map((job) => [job, this.#bindingOf(job)])));
     return { led, next };
