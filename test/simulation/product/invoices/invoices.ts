@@ -1,4 +1,5 @@
 /** Runs the payment service of every party, and plays the callers that pay invoices. */
+
 import { Transaction } from 'micro-eth-signer';
 import { decimal } from '#src/content/amount.js';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
@@ -13,7 +14,7 @@ import type { RawFields } from '../chain/intended-payments.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES, sha256 } from '../fixtures.js';
 import { OWN } from '../model/payment-trace.js';
-import { holdersOf, sharingOf } from '../model/state.js';
+import { holdersOf, payeesAt, sharingOf } from '../model/state.js';
 import { MINUTE, type Step } from '../plan.js';
 import type { Running, Site } from '../site.js';
 import type { INVOICE_DRAWS } from './draws.js';
@@ -154,8 +155,11 @@ export class Invoices {
         ? payment.nonce! - payment.behind.nonce
         : [],
     );
+    const { trace, world } = this.#cluster;
+    // The policy may have lost the payee of the earlier payments.
+    const [to] = payeesAt(trace.last('policy', { party: holders[0]!.name })!.file, world.time);
     for (let left = Math.max(0, ...gaps); left > 0; left -= 1)
-      await this.#pay(holders[0]!, [this.#add(`filler-${this.#orders.length}`, 0, 500)]);
+      await this.#pay(holders[0]!, [this.#add(`filler-${this.#orders.length}`, 0, 500)], to);
   }
 
   #add(id: string, amount: number, approveAfter: number | undefined): Order {
@@ -167,7 +171,7 @@ export class Invoices {
     return order;
   }
 
-  async #pay(site: Site, orders: readonly Order[]): Promise<void> {
+  async #pay(site: Site, orders: readonly Order[], to: string = PAYEES[0]): Promise<void> {
     const cluster = this.#cluster;
     const party = site.name;
     if (!this.#isOpen(site)) return;
@@ -175,7 +179,7 @@ export class Invoices {
       id,
       amount: decimal(wei, 18),
       asset: 'ETH',
-      to: PAYEES[0],
+      to,
     }));
     for (const { id, wei } of orders) cluster.note({ type: 'invoiced', party, id, wei: String(wei) });
     const call = site.command('pay', { key: cluster.idOf('treasury'), payments }).then(
