@@ -99,8 +99,12 @@ export class ReportedRequests {
    */
   waits(request: ApprovalRequest, isAnnounced: boolean): void {
     const { id } = request;
+    // A crash can undo a rejection that was posted. When that arrives again, it must be posted again.
     if (isAnnounced || !this.#initiators.has(id))
-      this.#remember({ event: 'waiting', ...aboutRequest(this.#source, id) }, { voided: this.#voidedOf(id) });
+      this.#remember(
+        { event: 'waiting', ...aboutRequest(this.#source, id) },
+        { voided: this.#voidedOf(id), isRejected: false },
+      );
     else this.#stillWaits(request);
   }
 
