@@ -65,6 +65,7 @@ export class Dialler {
       if (isDialled) await this.#link.whenDown();
       // Reset the backoff after a connection that worked, because the peer is probably still running.
       if (isDialled || (await this.#dial())) this.#failures = 0;
+      if (signal.aborted) return;
       // The pause is a random value between 50 and 100 % of `longest`. Otherwise parties that lost their
       // connections at the same moment would all dial again at the same moment.
       const longest = Math.min(redialMaxMillis, redialMillis * 2 ** Math.min(this.#failures, 20));
