@@ -13,6 +13,7 @@
  * - `src/cli/private-key-file.ts` reads the key formats that `import` accepts.
  * - `src/cli/ceremony` is the demo ceremony, `src/cli/completion` is shell completion, and `src/cli/cosign`
  *   is the plug-in for cosign.
+ * - `src/cli/dev-main.ts` is the entry point of the process that runs the daemons of `ecdsa-mpc dev`.
  */
 
 import { asMpcError, MpcError } from '../core/errors.js';

@@ -90,14 +90,24 @@ const require = createRequire(import.meta.url);
  */
 export const loadPino = (): typeof import('pino') => require('pino');
 
+type LogOutput = (severity: Severity, line: string) => void;
+
+const standardError: LogOutput = (severity, line) => {
+  if (isBeingConsumed(process.stderr)) printToStandardError(severity, line);
+};
+
 /** Creates a logger that prints messages of `level` and above. */
-function createLogger(party: PartyName, level: LogLevel): TransportLogger {
+export function createLogger(
+  party: PartyName,
+  level: LogLevel,
+  print: LogOutput = standardError,
+): TransportLogger {
   const writer = (severity: Severity): TransportLogger[Severity] => {
     let pino: TransportLogger | undefined;
     return (fields, message) => {
       if (LOG_LEVELS.indexOf(severity) > LOG_LEVELS.indexOf(level)) return;
       // Load Pino only for the first log line, because many commands log nothing.
-      pino ??= startPino(party, severity);
+      pino ??= startPino(party, severity, print);
       pino[severity](fields, message);
     };
   };
@@ -113,7 +123,7 @@ function createLogger(party: PartyName, level: LogLevel): TransportLogger {
  * Creates the Pino logger. It writes the level as a name and the time in ISO 8601, because log collectors
  * recognise these forms.
  */
-function startPino(party: PartyName, severity: Severity): TransportLogger {
+function startPino(party: PartyName, severity: Severity, print: LogOutput): TransportLogger {
   const { pino } = loadPino();
   const options = {
     level: severity,
@@ -121,9 +131,5 @@ function startPino(party: PartyName, severity: Severity): TransportLogger {
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (name: string) => ({ level: name }) },
   };
-  return pino(options, {
-    write(line: string) {
-      if (isBeingConsumed(process.stderr)) printToStandardError(severity, asciiOnly(line.trimEnd()));
-    },
-  });
+  return pino(options, { write: (line: string) => print(severity, asciiOnly(line.trimEnd())) });
 }

@@ -11,6 +11,7 @@ import { checkUnalterable } from '../storage/files/private.js';
 export const PARTIES = ['alice', 'bob', 'charlie'] as const;
 const PREFIX = 'ecdsa-mpc-dev-';
 
+export const configIn = (folder: string): string => join(folder, 'cluster.json');
 export const stateIn = (folder: string, party: string): string => join(folder, 'state', party);
 export const socketIn = (folder: string, party: string): string =>
   join(stateIn(folder, party), 'control.sock');

@@ -1,12 +1,12 @@
 /**
  * Starts a local cluster. This process spawns a supervisor process, which runs the daemons. If either process
- * is killed, the other one stops the daemons and deletes their files. This file installs no signal handlers,
- * because it may run inside an application's process.
+ * is killed, the other one deletes the cluster's files, and the daemons end. This file installs no signal
+ * handlers, because it may run inside an application's process.
  *
  * This folder implements the throw-away cluster of `ecdsa-mpc dev` and `ecdsa-mpc/testing`:
  *
  * - `testing.ts` is the public API.
- * - `supervisor.ts` runs the daemons.
+ * - `supervisor.ts` runs the daemons. Its process begins in `src/cli/dev-main.ts`.
  * - `provision.ts` creates their files and keys.
  * - `chains.ts` finds the chains of its nodes.
  * - `rules.ts` puts an approval policy in force. `approvers.ts` and `passkey.ts` play its approvers.
@@ -19,7 +19,13 @@ import { whenAborted } from '../core/abort-signal.js';
 import { MpcError } from '../core/errors.js';
 import type { ClusterDetails, ClusterPlan, SupervisorMessage } from './messages.js';
 
-const SUPERVISOR = fileURLToPath(new URL('./supervisor.js', import.meta.url));
+const SUPERVISOR = fileURLToPath(new URL('../cli/dev-main.js', import.meta.url));
+
+/**
+ * The number of attempts to start the cluster. The ports are chosen before the daemons start, so a start
+ * fails if another process takes one of these ports in between.
+ */
+const ATTEMPTS = 3;
 
 /**
  * The environment variables that the local cluster does not inherit, because they are meant for the user's
@@ -31,7 +37,7 @@ export interface RunningCluster {
   readonly details: ClusterDetails;
   /** Resolves when the cluster has exited, with an error that says why. */
   readonly ended: Promise<MpcError>;
-  /** Stops the cluster. Resolves when all its processes have exited and its files are deleted. */
+  /** Stops the cluster. Resolves when its process has exited and its files are deleted. */
   readonly stop: () => Promise<void>;
   /** Lets this process exit while the cluster runs. */
   readonly unref: () => void;
@@ -41,11 +47,18 @@ export interface RunningCluster {
  * Starts the cluster, and resolves when it can sign. If the start fails or `signal` is aborted, cleans up and
  * throws the error or the abort reason.
  */
-export async function launch(plan: ClusterPlan, signal: AbortSignal | undefined): Promise<RunningCluster> {
+export const launch = (plan: ClusterPlan, signal: AbortSignal | undefined): Promise<RunningCluster> =>
+  tryLaunch(plan, signal, ATTEMPTS);
+
+async function tryLaunch(
+  plan: ClusterPlan,
+  signal: AbortSignal | undefined,
+  attempts: number,
+): Promise<RunningCluster> {
   signal?.throwIfAborted();
   const child = spawn(process.execPath, [SUPERVISOR], {
-    // Give the supervisor its own process group, so that Ctrl-C in the terminal does not reach it. The
-    // daemons belong to the new group too, so one signal can kill the supervisor and all daemons.
+    // Give the supervisor its own process group, so that Ctrl-C in the terminal does not reach it. One
+    // signal to that group also kills the processes that the daemons have started.
     detached: true,
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name))),
@@ -97,8 +110,10 @@ export async function launch(plan: ClusterPlan, signal: AbortSignal | undefined)
     return { details, ended, stop, unref };
   } catch (error) {
     await stop();
-    throw error;
+    // A supervisor that was killed reports no failure, and is not started again.
+    if (attempts === 1 || failure?.code !== 'UNREACHABLE') throw error;
   } finally {
     stopListening();
   }
+  return await tryLaunch(plan, signal, attempts - 1);
 }

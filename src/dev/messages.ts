@@ -9,7 +9,7 @@ export const KEY_NAMES = ['p256', 'secp256k1', 'eddsa', 'solana', 'taproot'] as 
 export type KeyName = (typeof KEY_NAMES)[number];
 
 export interface ClusterLists {
-  /** The keys to create. Defaults to all keys. Each ECDSA key adds a few seconds to the startup time. */
+  /** The keys to create. Defaults to all keys. Fewer keys start faster. */
   readonly keys?: readonly KeyName[] | undefined;
   /**
    * The tokens, contracts and chains that the parties know, in the same format as in cluster.json. The

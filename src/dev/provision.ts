@@ -15,7 +15,7 @@ import { freePorts } from '../network/free-ports.js';
 import type { ParamsOf } from '../party/operations/table.js';
 import { Keystore } from '../storage/keystore/keystore.js';
 import { readPassphrase } from '../storage/keystore/passphrase.js';
-import { PARTIES, settingsIn, socketIn, stateIn } from './folder.js';
+import { configIn, PARTIES, settingsIn, socketIn, stateIn } from './folder.js';
 import type { ClusterDetails, ClusterKey, ClusterPlan } from './messages.js';
 import { policyText } from './rules.js';
 
@@ -48,19 +48,19 @@ const TREASURY: NewKey = { name: 'treasury', curve: 'secp256k1', kinds: ['ethere
 const writeJson = (path: string, value: object): void => writeFileSync(path, JSON.stringify(value, null, 2));
 
 /**
- * Writes the files of all parties. Returns the URL of the API, and the text of the plan's approval policy. A
- * second call for the same folder changes only the ports. Throws `CONFIG` if the tokens, contracts, chains,
- * nodes or the policy are invalid.
+ * Writes the files of all parties. Returns the URL of the API, the text of the plan's approval policy, and
+ * the open key stores in the order of `PARTIES`. Throws `CONFIG` if the tokens, contracts, chains, nodes or
+ * the policy are invalid.
  */
 export async function writeFiles(
   folder: string,
   plan: ClusterPlan,
-): Promise<{ url: string; policy: string | undefined }> {
+): Promise<{ url: string; policy: string | undefined; stores: Keystore[] }> {
   const { people, nodes, tokens, contracts, chains } = plan;
   const [api, ...addresses] = (await freePorts(HOST, 1 + 2 * PARTIES.length)).map(
     (port) => `${HOST}:${port}`,
   );
-  const config = join(folder, 'cluster.json');
+  const config = configIn(folder);
   writeJson(config, {
     ca_cert: 'certs/rootCA.pem',
     parties: PARTIES.map((name) => ({
@@ -83,8 +83,9 @@ export async function writeFiles(
     readApprovalPolicy(policyText(plan, Object.fromEntries(origins)), 'the approval policy').text;
   await makeCertificates(cluster);
   using passphrase = await readPassphrase({ file: join(folder, 'passphrase'), environment: {}, isNew: true });
+  const stores: Keystore[] = [];
   for (const party of PARTIES) {
-    using store = await Keystore.open({
+    const store = await Keystore.open({
       folder: stateIn(folder, party),
       party,
       passphrase,
@@ -101,8 +102,9 @@ export async function writeFiles(
       console: people || policy ? { address: consoles[party], signIn: true } : undefined,
     });
     loadSettings({ stateFolder: store.folder });
+    stores.push(store);
   }
-  return { url: `http://${api}`, policy };
+  return { url: `http://${api}`, policy, stores };
 }
 
 /** Creates the keys and the API client. The daemons must be running. */

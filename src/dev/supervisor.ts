@@ -1,54 +1,48 @@
 /**
- * The supervisor process of the throw-away cluster of `ecdsa-mpc dev`. It creates the cluster's folder and
- * runs the daemons. When its parent process exits, it kills the daemons and deletes the folder. `launch.ts`
- * starts this process.
+ * The supervisor of the throw-away cluster of `ecdsa-mpc dev`. It creates the cluster's folder, and runs all
+ * three daemons in its own process, so that the program is loaded and compiled only once. The daemons still
+ * talk to each other over TLS. When its parent process exits, the supervisor deletes the folder and exits.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { asMpcError, describeError, MpcError } from '../core/errors.js';
+import { terminalSafe } from '../core/untrusted.js';
+import { withHint } from '../core/with-hint.js';
 import { runCommand } from '../endpoints/control/client.js';
-import { createFolder, PARTIES, socketIn } from './folder.js';
+import type { Keystore } from '../storage/keystore/keystore.js';
+import { configIn, createFolder, PARTIES, socketIn } from './folder.js';
 import type { ClusterPlan, SupervisorMessage } from './messages.js';
 import { createKeys, writeFiles } from './provision.js';
 import { enforce, sharesPolicy } from './rules.js';
 
-const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
-/**
- * The number of attempts to start the cluster. The ports are chosen before the daemons start, so a start
- * fails if another process takes one of these ports in between.
- */
-const ATTEMPTS = 3;
+/** Runs the daemon of the party of `store`, with the cluster file `config`. Its output goes to `log`. */
+type Serve = (config: string, store: Keystore, log: (text: string) => void) => Promise<void>;
+
 const START_MILLIS = 120_000;
 
-const daemons = new Set<ChildProcess>();
 let isEnding = false;
 
 const sendToParent = (message: SupervisorMessage): Promise<unknown> =>
   new Promise((resolve) => process.send!(message, resolve));
 
-/**
- * Runs the daemon of a party. When the daemon exits, throws an error that contains the last lines of its log.
- */
-async function runDaemon(folder: string, party: string): Promise<never> {
-  const path = join(folder, `${party}.log`);
-  const log = openSync(path, 'w');
-  const args = [MAIN, 'serve', `--self=${party}`, '--passphrase-file=passphrase'];
-  // A daemon exits when its IPC channel closes. So give it a channel, to make it stop if this process dies.
-  const child = spawn(process.execPath, args, { cwd: folder, stdio: ['ignore', log, log, 'ipc'] });
-  closeSync(log);
-  daemons.add(child);
-  const [status, signal] = await once(child, 'exit').finally(() => daemons.delete(child));
-  const cause = signal ?? (status && readFileSync(path, 'utf8').trim().split('\n').slice(-2).join('; '));
-  throw new MpcError('UNREACHABLE', `the daemon of ${party} has exited (${cause || 'it was stopped'})`);
+/** Runs the daemon of a party. When the daemon ends, closes `store`, and throws an error with the cause. */
+async function runDaemon(folder: string, store: Keystore, serve: Serve): Promise<never> {
+  using _open = store;
+  const log = (text: string): void => {
+    try {
+      appendFileSync(join(folder, `${store.party}.log`), text);
+    } catch {
+      // A daemon keeps running if its output fails.
+    }
+  };
+  const cause = await serve(configIn(folder), store, log).then(
+    () => 'it was stopped',
+    (error) => withHint(asMpcError(error)),
+  );
+  log(`ecdsa-mpc: ${terminalSafe(cause)}\n`);
+  throw new MpcError('UNREACHABLE', `the daemon of ${store.party} has exited (${cause})`);
 }
-
-/** Kills the daemons with SIGKILL. They need no clean shutdown, because their state is thrown away. */
-const killDaemons = (): Promise<unknown> =>
-  Promise.all([...daemons].map((child) => child.kill('SIGKILL') && once(child, 'exit')));
 
 const isConnected = (socket: string): Promise<boolean> =>
   runCommand({ socket }, 'status', {}).then(
@@ -70,46 +64,41 @@ async function untilAll(
     }
 }
 
-async function supervise(plan: ClusterPlan): Promise<void> {
+async function supervise(plan: ClusterPlan, serve: Serve): Promise<void> {
   process.umask(0o077);
   const folder = createFolder();
-  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  // A write that a daemon has begun may still create a file while the folder is being deleted.
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
   process.chdir(folder);
   await sendToParent({ folder });
-  for (let attempt = 1; ; attempt++) {
-    const { url, policy } = await writeFiles(folder, plan);
-    if (isEnding) return;
-    const exits = PARTIES.map((party) => runDaemon(folder, party));
-    const exited = Promise.race(exits);
-    try {
-      await untilAll(folder, exited, isConnected);
-      const ready = await Promise.race([exited, createKeys(folder, url, plan)]);
-      // The rules come last, so that they need not allow the creation of the keys.
-      if (policy !== undefined) {
-        await Promise.race([exited, enforce(folder, policy)]);
-        await untilAll(folder, exited, sharesPolicy);
-      }
-      await sendToParent({ ready });
-    } catch (error) {
-      if (attempt === ATTEMPTS || asMpcError(error).code !== 'UNREACHABLE') throw error;
-      await killDaemons();
-      rmSync(join(folder, 'state'), { recursive: true });
-      continue;
-    }
-    // From here on, only the exit of alice ends the cluster. Users may stop bob or charlie to see that the
-    // other two can still sign.
-    return await exits[0];
+  const { url, policy, stores } = await writeFiles(folder, plan);
+  const exits = stores.map((store) => runDaemon(folder, store, serve));
+  const exited = Promise.race(exits);
+  await untilAll(folder, exited, isConnected);
+  const ready = await Promise.race([exited, createKeys(folder, url, plan)]);
+  // The rules come last, so that they need not allow the creation of the keys.
+  if (policy !== undefined) {
+    await Promise.race([exited, enforce(folder, policy)]);
+    await untilAll(folder, exited, sharesPolicy);
   }
+  await sendToParent({ ready });
+  // From here on, only the end of alice ends the cluster, because she can sign with either peer.
+  await exits[0];
 }
 
+/** Exits the process. The daemons need no clean shutdown, because their state is thrown away. */
 async function end(cause?: unknown): Promise<void> {
   if (isEnding) return;
   isEnding = true;
   if (cause !== undefined) await sendToParent({ error: describeError(asMpcError(cause)) });
-  await killDaemons();
   process.exit();
 }
 
-for (const event of ['disconnect', 'SIGINT', 'SIGTERM', 'SIGHUP']) process.on(event, () => end());
-process.on('uncaughtException', end);
-process.once('message', (plan: ClusterPlan) => process.connected && supervise(plan).catch(end));
+/** Makes this process the supervisor. It starts the cluster when its parent sends the plan. */
+export function runSupervisor(serve: Serve): void {
+  for (const event of ['disconnect', 'SIGINT', 'SIGTERM', 'SIGHUP']) process.on(event, () => end());
+  // Without a listener, this signal would start the debugger of Node.js, which can read the shares.
+  process.on('SIGUSR1', () => {});
+  process.on('uncaughtException', end);
+  process.once('message', (plan: ClusterPlan) => process.connected && supervise(plan, serve).catch(end));
+}

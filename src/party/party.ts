@@ -52,6 +52,8 @@ export interface PartyOptions {
   readonly logger: TransportLogger;
   /** The maximum number of worker threads. The default is one for each core. */
   readonly threads?: number | undefined;
+  /** Runs the party's jobs on threads that it shares with others. The party then starts none of its own. */
+  readonly compute?: Compute | undefined;
 }
 
 /** Callbacks for peer events that happen outside of sessions. */
@@ -164,7 +166,8 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
   const shutdown = new AbortController();
   const background = AbortSignal.any([options.signal, shutdown.signal]);
   const pool = new WorkerPool(options.threads);
-  using primes = new PrimeStock(pool.compute, cluster.security, background);
+  const { compute = pool.compute } = options;
+  using primes = new PrimeStock(compute, cluster.security, background);
   const abortedByPeer = new AbortController();
   let handler: PeerHandler | undefined;
   const router = new SessionRouter(transport, {
@@ -180,7 +183,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
   try {
     emit({ event: 'listening', party: self, address: clusterParty(cluster, self).address });
     const result = await body({
-      compute: pool.compute,
+      compute,
       background,
       prepareSetups: (count) => primes.prepare(count * primesPerSetup(cluster)),
       async connect(peers) {
@@ -248,7 +251,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
       policy,
       multiplication: multiplicationOf(cluster, curve, primes.take),
       withSession: (options, body) => withSession(router, options, body),
-      compute: pool.compute,
+      compute,
       random: randomBytes,
       signal: time.signal,
     });

@@ -3,17 +3,20 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomBytes, verify } from 'node:crypto';
+import { once } from 'node:events';
 import fs from 'node:fs';
-import { join } from 'node:path';
+import { createServer } from 'node:net';
+import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { setTimeout } from 'node:timers/promises';
 import { schnorr, secp256k1 } from '@noble/curves/secp256k1.js';
 import { address, networks, Psbt, Transaction } from 'bitcoinjs-lib';
 import { JsonRpcProvider } from 'ethers';
 import { createWalletClient, http, publicActions } from 'viem';
 import { foundry } from 'viem/chains';
 import { withChains } from '#src/dev/chains.js';
+import { PARTIES, socketIn } from '#src/dev/folder.js';
 import { startCluster } from '#src/dev/testing.js';
+import { runCommand } from '#src/endpoints/control/client.js';
 import { signPsbt } from '#src/library/bitcoinjs.js';
 import { connect, type Service } from '#src/library/connect.js';
 import { KeySigner } from '#src/library/ethers.js';
@@ -65,17 +68,22 @@ const processes = (): { pid: number; parent: number }[] =>
     ...execFileSync('ps', ['-Ao', 'pid,ppid,stat'], { encoding: 'utf8' }).matchAll(/(\d+) +(\d+) +[^Z ]/g),
   ].map(([, pid, parent]) => ({ pid: Number(pid), parent: Number(parent) }));
 
-/** Waits until the supervisor and the three daemons are running, and returns their process ids. */
-const descendants = ({ child }: Running): Promise<number[]> =>
-  until(async () => {
-    const all = processes();
-    const below = (id: number): number[] =>
-      all.filter(({ parent }) => parent === id).flatMap(({ pid }) => [pid, ...below(pid)]);
-    const found = below(child.pid!);
-    return found.length === 4 ? found : await setTimeout(200, undefined);
-  }, 'three daemons');
+/** Waits until the supervisor is running, and returns its process id. */
+const supervisorOf = ({ child }: Running): Promise<number> =>
+  until(async () => processes().find(({ parent }) => parent === child.pid)?.pid, 'the supervisor');
 
-const areGone = (ids: readonly number[]): boolean => !processes().some(({ pid }) => ids.includes(pid));
+const isGone = (id: number): boolean => !processes().some(({ pid }) => pid === id);
+
+/** Waits until the cluster below `TMPDIR` has the file `name`, and returns its path. */
+const fileOf = ({ TMPDIR }: { readonly TMPDIR: string }, name: string): Promise<string> =>
+  until(
+    () =>
+      fs
+        .readdirSync(TMPDIR)
+        .map((folder) => join(TMPDIR, folder, name))
+        .find(fs.existsSync),
+    name,
+  );
 
 describe('dev, in a folder with another cluster.json', () => {
   const cwd = fs.mkdtempSync(join(root, 'cwd'));
@@ -220,19 +228,36 @@ describe('dev, in a folder with another cluster.json', () => {
         await (await (await require('ecdsa-mpc').connect(address)).key()).sign({ kind: 'text', message: 'hi' });
       console.log(JSON.stringify(cluster));`;
     const forgetful = run(program(code), REPOSITORY, 'long'.repeat(30));
-    const ids = await descendants(forgetful);
+    const supervisor = await supervisorOf(forgetful);
     const { status, stdout, stderr } = await forgetful.ended;
     assert.equal(status, 0, stderr);
     assert.ok(!fs.existsSync(JSON.parse(stdout).folder.toString()));
-    await until(() => areGone(ids), 'the end of the daemons');
+    await until(() => isGone(supervisor), 'the end of the supervisor');
+  });
+
+  test('one process runs the daemons, and each has its own log and reloads by itself', async () => {
+    const supervisor = await supervisorOf(dev);
+    assert.ok(!processes().some(({ parent }) => parent === supervisor));
+    const folder = dirname(await fileOf(dev, 'cluster.json'));
+    const log = (party: string): string => fs.readFileSync(join(folder, `${party}.log`), 'utf8');
+    await runCommand({ socket: socketIn(folder, 'bob') }, 'reload', {});
+    await until(() => /read again/.test(log('bob')), 'the line about the reload');
+    for (const party of PARTIES) {
+      assert.deepEqual(new Set(log(party).match(/^\[\w+\]/gm)), new Set([`[${party}]`]));
+      assert.equal(/read again/.test(log(party)), party === 'bob');
+    }
+    // A caller without a certificate causes a warning, which comes from the logger and not from an event.
+    const { parties } = JSON.parse(fs.readFileSync(join(folder, 'cluster.json'), 'utf8'));
+    await assert.rejects(fetch(`http://${parties[2].address}`));
+    await until(() => /^\{"level":"warn".*"party":"charlie"/m.test(log('charlie')), 'the warning');
   });
 
   test('Ctrl-C leaves no process and no file', async () => {
-    const ids = await descendants(dev);
+    const supervisor = await supervisorOf(dev);
     process.kill(-dev.child.pid!, 'SIGINT');
     assert.equal((await dev.ended).status, 0);
     assert.deepEqual(
-      [areGone(ids), fs.readdirSync(dev.TMPDIR), fs.readdirSync(cwd)],
+      [isGone(supervisor), fs.readdirSync(dev.TMPDIR), fs.readdirSync(cwd)],
       [true, [], ['cluster.json']],
     );
   });
@@ -247,10 +272,11 @@ const ENDINGS: Record<string, (command: number, supervisor: number) => unknown> 
 for (const [name, end] of Object.entries(ENDINGS).slice(0, TORTURE ? undefined : 2))
   test(`leaves no process or file behind after ${name} during startup`, async () => {
     const dev = run([LAUNCHER, 'dev']);
-    const ids = await descendants(dev);
-    end(dev.child.pid!, ids[0]!);
+    const supervisor = await supervisorOf(dev);
+    await fileOf(dev, 'alice.log');
+    end(dev.child.pid!, supervisor);
     assert.notEqual((await dev.ended).status, 0);
-    await until(() => areGone(ids), 'the end of the daemons');
+    await until(() => isGone(supervisor), 'the end of the supervisor');
     assert.deepEqual(fs.readdirSync(dev.TMPDIR), []);
   });
 
@@ -272,33 +298,30 @@ test('a failed start reports its cause, and leaves no files behind', async () =>
   await assert.rejects(startCluster({ signal: AbortSignal.timeout(0) }), { name: 'TimeoutError' });
 });
 
-if (TORTURE) {
-  test('--json prints one line, a daemon that exits during startup is restarted, and later only alice is needed', async () => {
-    const dev = run([LAUNCHER, 'dev', '--json']);
-    process.kill((await descendants(dev))[1]!, 'SIGKILL');
-    await dev.prints(/\n/);
-    const { url, secret, socket, keys } = JSON.parse(dev.stdout());
-    const ids = await descendants(dev);
-    const idOf = (party: string): number =>
-      ids.find((id) => execFileSync('ps', ['-ww', '-o', 'args', '-p', `${id}`]).includes(`--self=${party}`))!;
-    const alice = idOf('alice');
-    process.kill(idOf('charlie'), 'SIGKILL');
-    for (const address of [{ url, secret }, { socket }]) {
-      const { der } = await (await (await connect(address)).key(keys[0].name)).sign({
-        kind: 'text',
-        message: 'hi',
-      });
-      assert.ok(verify('sha256', Buffer.from('hi'), keys[0].pem, der));
-    }
-    process.kill(alice, 'SIGKILL');
-    const { status, stdout, stderr } = await dev.ended;
-    assert.match(stderr, /the daemon of alice has exited \(SIGKILL\)/);
-    assert.deepEqual(
-      [status, stdout.split('\n').length, areGone(ids), fs.readdirSync(dev.TMPDIR)],
-      [3, 2, true, []],
-    );
-  });
+test('--json prints one line, also if a port was taken during the start, and a dead cluster ends the command', async (context) => {
+  const dev = run([LAUNCHER, 'dev', '--json']);
+  // The certificates are written after the cluster file, and long before a daemon listens.
+  const first = dirname(await fileOf(dev, 'certs'));
+  const { parties } = JSON.parse(fs.readFileSync(join(first, 'cluster.json'), 'utf8'));
+  const [host, port] = parties[1].address.split(':');
+  const occupant = createServer((socket) => socket.destroy()).listen(Number(port), host);
+  context.after(() => occupant.close());
+  await once(occupant, 'listening');
+  await dev.prints(/\n/);
+  const { url, secret, socket, folder, keys } = JSON.parse(dev.stdout());
+  assert.notEqual(folder, first);
+  for (const address of [{ url, secret }, { socket }]) {
+    const key = await (await connect(address)).key('eddsa');
+    const { bytes } = await key.sign({ kind: 'text', message: 'hi' });
+    assert.ok(verify(null, Buffer.from('hi'), keys[2].pem, bytes));
+  }
+  process.kill(await supervisorOf(dev), 'SIGKILL');
+  const { status, stdout, stderr } = await dev.ended;
+  assert.match(stderr, /the local cluster has exited \(SIGKILL\)/);
+  assert.deepEqual([status, stdout.split('\n').length, fs.readdirSync(dev.TMPDIR)], [3, 2, []]);
+});
 
+if (TORTURE) {
   test('a listed token is paid through JSON-RPC, and stop can be called twice', async (context) => {
     const anvil = await startAnvil();
     context.after(() => anvil.stop());
