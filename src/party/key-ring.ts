@@ -16,7 +16,7 @@
 import { equalBytes } from '../core/bytes.js';
 import type { Clock } from '../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
-import { formatPolicy } from '../crypto/access/policy.js';
+import { formatPolicy, largestQuorum } from '../crypto/access/policy.js';
 import {
   type AgreedSharing,
   agreeOnSharing,
@@ -45,8 +45,9 @@ import type { EventSink, PartyEvent } from './events.js';
 import { Freezer } from './freezes/freezer.js';
 import type { KeyLog } from './key-log.js';
 import { LoadedSetups } from './loaded-setups.js';
-import { openSession, type SessionContext } from './session.js';
-import { isPending, usableOf } from './sharings.js';
+import { listOf, openSession, type SessionContext } from './session.js';
+import { SetupTurns } from './setup-turns.js';
+import { isPending, newestOf, usableOf } from './sharings.js';
 
 /**
  * The state of one operation. Objects with loaded secrets, such as a pairwise setup, can outlive the
@@ -61,7 +62,20 @@ export interface OperationContext {
   readonly name: string;
   readonly emit: EventSink;
   readonly clock: Clock;
+  /** Whether every new sharing gets its pairwise setup at once. The default is {@link setsUpAhead}. */
+  readonly setsUpAhead?: boolean | undefined;
 }
+
+/**
+ * Whether a new sharing gets a pairwise setup among all its parties at once. Otherwise each quorum creates
+ * its own when it first needs one. That saves nearly all the work for a key that is never used, and it does
+ * no work twice as long as each quorum is one pair. Larger quorums have pairs in common. With Paillier, the
+ * first signature would have to wait for a search for primes.
+ */
+export const setsUpAhead = (context: OperationContext, { policy }: Sharing): boolean => {
+  const { name } = context.session.multiplication;
+  return name !== 'none' && (context.setsUpAhead ?? (name === 'paillier' || largestQuorum(policy) > 2));
+};
 
 /** A description of what the participants are going to do with a key. */
 export interface KeyUse {
@@ -73,11 +87,13 @@ export interface KeyUse {
    * Whether other operations may be using the key at the same time. The participants must agree on this
    * value.
    *
-   * If it is true, the participants neither create a pairwise setup nor confirm a sharing. Both actions erase
-   * older secrets, which the other operations may still need. If one of these actions is necessary, all
-   * participants fail with `NOT_ALONE` and change nothing.
+   * If it is true, the participants do not confirm a sharing, because that erases older shares, which the
+   * other operations may still need. If a confirmation is necessary, all participants fail with `NOT_ALONE`
+   * and change nothing.
    */
   readonly shared?: boolean | undefined;
+  /** True if the operation runs without an approved request, as the refill of a pool does. */
+  readonly isUnapproved?: boolean | undefined;
 }
 
 /**
@@ -101,6 +117,7 @@ export class KeyRing {
   readonly #log: KeyLog;
   readonly #eraser: ShareEraser;
   readonly #setups: LoadedSetups;
+  readonly #setupTurns = new SetupTurns();
   readonly #changed: (keyId: Uint8Array) => void;
   /** The ids of the keys for which an operation is running inside {@link confirming}. */
   readonly #confirming = new Set<string>();
@@ -280,16 +297,19 @@ export class KeyRing {
     const key = this.stored(keyId);
     const { operation, parties, terms, shared } = use;
     const sharings = usableOf(key).map(
-      (info): StoredSharing => ({
+      (info): Omit<StoredSharing, 'setups'> => ({
         epoch: info.sharing.epoch,
         shid: info.sharing.shid,
         parties: info.sharing.parties,
         confirmed: info.confirmed,
         pending: isPending(info),
-        setups: this.#setups.usable(session, info, parties).map(({ id }) => id),
         loadShare: () => this.store.loadShare(keyId, info.sharing.shid),
       }),
     );
+    // List the setups only once the session is open. A peer may make this operation wait until another one
+    // has created the setup (`SetupTurns`).
+    const withSetups = (): StoredSharing[] =>
+      sharings.map((each) => ({ ...each, setups: this.#setups.usable(session, keyId, each.shid, parties) }));
     const agreed = await openSession(
       session,
       {
@@ -301,23 +321,35 @@ export class KeyRing {
         sharings,
         terms: shared ? { ...terms, alone: 'no' } : terms,
       },
-      (run) => agreeOnSharing(run, session.curve, sharings, shared),
+      (run) => agreeOnSharing(run, session.curve, withSetups(), shared),
     );
-    if (shared && (agreed.outstanding || agreed.setup === undefined)) throw notAloneError(keyId);
+    if (agreed.outstanding) throw notAloneError(keyId);
     const { sharing } = sharingOf(key, agreed.shid);
     if (agreed.confirmed) this.confirm(sharing, agreed.confirmation);
     return { ...agreed, sharing };
   }
 
-  /**
-   * Agrees on a sharing with the participants, and returns this party's share and pairwise setup for it. The
-   * caller must dispose of the result.
-   */
-  async open(context: OperationContext, keyId: Uint8Array, use: KeyUse): Promise<SharingState> {
+  /** Agrees on a sharing with the participants, and reports which one it is. */
+  async settle(
+    context: OperationContext,
+    keyId: Uint8Array,
+    use: KeyUse,
+  ): Promise<AgreedSharing & { readonly sharing: Sharing }> {
     const agree = () => this.agree(context, keyId, use);
     const mayConfirm = !use.shared && mayConfirmOneOf(this.stored(keyId), use.parties);
-    const { sharing, setup } = await (mayConfirm ? this.confirming(keyId, agree) : agree());
-    context.emit(agreedEvent(this.self, sharing));
+    const agreed = await (mayConfirm ? this.confirming(keyId, agree) : agree());
+    context.emit(agreedEvent(this.self, agreed.sharing));
+    return agreed;
+  }
+
+  /**
+   * Agrees on a sharing with the participants, and returns this party's share and pairwise setup for it.
+   * Creates the setup if the participants have none in common. The caller must dispose of the result.
+   */
+  async open(context: OperationContext, keyId: Uint8Array, use: KeyUse): Promise<SharingState> {
+    using _turn = await this.#turnToSetUp(context.session, keyId, use);
+    const { sharing, setup } = await this.settle(context, keyId, use);
+    if (setup === undefined && use.isUnapproved) this.#setups.checkNoneCaught(use.parties);
     const pairwise = setup
       ? this.#setups.use(context.session, sharing, setup)
       : await this.setUp(context, sharing, use.parties);
@@ -329,9 +361,22 @@ export class KeyRing {
     }
   }
 
+  /** At the first participant, waits while another operation is creating the same pairwise setup. */
+  async #turnToSetUp(
+    session: SessionContext,
+    keyId: Uint8Array,
+    { parties, shared }: KeyUse,
+  ): Promise<Disposable | undefined> {
+    if (!shared || parties.some((party) => party < this.self)) return undefined;
+    const isStored = (): boolean =>
+      this.#setups.usable(session, keyId, newestOf(this.stored(keyId)).sharing.shid, parties).length > 0;
+    return await this.#setupTurns.take(`${printId(keyId)} ${listOf(parties)}`, isStored, session.signal);
+  }
+
   /**
-   * Creates a pairwise setup among `parties` for the sharing, and erases the older setups that the new one
-   * replaces. The caller must dispose of the result.
+   * Creates a pairwise setup among `parties` for the sharing. Then erases the earlier setups that include all
+   * of `parties`: one of them has lost its part of those, or they are of another multiplication protocol. The
+   * setups of other quorums stay. The caller must dispose of the result.
    */
   async setUp(
     { session, name, emit }: OperationContext,
@@ -340,6 +385,11 @@ export class KeyRing {
   ): Promise<PairwiseSetup> {
     const { multiplication } = session;
     const { keyId, shid } = sharing;
+    // Choose these now. If two operations create a setup at the same time, they may store the two in a
+    // different order at each party, and the parties would then keep different ones.
+    const replaced = sharingOf(this.stored(keyId), shid).setups.filter((each) =>
+      parties.every((party) => each.parties.includes(party)),
+    );
     const store = async (setup: PairwiseSetup): Promise<void> => {
       using stored = toStore(session, setup);
       this.store.addSetup(keyId, shid, stored);
@@ -356,7 +406,7 @@ export class KeyRing {
     // and another operation may already have loaded one.
     using share = this.store.loadShare(keyId, shid);
     using made = await openSession(session, plan, (run) => confirmedSetup(run, multiplication, share, store));
-    this.store.eraseSupersededSetups(keyId, shid, made.sid);
+    for (const { id } of replaced) this.store.eraseSetup(keyId, shid, id);
     emit({ event: 'setup', party: this.self, peers: parties.length - 1 });
     return this.#setups.use(session, sharing, made.sid);
   }
@@ -394,9 +444,8 @@ export class KeyRing {
   ): PrecomputingSetup | undefined {
     if (!session.multiplication.worksAhead) return undefined;
     const info = this.stored(keyId).sharings.find(({ confirmed }) => confirmed);
-    const [usable] = info === undefined ? [] : this.#setups.usable(session, info, parties);
-    if (info === undefined || usable === undefined) return undefined;
-    const { id } = usable;
+    const [id] = info === undefined ? [] : this.#setups.usable(session, keyId, info.sharing.shid, parties);
+    if (info === undefined || id === undefined) return undefined;
     const setup = this.#setups.use(session, info.sharing, id);
     const { multiplication } = setup;
     const peers = parties.filter((name) => name !== this.self);
@@ -444,7 +493,7 @@ const mayConfirmOneOf = (key: StoredKey, parties: readonly PartyName[]): boolean
 const notAloneError = (keyId: Uint8Array): MpcError =>
   new MpcError(
     'NOT_ALONE',
-    `the key ${printId(keyId)} needs a pairwise setup or a confirmation, which cannot run while other operations use it`,
+    `the key ${printId(keyId)} needs a confirmation, which cannot run while other operations use it`,
     { hint: 'start again when nothing else uses the key' },
   );
 

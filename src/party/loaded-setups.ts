@@ -1,8 +1,9 @@
+import { equalBytes } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import { SETUP_FORMS } from '../protocol/multiplication/multiplication.js';
 import { type PairwiseSetup, pairwiseSetup } from '../protocol/setup.js';
-import type { Keystore, SetupInfo, SharingInfo } from '../storage/keystore/keystore.js';
+import type { Keystore, SetupInfo } from '../storage/keystore/keystore.js';
 import type { KeyLog } from './key-log.js';
 import type { SessionContext } from './session.js';
 
@@ -23,6 +24,8 @@ export class LoadedSetups {
    * these ids.
    */
   readonly #invalidIds = new Set<string>();
+  /** The peers that have failed a check since this process started. */
+  readonly #caught = new Set<PartyName>();
 
   constructor(store: Keystore, log: KeyLog) {
     this.#store = store;
@@ -56,8 +59,9 @@ export class LoadedSetups {
     { keyId, shid }: Sharing,
     id: Uint8Array,
   ): PairwiseSetup {
-    // Another operation may have invalidated the setup since the participants chose it.
-    if (this.#invalidIds.has(printId(id)))
+    // Another operation may have invalidated or replaced the setup since the participants chose it.
+    const isStored = this.#stored(keyId, shid).some((each) => equalBytes(each.id, id));
+    if (!isStored || this.#invalidIds.has(printId(id)))
       throw new MpcError('NOT_ALONE', `the pairwise setup of the key ${printId(keyId)} is no longer valid`, {
         hint: 'try again: the next use of the key runs a new pairwise setup',
       });
@@ -75,6 +79,7 @@ export class LoadedSetups {
    */
   #retire(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array, peer: PartyName): void {
     const [key, setup] = [printId(keyId), printId(id)];
+    this.#caught.add(peer);
     this.#invalidIds.add(setup);
     try {
       this.#store.eraseSetup(keyId, shid, id);
@@ -87,18 +92,41 @@ export class LoadedSetups {
     }
   }
 
-  /** Returns the pairwise setups that `parties` can use under the current configuration, newest first. */
+  /**
+   * Throws if one of `parties` has failed a check. Such a peer gets a new pairwise setup only for an approved
+   * request. Otherwise it could ask for new setups without limit, until its guess at some bits of a setup's
+   * secret happens to pass the check.
+   */
+  checkNoneCaught(parties: readonly PartyName[]): void {
+    const caught = parties.filter((party) => this.#caught.has(party));
+    if (caught.length === 0) return;
+    throw new MpcError(
+      'DISAGREEMENT',
+      `${caught.join(', ')} has failed a check, so only an approved request creates a new pairwise setup`,
+    );
+  }
+
+  /**
+   * Returns the ids of a sharing's pairwise setups that `parties` can use under the current configuration,
+   * newest first.
+   */
   usable(
     { multiplication: { name }, cluster: { security } }: Pick<SessionContext, 'multiplication' | 'cluster'>,
-    { setups }: SharingInfo,
+    keyId: Uint8Array,
+    shid: Uint8Array,
     parties: readonly PartyName[],
-  ): readonly SetupInfo[] {
+  ): readonly Uint8Array[] {
     const isVoid = (id: string): boolean =>
       name === 'ot' && (this.#invalidIds.has(id) || this.#log.audit.isVoid(id));
-    return setups.filter(
-      (setup) =>
-        isSetupUsableFor(setup, { multiplication: name, security, parties }) && !isVoid(printId(setup.id)),
-    );
+    return this.#stored(keyId, shid)
+      .filter((setup) => isSetupUsableFor(setup, { multiplication: name, security, parties }))
+      .map(({ id }) => id)
+      .filter((id) => !isVoid(printId(id)));
+  }
+
+  #stored(keyId: Uint8Array, shid: Uint8Array): readonly SetupInfo[] {
+    const sharings = this.#store.key(keyId)?.sharings ?? [];
+    return sharings.find(({ sharing }) => equalBytes(sharing.shid, shid))?.setups ?? [];
   }
 }
 

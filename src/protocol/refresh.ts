@@ -1,6 +1,6 @@
 /**
  * Proactive refresh (docs/security/protocol.md §9). Every party deals a sharing of 0, which changes all
- * shares but not the key. The parties also create a new pairwise setup. Each party stores its new share and
+ * shares but not the key. The parties may also create a new pairwise setup. Each party stores its new share and
  * setup before it confirms them.
  */
 
@@ -27,9 +27,10 @@ export interface SharingState extends Disposable {
 
 const proofRound = (curve: Curve) => shareProofRound(curve, 'refresh');
 
-export const refreshRounds = (sharing: Sharing, multiplication: Multiplication): readonly AnyRound[] => [
+/** The rounds of {@link refresh}, or without `multiplication` those of {@link refreshWithoutSetup}. */
+export const refreshRounds = (sharing: Sharing, multiplication?: Multiplication): readonly AnyRound[] => [
   ...Object.values(dealingRounds({ ...sharing, step: 'refresh' })),
-  ...setupRounds(multiplication),
+  ...(multiplication === undefined ? [] : setupRounds(multiplication)),
   proofRound(sharing.curve),
 ];
 
@@ -60,6 +61,20 @@ export async function refresh(
   const state = sharingState(share, pairwise);
   const confirmation = await storeAndConfirm(run, proofRound(curve), 'holding', share, state, store);
   return sharingState({ ...share, confirmation }, pairwise);
+}
+
+/**
+ * As {@link refresh}, but creates only the share. The old pairwise setups are erased with the old share, and
+ * each quorum creates a new one when it needs it.
+ */
+export async function refreshWithoutSetup(
+  run: Run,
+  old: KeyShare,
+  store?: (candidate: KeyShare) => Promise<void>,
+): Promise<KeyShare> {
+  const share = await refreshShare(run, old);
+  const round = proofRound(old.sharing.curve);
+  return { ...share, confirmation: await storeAndConfirm(run, round, 'holding', share, share, store) };
 }
 
 /** x'_i = x_i + Σ (shares of 0), and X'_j likewise. The public key does not change. */

@@ -111,7 +111,7 @@ describe('the lifecycle of a key', async () => {
       assert.ok(publicKey.equals(sharing.publicKey));
     }
     assert.deepEqual(await held(homes, sharing), ['1', '1', '1']);
-    await assertSigns(homes, sharing, ['alice', 'charlie']);
+    await assertSigns(homes, sharing, ['alice', 'bob']);
     using keystore = await homes.open('bob');
     const { setups } = keystore.key(sharing.keyId)!.sharings[0]!;
     assert.deepEqual(
@@ -125,6 +125,7 @@ describe('the lifecycle of a key', async () => {
       using keystore = await homes.open(self);
       return keystore.key(sharing.keyId)!.sharings[0]!.setups.map(({ parties }) => parties.join());
     };
+    await assertSigns(homes, sharing, ['bob', 'charlie']);
     {
       using keystore = await homes.open('alice');
       const { sharing: newest, setups } = keystore.key(sharing.keyId)!.sharings[0]!;
@@ -132,8 +133,12 @@ describe('the lifecycle of a key', async () => {
     }
     await assertSigns(homes, sharing, ['alice', 'bob']);
     assert.deepEqual(await setupsOf('alice'), ['alice,bob']);
-    assert.deepEqual(await setupsOf('bob'), ['alice,bob'], 'its half may be in other hands');
-    assert.deepEqual(await setupsOf('charlie'), [PARTIES.join()]);
+    assert.deepEqual(
+      await setupsOf('bob'),
+      ['alice,bob', 'bob,charlie'],
+      'the lost half may be in other hands',
+    );
+    assert.deepEqual(await setupsOf('charlie'), ['bob,charlie']);
   });
 });
 

@@ -23,7 +23,7 @@ import { EPHEMERAL_GATE } from '../../party/gate.js';
 import { NO_LOG } from '../../party/key-log.js';
 import { KeyRing } from '../../party/key-ring.js';
 import type { RunContext } from '../../party/operation.js';
-import { makeKey, setUpKey } from '../../party/operations/keygen.js';
+import { finishKey, makeKey } from '../../party/operations/keygen.js';
 import { refresh } from '../../party/operations/refresh.js';
 import { sign } from '../../party/operations/sign.js';
 import { explainPolicy, type Quorum } from '../../party/quorum.js';
@@ -87,7 +87,7 @@ class Ceremony {
     const start = clock.millis();
     await this.#step('policy', () => this.#agree());
     const sharing = await this.#step('keygen', () => makeKey(this.#context('keygen')));
-    await this.#step('setup', () => setUpKey(this.#context('setup'), sharing));
+    await this.#step('setup', () => finishKey(this.#context('setup'), sharing));
     await this.#step('sign', () => this.#sign(sharing));
     const backup = await this.#step('backup', () => this.#backUp(sharing));
     await this.#step('verify', () => this.#verify(backup, sharing));
@@ -195,6 +195,7 @@ class Ceremony {
     return {
       keys: this.keys,
       gate: EPHEMERAL_GATE,
+      setsUpAhead: true,
       session: this.#session,
       name: `ceremony ${name}`,
       emit,

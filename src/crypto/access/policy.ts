@@ -124,6 +124,13 @@ export const isSatisfied = (node: PolicyNode, present: ReadonlySet<PartyName>): 
     ? present.has(node.name)
     : node.children.filter((child) => isSatisfied(child, present)).length >= node.threshold;
 
+/** The largest number of parties in a quorum from which no party can be left out. */
+export function largestQuorum(node: PolicyNode): number {
+  if (node.kind === 'leaf') return 1;
+  const sizes = node.children.map(largestQuorum).toSorted((a, b) => b - a);
+  return sizes.slice(0, node.threshold).reduce((sum, size) => sum + size, 0);
+}
+
 /** A child and its x-coordinate in the gate's polynomial: 1, 2, … */
 export interface Child {
   readonly u: number;

@@ -55,6 +55,8 @@ export class PeerAttempts {
       return;
     }
     if (!on) return this.release(open);
+    // An attempt with the shared lock may still be waiting for the initiator, which has abandoned it.
+    if (!open.wantsKey) open.group?.abort(abandonedError());
     open.wantKey(true);
     const { signal } = open;
     const expired = (): void => open.group?.abort(new BusyError(`${from} has locked the key for too long`));
@@ -202,7 +204,7 @@ export class PeerAttempts {
     if (!open?.isApproved) throw notApprovedError();
     if (!open.admitAttempt(number)) throw attemptTooLateError();
     // Abort any earlier attempt, because the initiator has already abandoned it.
-    open.group?.abort(new MpcError('PEER_ABORTED', 'the initiator has begun another attempt'));
+    open.group?.abort(abandonedError());
     return open;
   }
 
@@ -268,6 +270,9 @@ function checkTogether(requests: readonly ValidRequest[], exclusive: boolean): v
   if (!isEachOnce || new Set(requests.map(sessionKindOf)).size > 1 || countSignatures(requests) > MAX_ITEMS)
     throw new MpcError('DISAGREEMENT', 'no session can serve all of these requests');
 }
+
+const abandonedError = (): MpcError =>
+  new MpcError('PEER_ABORTED', 'the initiator has begun another attempt');
 
 const notApprovedError = (): MpcError => new MpcError('DISAGREEMENT', 'the request is not approved here');
 

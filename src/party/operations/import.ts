@@ -41,7 +41,7 @@ import {
 import { openSession } from '../session.js';
 import { describeSharing } from '../sharing-facts.js';
 import { inForce, isPending } from '../sharings.js';
-import { attributesText, completePendingKey, partiesUnder, setUpKey } from './keygen.js';
+import { attributesText, completePendingKey, finishKey, partiesUnder } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
 import { keyResult } from './results.js';
 
@@ -212,9 +212,9 @@ export const importKey: CallableOperation<
             isWanted: isAsked,
           })) ?? (await shareImportedKey(context, asked, attributes)),
       );
-      // Report success only after `setUpKey`, in which all parties state that the sharing is confirmed. The
+      // Report success only after `finishKey`, in which all parties state that the sharing is confirmed. The
       // order matters, because a user who sees success may destroy the original private key.
-      await setUpKey(context, sharing);
+      await finishKey(context, sharing);
       emit({ event: 'key', party: keys.self, ...describeSharing(sharing), imported: true });
       return { sharing };
     },

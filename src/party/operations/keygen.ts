@@ -23,6 +23,7 @@ import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../storage/keystore/a
 import type { ListedKey, ListedSharing, SharingInfo } from '../../storage/keystore/keystore.js';
 import { gated } from '../gate.js';
 import { checkNetwork, networkText } from '../key-network.js';
+import { setsUpAhead } from '../key-ring.js';
 import type { CallableOperation, KeyContext, KeygenInputs } from '../operation.js';
 import {
   commonFieldsFor,
@@ -122,10 +123,10 @@ export const keygen: CallableOperation<
       asked,
     );
     try {
-      await setUpKey(context, sharing);
+      await finishKey(context, sharing);
     } catch (error) {
-      // Succeed even if a peer left during the pairwise setup. The key already exists, and its next use
-      // creates the setup. If the operation failed here, a retry would generate a second key.
+      // Succeed even if a peer left during this step. The key already exists, and its next use does what
+      // is left. If the operation failed here, a retry would generate a second key.
       if (asMpcError(error).code !== 'PEER_LEFT') throw error;
     }
     return { sharing };
@@ -157,13 +158,17 @@ export async function makeKey(
   return sharing;
 }
 
-/** Creates a pairwise setup among all parties, unless the key already has one. */
-export async function setUpKey(context: KeyContext, sharing: Sharing): Promise<void> {
+/**
+ * Waits until all parties of a new sharing have stated that it is confirmed. Then creates its pairwise setup,
+ * if it gets one at once ({@link setsUpAhead}) and has none yet.
+ */
+export async function finishKey(context: KeyContext, sharing: Sharing): Promise<void> {
   const { keys, session, name } = context;
   const { keyId, parties } = sharing;
   const use = { operation: 'keygen', parties };
   const { setup } = await keys.agree({ session, name: `${name} agree` }, keyId, use);
-  if (setup === undefined) (await keys.setUp(context, sharing, parties))[Symbol.dispose]();
+  if (setup === undefined && setsUpAhead(context, sharing))
+    (await keys.setUp(context, sharing, parties))[Symbol.dispose]();
 }
 
 /** Says which stored key `completePendingKey` may complete. */

@@ -6,13 +6,14 @@
 import { z } from 'zod';
 import { equalBytes } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { printId, type Sharing } from '../../protocol/key-share.js';
-import { refreshRounds, refresh as refreshSession, type SharingState } from '../../protocol/refresh.js';
+import { type KeyShare, printId, type Sharing } from '../../protocol/key-share.js';
+import { refreshRounds, refresh as refreshSession, refreshWithoutSetup } from '../../protocol/refresh.js';
+import type { PairwiseSetup } from '../../protocol/setup.js';
 import { backupField } from '../backups/backup-field.js';
 import { newTarget, type WrittenBackup } from '../backups/stored-backup.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { gated } from '../gate.js';
-import { agreedEvent, toStore } from '../key-ring.js';
+import { agreedEvent, setsUpAhead, toStore } from '../key-ring.js';
 import type { BackupInputs, BackupOutcome, CallableOperation, KeyContext } from '../operation.js';
 import {
   commonFieldsFor,
@@ -171,15 +172,15 @@ async function renewShares(
   if (keys.stored(keyId).sharings.length > MAX_INTERRUPTED_REFRESHES) throw tooManyInterrupted(keys.self);
   using old = keys.store.loadShare(keyId, shid);
   let backup: WrittenBackup | undefined;
-  const store = async ({ share, setup }: SharingState): Promise<void> => {
+  const store = async (share: KeyShare, setup?: PairwiseSetup): Promise<void> => {
     // Back up the share before storing it. Once the share is stored, any later use of the key may make it the
     // current share, even if this refresh fails.
     backup = await backUpNewShare(context, share, { isRequired: true });
     await context.gate();
-    using stored = toStore(session, setup);
+    using stored = setup && toStore(session, setup);
     keys.store.addSharing(share, 'refresh', stored);
   };
-  const { multiplication } = session;
+  const multiplication = setsUpAhead(context, sharing) ? session.multiplication : undefined;
   const plan = {
     id: `${name} refresh`,
     operation: 'refresh',
@@ -191,13 +192,16 @@ async function renewShares(
       .toSorted((a, b) => b.epoch - a.epoch),
     rounds: refreshRounds(sharing, multiplication),
   };
-  using state = await openSession(session, plan, (run) => {
+  using share = await openSession(session, plan, async (run) => {
     // Check the backup folder now, so that a missing folder gives a clear failure. Later, a party may already
     // have committed to the refresh (`context.gate()`), and the outcome would be unknown.
     if (context.backupTarget === undefined) context.autoBackup?.checkFolder(keys.store, keyId);
-    return refreshSession(run, old, multiplication, store);
+    if (multiplication === undefined) return await refreshWithoutSetup(run, old, store);
+    const state = await refreshSession(run, old, multiplication, (made) => store(made.share, made.setup));
+    state.setup[Symbol.dispose]();
+    return state.share;
   });
-  const refreshed = state.share.sharing;
-  keys.confirm(refreshed, state.share.confirmation);
+  const refreshed = share.sharing;
+  keys.confirm(refreshed, share.confirmation);
   return { refreshed, backup };
 }

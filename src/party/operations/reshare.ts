@@ -53,7 +53,7 @@ import { describeSharing } from '../sharing-facts.js';
 import { inForce } from '../sharings.js';
 import { keptState, stateField, textOf } from './attributes.js';
 import { checkChanges, checkHeld, holderFields, lostBy, policyAfter } from './holder-changes.js';
-import { setUpKey } from './keygen.js';
+import { finishKey } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 
@@ -420,17 +420,17 @@ async function reshareKey(context: KeyContext & BackupInputs, asked: ReshareRequ
     holds: isHolder,
     backedUp: backup !== undefined,
   });
-  if (isHolder) await makeSetup(context, sharing);
+  if (isHolder) await finishUnlessLeft(context, sharing);
   return { sharing, backup };
 }
 
 /**
- * Creates the pairwise setup for the new sharing. It is not an error if a peer disconnects first, because the
- * next use of the key creates the setup.
+ * Runs {@link finishKey}. It is not an error if a peer disconnects first, because the next use of the key does
+ * what is left.
  */
-async function makeSetup(context: KeyContext, sharing: Sharing): Promise<void> {
+async function finishUnlessLeft(context: KeyContext, sharing: Sharing): Promise<void> {
   try {
-    await setUpKey(context, sharing);
+    await finishKey(context, sharing);
   } catch (error) {
     if (asMpcError(error).code !== 'PEER_LEFT') throw error;
   }

@@ -52,7 +52,7 @@ export async function makePresignatures(
   const { session, name, shared } = context;
   if (!isEcdsa(session.curve.name)) throw refused(`keys on ${session.curve.name} have no presignatures`);
   const terms = { quorum: listOf(quorum), count };
-  const use = { operation: 'presign', parties: quorum, terms, shared };
+  const use = { operation: 'presign', parties: quorum, terms, shared, isUnapproved: true };
   using state = await context.keys.open(context, keyId, use);
   const presignatures = await presignBatch(session, `${name} batch`, state, quorum, count);
   return { presignatures, epoch: state.share.sharing.epoch };

@@ -87,8 +87,7 @@ async function sharingsOffered(context: KeyContext, asked: SigningParameters): P
   const { keys, shared } = context;
   if (shared) return usableOf(keys.stored(asked.key)).map(({ sharing }) => sharing);
   const use = { operation: 'sign', parties: asked.quorum, terms: descriptorWithMessageHash(asked) };
-  using state = await keys.open(context, asked.key, use);
-  return [state.share.sharing];
+  return [(await keys.settle(context, asked.key, use)).sharing];
 }
 
 function itemsOf(sharing: Sharing, messages: readonly DecodedItem[]): SchnorrItem[] {

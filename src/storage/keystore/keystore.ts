@@ -107,8 +107,8 @@ export type StoredSetup = NewSetup & Disposable;
 const SEED_BYTES = 32;
 
 /**
- * The maximum number of pairwise setups for a sharing. A party needs at most one for each peer. But each
- * interrupted attempt to create a setup leaves an extra one behind, and a peer could interrupt attempts
+ * The maximum number of pairwise setups for a sharing. A party needs at most one for each quorum that it
+ * signs in. But each interrupted attempt to create a setup leaves an extra one behind, and a peer could interrupt attempts
  * forever.
  */
 const MAX_SETUPS = MAX_PARTIES;
@@ -242,7 +242,7 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Stores a share, together with the pairwise setup that was created with it. The sharing is unconfirmed
+   * Stores a share, and the pairwise setup if one was created with it. The sharing is unconfirmed
    * until {@link confirmSharing} is called. `attributes` applies only if this party has no share of the key
    * yet. Throws `FILE` if the sharing is already stored, or if another key has the same name.
    */
@@ -448,20 +448,6 @@ export class Keystore implements Disposable {
       for (const secret of [...seeds.values(), state]) secret.dispose();
     };
     return { info: setup, seeds, state, [Symbol.dispose]: dispose };
-  }
-
-  /** Erases every older pairwise setup that has a peer in common with the setup `id`. */
-  eraseSupersededSetups(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
-    const { manifest, info } = this.#sharing(keyId, shid);
-    const index = info.setups.findIndex((each) => equalBytes(each.id, id));
-    if (index < 0) throw this.#notStoredError('pairwise setup', id);
-    const served = info.setups[index]!.parties.filter((name) => name !== this.party);
-    const isObsolete = (each: SetupInfo, age: number): boolean =>
-      age > index && each.parties.some((name) => served.includes(name));
-    const kept = info.setups.filter((each, age) => !isObsolete(each, age));
-    const obsolete = info.setups.filter(isObsolete);
-    const files = obsolete.map((each) => setupFile(keyId, shid, each.id));
-    this.#files.drop(withSetups(manifest, info, kept), files);
   }
 
   /**

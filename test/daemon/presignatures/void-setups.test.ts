@@ -33,10 +33,12 @@ async function cheat(holders: Holders): Promise<string> {
   return setup!;
 }
 
-const refuseToErase = (context: TestContext, holders: Holders): void =>
-  void context.mock.method(holders.at('alice').keystore, 'eraseSetup', () => {
+function refuseToErase(context: TestContext, holders: Holders): void {
+  const refuse = (): never => {
     throw new MpcError('FILE', 'read-only file system');
-  });
+  };
+  context.mock.method(holders.at('alice').keystore, 'eraseSetup', refuse, { times: 1 });
+}
 
 /** Asserts that alice and bob can sign, and that alice does not load the given pairwise setup to do so. */
 async function assertSignsWithout(context: TestContext, holders: Holders, setup: string): Promise<void> {
@@ -77,10 +79,23 @@ test('an operation does not load a setup that was invalidated after the operatio
   refuseToErase(context, holders);
   const setup = await cheat(holders);
   const agree = keys.agree.bind(keys);
-  const chosen: typeof agree = async (...use) =>
-    ({ ...(await agree(...use).catch(() => null)), sharing: holders.sharing, setup: id }) as never;
+  const chosen: typeof agree = async (...use) => ({ ...(await agree(...use)), setup: id });
   context.mock.method(keys, 'agree', chosen, { times: 1 });
   await assertSignsWithout(context, holders, setup);
+});
+
+test('a request is retried if another operation erases the setup that it has chosen', async (context) => {
+  const holders = await key.start();
+  const { keys, store } = holders.at('alice').context;
+  const agree = keys.agree.bind(keys);
+  const erasing: typeof agree = async (...use) => {
+    const agreed = await agree(...use);
+    keys.store.eraseSetup(holders.sharing.keyId, agreed.shid, agreed.setup!);
+    return agreed;
+  };
+  context.mock.method(keys, 'agree', erasing, { times: 1 });
+  await holders.assertSigns(QUORUM);
+  assert.deepEqual(store.key(holders.sharing.keyId)!.sharings[0]!.setups[0]!.parties, QUORUM);
 });
 
 test('a setup that cannot be erased stays invalid after a restart, for commands, and in the next log file', async (context) => {

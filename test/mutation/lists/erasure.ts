@@ -70,7 +70,7 @@ export const mutants: readonly Mutant[] = [
     file: 'party/loaded-setups',
     edits: [
       ['this.#invalidIds.has(id) ||', ''],
-      ['if (this.#invalidIds.has(printId(id)))', 'if (false)'],
+      ['|| this.#invalidIds.has(printId(id))', ''],
     ],
     test: 'daemon/presignatures/void-setups',
     named: 'an invalidated setup that cannot be erased is not used again, even if the audit log does',
@@ -78,7 +78,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a pairwise setup that has just been invalidated is loaded',
     file: 'party/loaded-setups',
-    edits: [['if (this.#invalidIds.has(printId(id)))', 'if (false)']],
+    edits: [['|| this.#invalidIds.has(printId(id))', '']],
     test: 'daemon/presignatures/void-setups',
     named: 'an operation does not load a setup that was invalidated after the operation had chosen it',
   },
@@ -95,6 +95,27 @@ export const mutants: readonly Mutant[] = [
     edits: [['...this.#voidSetups.values(),', '']],
     test: 'daemon/presignatures/void-setups',
     named: 'a setup that cannot be erased stays invalid after a restart, for commands, and in the',
+  },
+  {
+    name: 'a peer that has failed a check gets new pairwise setups without approval',
+    file: 'party/loaded-setups',
+    edits: [['this.#caught.add(peer);', '']],
+    test: 'daemon/presignatures/lazy-setups',
+    named: 'a peer that has failed a check gets a new setup only for an approved request',
+  },
+  {
+    name: 'concurrent requests each create a pairwise setup',
+    file: 'party/setup-turns',
+    edits: [['new Semaphore(1)', 'new Semaphore(9)']],
+    test: 'daemon/presignatures/lazy-setups',
+    named: 'when a cosigner dies, 16 requests at both other parties create one setup',
+  },
+  {
+    name: 'a new pairwise setup erases those of other quorums',
+    file: 'party/key-ring',
+    edits: [['parties.every((party) => each.parties', 'parties.some((party) => each.parties']],
+    test: 'daemon/presignatures/lazy-setups',
+    named: 'a new 2-of-3 key has no pairwise setup, and each quorum creates its own once',
   },
   {
     name: 'pairwise setups fill the disk',

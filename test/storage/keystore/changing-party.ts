@@ -12,7 +12,7 @@ for (let epoch = 0; ; epoch++) {
   keystore.addSharing(share, 'refresh', setup);
   keystore.confirmSharing(keyId, shid);
   keystore.addSetup(keyId, shid, further);
-  keystore.eraseSupersededSetups(keyId, shid, further.info.id);
+  keystore.eraseSetup(keyId, shid, setup.info.id);
   // The parent kills this process soon after this message.
   if (epoch === 2) process.send!('changing');
 }

@@ -169,7 +169,7 @@ test('confirming a sharing erases those of lower epochs, with their shares and p
   });
 });
 
-test('keepSetup erases the older pairwise setups that have a peer in common with it', async () => {
+test('keeps several pairwise setups, newest first, and erases them one by one', async () => {
   const folder = freshFolder();
   using keystore = await openKeystore(folder);
   using share = testKey().share(0);
@@ -186,9 +186,8 @@ test('keepSetup erases the older pairwise setups that have a peer in common with
   const newest = add(['bob', 'alice']);
   const ids = () => keystore.key(keyId)!.sharings[0]!.setups.map(({ id }) => id);
   assert.deepEqual(ids(), [newest, withCharlie, withBob, all]);
-  keystore.eraseSupersededSetups(keyId, shid, withCharlie);
-  assert.deepEqual(ids(), [newest, withCharlie, withBob]);
-  keystore.eraseSupersededSetups(keyId, shid, newest);
+  keystore.eraseSetup(keyId, shid, all);
+  keystore.eraseSetup(keyId, shid, withBob);
   assert.deepEqual(ids(), [newest, withCharlie]);
   keystore.eraseSetup(keyId, shid, newest);
   keystore.eraseSetup(keyId, shid, newest);
@@ -200,7 +199,6 @@ test('keepSetup erases the older pairwise setups that have a peer in common with
     code: 'FILE',
     message: /holds no pairwise setup/,
   });
-  assert.throws(() => keystore.eraseSupersededSetups(keyId, shid, newest), { code: 'FILE' });
 });
 
 test('refuses to store a sharing or a pairwise setup twice', async () => {
@@ -323,7 +321,6 @@ test('operations on a missing key throw an error that says so', async () => {
     () => keystore.confirmSharing(keyId, shid),
     () => keystore.addSetup(keyId, shid, setup),
     () => keystore.loadSetup(keyId, shid, setup.info.id),
-    () => keystore.eraseSupersededSetups(keyId, shid, setup.info.id),
     () => keystore.recordBackup(keyId, testBackup(share)),
   ];
   for (const call of missing) assert.throws(call, { code: 'FILE', message: /holds no key/ });

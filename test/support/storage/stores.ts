@@ -65,9 +65,10 @@ export class TestKeys {
     this.ring = new KeyRing(keystore, log);
   }
 
+  /** The key gets its pairwise setup at once, so that the tests that copy it need not make one. */
   async generate(work: Work, name: string): Promise<Sharing> {
     const request = keygenContent(work.session.cluster);
-    return (await keygen.run(this.#context(work, name), request)).sharing;
+    return (await keygen.run({ ...this.#context(work, name), setsUpAhead: true }, request)).sharing;
   }
 
   async refresh(work: Work, name: string, key: Uint8Array): Promise<Sharing> {
