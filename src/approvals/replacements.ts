@@ -191,6 +191,14 @@ export class Replacements {
     };
   }
 
+  /**
+   * Stores the groups that the file of the spend totals has kept. That file is written before a transaction
+   * is signed, so only the journal may have the signature.
+   */
+  restore(groups: readonly ReplacementGroup[]): void {
+    this.store(groups.map((group) => ({ ...group, signed: this.signedOf(group.key) ?? group.signed })));
+  }
+
   /** Returns the latest signed transaction that uses the nonce `consumed`. See {@link setSigned}. */
   signedOf(consumed: string): ReplacementGroup['signed'] {
     const stored = this.#read(consumed);

@@ -105,7 +105,7 @@ export class Spending {
     const { unrecorded, groups: unsynced, ...stored } = readSpendingFile(folder, fresh);
     this.#stored = stored;
     this.numberAtStart = stored.number;
-    this.replacements.store(unsynced);
+    this.replacements.restore(unsynced);
     const unsigned = unrecorded.filter(({ id }) => isUnsigned(id));
     // The outcomes of the sessions before the restart are unknown, so their parts keep their names.
     this.#keptParts = stored.parts.filter((part) => !unsigned.some(({ digest }) => digest === part.digest));

@@ -156,6 +156,15 @@ test('a group that is missing from the spend totals gives a replacement no disco
   assert.ok(party.sign(['c', 5]) && !party.sign(['a', 5]));
 });
 
+test('the signature of the latest transaction outlasts a restart', () => {
+  const party = new Party();
+  const signed = { fees: '21000 2 1', signature: 'ab'.repeat(64) };
+  assert.ok(party.sign(['a', 4]));
+  party.spending.spending.replacements.setSigned('a', signed);
+  party.crash(false);
+  assert.deepEqual(party.spending.spending.replacements.signedOf('a'), signed);
+});
+
 test('neither the file nor a group grows with the number of payments', () => {
   const party = new Party();
   party.sign(['a', 9]);
