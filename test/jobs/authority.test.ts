@@ -20,10 +20,10 @@ test('the guide docs/integrations/authority.md works, from setup to a revoked ce
   // Skip `make build`, because other tests are using the built files.
   const start = next('make build\n').replace('make build\n', '');
   await shell.run(start.replace(/^MODULE=.*\nPROVIDER=.*/m, `MODULE=${MODULE} PROVIDER=${PROVIDER}`));
-  for (const words of ['keygen', 'first.json']) await shell.run(next(words));
+  for (const words of ['keygen', 'rules.json']) await shell.run(next(words));
   const faults: string[] = [];
-  const [ann, bea] = await enrol(shell, next('ecdsa-mpc console'), faults);
-  for (const words of ['second.json', 'ca.cnf']) await shell.run(next(words));
+  const [ann, bea] = await enrol(shell, next('approvals setup'), next(), faults);
+  await shell.run(next('ca.cnf'));
 
   /**
    * Runs the guide's next block of commands, and lets both approvers approve each resulting request. The

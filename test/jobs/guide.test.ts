@@ -20,11 +20,10 @@ test('the guide docs/integrations/treasury.md works, from setup to a swap and a 
 
   // Skip `make build`, because other tests are using the built files.
   await shell.run(next('make build\n').replace('make build\n', ''));
-  for (const words of ['keygen', 'anvil', 'serve', 'first.json']) await shell.run(next(words));
+  for (const words of ['keygen', 'anvil', 'serve', 'rules.json']) await shell.run(next(words));
 
   const faults: string[] = [];
-  const [ann, bea] = await enrol(shell, next('ecdsa-mpc console'), faults);
-  await shell.run(next('second.json'));
+  const [ann, bea] = await enrol(shell, next('approvals setup'), next(), faults);
   await shell.run(next('clients add'));
 
   for (const words of ['swapExactETHForTokens', 'execTransaction']) {

@@ -69,6 +69,7 @@ export function consoleCommand(context: CommandContext): Command {
   return addExamples(
     command,
     `  $ ecdsa-mpc console --self alice
-  http://localhost:9001/#…`,
+  http://localhost:9001/#…
+  $ ecdsa-mpc console --invite dora`,
   );
 }

@@ -28,10 +28,11 @@ export class Shell {
     });
   }
 
-  /** Types commands, and returns what they print. */
-  async type(lines: string): Promise<string> {
+  /** Types commands, and returns what they print. `answer` is the line that they can read. */
+  async type(lines: string, answer?: string): Promise<string> {
     this.#printed = '';
-    this.#child.stdin.write(`{ ${lines}\n} </dev/null; echo '(end)'\n`);
+    const input = answer === undefined ? '</dev/null' : `<<<${answer}`;
+    this.#child.stdin.write(`{ ${lines}\n} ${input}; echo '(end)'\n`);
     await until(
       () => this.#printed.endsWith('(end)\n') || this.#child.signalCode,
       `the end of ${lines}`,
@@ -41,10 +42,18 @@ export class Shell {
   }
 
   /** Like {@link type}, but asserts that no command fails. */
-  async run(lines: string): Promise<string> {
-    const text = await this.type(lines);
+  async run(lines: string, answer?: string): Promise<string> {
+    const text = await this.type(lines, answer);
     assert.ok(!/^failed: /m.test(text), text);
     return text;
+  }
+
+  /** Waits until the running commands have printed `pattern`, and returns its last group. */
+  prints(pattern: RegExp): Promise<string> {
+    return until(() => {
+      assert.doesNotMatch(this.#printed, /^ecdsa-mpc: /m);
+      return pattern.exec(this.#printed)?.at(-1);
+    }, String(pattern));
   }
 
   end(): void {
@@ -72,21 +81,32 @@ export async function blocksOf(
 }
 
 /**
- * Enrols passkeys for ann and bea. `commands` must print sign-in links for two consoles. Afterwards, ann has
- * the first console open, and bea the second.
+ * Enrols ann and bea with `commands`, which run `approvals setup` at all parties and print what `sample`
+ * shows. Afterwards, ann is signed in at the console of alice, and bea at that of bob.
  */
-export async function enrol(shell: Shell, commands: string, faults: string[]): Promise<[Approver, Approver]> {
+export async function enrol(
+  shell: Shell,
+  commands: string,
+  sample: string,
+  faults: string[],
+): Promise<[Approver, Approver]> {
   const [ann, bea] = [await Approver.arrive('ann', faults), await Approver.arrive('bea', faults)];
-  const links = async (): Promise<string[]> => (await shell.run(commands)).match(/http:\S+/g)!;
-  for (const person of [ann, bea]) {
-    const [alice = '', bob = ''] = await links();
-    await person.open(alice);
-    await person.makePasskey();
-    await person.open(bob);
-    await person.confirmPasskey();
-  }
-  await bea.goTo('Requests');
-  await ann.open((await links())[0]!);
+  const [alice = '', bob = ''] = sample.match(/http:\/\/[^/]+/g)!;
+  const accept = async (approver: Approver): Promise<string> => {
+    const invitation = (origin: string) =>
+      shell.prints(new RegExp(`^${approver.name} .*(${origin}/\\S+)\n`, 'm'));
+    await approver.accept(await invitation(alice), 'Create');
+    return `${await approver.accept(await invitation(bob), 'Confirm')} ${approver.name}`;
+  };
+  const [printed, ...fingerprints] = await Promise.all([
+    shell.run(commands, 'yes'),
+    accept(ann),
+    accept(bea),
+  ]);
+  assertShows(printed, [sample, ...fingerprints, 'decides at alice'].join('\n'));
+  assert.doesNotMatch(printed, /^ecdsa-mpc: /m);
+  await ann.signIn(alice);
+  await bea.signIn(bob);
   return [ann, bea];
 }
 
