@@ -45,7 +45,7 @@ test('anybody can verify the backup and see who its trustees are', async () => {
   assert.equal(verified.status, 0, verified.stderr);
   assert.match(verified.stdout, /^✓ The backup opens to alice's share/);
   const { stdout } = await command(['backup', 'inspect', 'alice.backup'], { cwd });
-  assert.match(stdout, /\nTrustees: +Threshold\(2, Leaf\(ann\), Leaf\(ben\), Leaf\(cleo\)\)\n/);
+  assert.match(stdout, /\nTrustees: +2 of 3 \(ann, ben, cleo\)\n/);
   assert.equal(stdout.match(/\nTrustee: +SHA-256 [0-9a-f]{64} \((ann|ben|cleo)\)/g)?.length, 3);
 });
 

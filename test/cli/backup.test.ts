@@ -75,7 +75,7 @@ test('inspect prints all metadata of a backup', async () => {
   assert.equal(status, 0);
   assert.match(stdout, /^Label: +backup-alice-1\nParty: +alice\n/);
   assert.match(stdout, new RegExp(`\nPublic key: +${publicKey}\n`));
-  assert.match(stdout, /\nPolicy: +And\(Leaf\(alice\), .*\n/);
+  assert.match(stdout, /\nPolicy: +\d of \d \(alice, .*\n/);
   assert.equal(stdout.match(/\nPublic share: /g)?.length, 4);
   assert.ok(stdout.endsWith(read('safe.pub.pem')));
   assert.equal(JSON.parse((await backup('inspect', 'alice.hex', '--json')).stdout).publicKey, publicKey);

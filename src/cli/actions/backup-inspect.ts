@@ -1,5 +1,6 @@
 /** `ecdsa-mpc backup inspect`: prints the metadata of a backup, without verifying it. */
 
+import { policyWords } from '../../crypto/access/policy-words.js';
 import { type BackupDescription, describeBackup } from '../../protocol/backup/backup-file.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
@@ -22,7 +23,7 @@ function descriptionLines(backup: BackupDescription): string[] {
     ['Key ID', backup.keyId],
     ['Epoch', String(backup.epoch)],
     ['Sharing', backup.shid],
-    ['Policy', backup.policy],
+    ['Policy', policyWords(backup.policy)],
     ...Object.entries(backup.publicShares).map(([name, X]): [string, string] => [
       'Public share',
       `${X} (${name})`,
@@ -41,7 +42,7 @@ const recipientFields = (recipient: BackupDescription['recipient']): [string, st
   'pem' in recipient
     ? [['Recovery key', `SHA-256 ${recipient.fingerprint}`]]
     : [
-        ['Trustees', recipient.policy],
+        ['Trustees', policyWords(recipient.policy)],
         ...Object.entries(recipient.keys).map(([name, key]): [string, string] => [
           'Trustee',
           `SHA-256 ${key.fingerprint} (${name})`,

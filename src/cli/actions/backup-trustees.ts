@@ -9,6 +9,7 @@ import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
+import { policyWords } from '../../crypto/access/policy-words.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import {
   answerRequest,
@@ -96,7 +97,7 @@ export function onlyParty(folder: string, flag = '--share-of'): PartyName {
 }
 
 const policiesOf = (backups: readonly TrusteeBackup[]): readonly string[] => [
-  ...new Set(backups.map(({ recipient }) => formatPolicy(recipient.policy))),
+  ...new Set(backups.map(({ recipient }) => policyWords(formatPolicy(recipient.policy)))),
 ];
 
 /**
