@@ -7,6 +7,7 @@ import { asciiOnly } from '../core/untrusted.js';
 import { limitedLogger, type TransportLogger } from '../network/log.js';
 import type { EventSink } from '../party/events.js';
 import type { PartyOptions } from '../party/party.js';
+import { displayPath, exists } from '../storage/files/files.js';
 import { BriefNarrator, type NameOfKey } from './brief-narrator.js';
 import { type CommandContext, LOG_LEVELS, type LogLevel, type SharedOptions } from './options.js';
 import { printToStandardError, type Severity } from './standard-error.js';
@@ -26,14 +27,15 @@ const CONNECT_TIMEOUT_MILLIS = 300_000;
  * environment or from the files on this machine. Throws `USAGE` if the party is missing or ambiguous, and
  * appends the text `alternative` to the hint of that error.
  */
-export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''): PartyName {
+export function requireSelf({ self, selfDoubt, config }: SharedOptions, alternative = ''): PartyName {
   if (self !== undefined) return self;
   if (selfDoubt?.code === 'USAGE')
     throw new MpcError('USAGE', selfDoubt.message, { hint: `${selfDoubt.hint}${alternative}` });
   if (selfDoubt !== undefined) throw selfDoubt;
-  throw new MpcError('USAGE', '--self is missing', {
-    hint: `name this party, for example --self alice${alternative}`,
-  });
+  const hint = exists(config)
+    ? 'name this party, for example --self alice'
+    : `there is no ${displayPath(config)}: go to the folder of your party, set up a new one with \`ecdsa-mpc init --self alice\`, or try a throw-away cluster with \`ecdsa-mpc dev\``;
+  throw new MpcError('USAGE', '--self is missing', { hint: hint + alternative });
 }
 
 /**

@@ -307,7 +307,7 @@ export interface ClusterOverrides {
 }
 
 const NO_CLUSTER_HINT =
-  'go to the folder of the cluster file, or name the file with --config; `ecdsa-mpc init` sets up a new party';
+  'go to the folder of the cluster file, or name the file with --config; `ecdsa-mpc init` sets up a new party, and `ecdsa-mpc dev` a throw-away cluster';
 
 /**
  * Reads the cluster file at `path`. Paths in the file are relative to its folder. Throws `CONFIG` with one

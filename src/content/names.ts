@@ -40,11 +40,19 @@ export function withName(address: string, context: DecoderContext): string {
  * Returns the name of the file in which this party's tokens, contracts and chains are configured. Error hints
  * use it to tell the user where to add a missing entry.
  */
-export const catalogFile = ({ names }: DecoderContext): string =>
+export const catalogFile = ({ names }: Pick<DecoderContext, 'names'>): string =>
   names === undefined ? 'the cluster.json of each party' : 'the approval policy';
 
-/** Says how to list a token: with a command if this party has an approval policy, and otherwise by hand. */
-export const addTokenHint = (context: DecoderContext, chain: number | string, address: string): string =>
+/**
+ * Says how to list a token. Under an approval policy, nobody can spend a token without a rule, so the hint
+ * leads through one draft that has both.
+ */
+export const addTokenHint = (
+  context: Pick<DecoderContext, 'names'>,
+  chain: number | string,
+  address: string,
+  symbol = 'SYMBOL',
+): string =>
   context.names === undefined
-    ? `add { "chain": ${JSON.stringify(chain)}, "address": "${address}", "symbol": SYMBOL, "decimals": DIGITS } to tokens in ${catalogFile(context)}`
-    : `run \`ecdsa-mpc approvals add-token SYMBOL --chain ${chain} --address ${address} --decimals DIGITS\``;
+    ? `add { "chain": ${JSON.stringify(chain)}, "address": "${address}", "symbol": "${symbol}", "decimals": DIGITS } to tokens in ${catalogFile(context)}`
+    : `run \`ecdsa-mpc approvals add-token ${symbol} --chain ${chain} --address ${address} --decimals DIGITS --file FILE\`, add a rule with "asset": "${symbol}" to FILE, and run \`ecdsa-mpc approvals propose FILE\``;

@@ -1,11 +1,25 @@
-/** Checks every command line that a message, a hint or a help text names against the real commands. */
+/**
+ * Checks every command line that a message, a hint or a help text names against the real commands, and follows
+ * the hints that a new user meets first.
+ */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
 import { type AnyNode, parse } from 'acorn';
 import type { Command } from 'commander';
+import { readRecoveryKey } from '#src/cli/actions/backup-files.js';
 import { buildProgram } from '#src/cli/program.js';
 import { withSelf } from '#src/cli/with-self.js';
+import { addTokenHint } from '#src/content/names.js';
+import { command as runCommand } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
+
+reuseProcesses();
+
+const { folder: cwd, remove } = temporaryFolder();
+after(remove);
 
 const DIST = new URL('../../', import.meta.url);
 /** Takes the place of whatever a text inserts when the program runs. */
@@ -78,4 +92,51 @@ test('every command that a text of the program names exists, with its options', 
   assert.ok(lines.length > 200, `only ${lines.length} commands`);
   const problems = lines.flatMap((line) => (problemOf(line) ? `${line}: ${problemOf(line)}` : []));
   assert.deepEqual(problems, []);
+});
+
+const run = (line: string) => runCommand(line.split(' '), { cwd });
+
+async function succeeds(line: string): Promise<string> {
+  const { status, stdout, stderr } = await run(line);
+  assert.equal(status, 0, stderr);
+  return stdout;
+}
+
+const commandsIn = (hint: string): string[] => Array.from(hint.matchAll(COMMAND), ([, line]) => line!);
+
+/** Runs a command that must fail, and returns the commands that its hint names. */
+async function advised(line: string): Promise<string[]> {
+  const { status, stderr } = await run(line);
+  assert.notEqual(status, 0);
+  return commandsIn(/^hint: .*/m.exec(stderr)![0]);
+}
+
+test('hints lead from an empty folder to a party with a recovery key', async () => {
+  for (const line of ['status', 'serve', 'keygen', 'balances', 'approvals setup'])
+    assert.deepEqual(await advised(line), ['init --self alice', 'dev'], line);
+  const init = 'init --self alice --passphrase-file passphrase --backup-to';
+  writeFileSync(
+    join(cwd, 'trustees.json'),
+    '{ "policy": { "threshold": 2, "of": ["ann", "bea"] }, "keys": { "ann": "a.pem", "bea": "b.pem" } }',
+  );
+  for (const file of ['recovery.pub.pem', 'trustees.json'])
+    assert.deepEqual(await advised(`${init} ${file}`), ['backup keygen'], file);
+  await succeeds('backup keygen --type p256');
+  await succeeds(`${init} recovery.pub.pem`);
+  assert.deepEqual(await advised('backup setup other.pub.pem'), ['backup keygen']);
+});
+
+test('a missing private recovery key does not lead to a new one', () =>
+  assert.throws(() => readRecoveryKey(join(cwd, 'lost.key.pem')), { hint: /a new key cannot open them$/ }));
+
+test('the hint for an unlisted token leads to a draft that lists it and allows it', async () => {
+  const hint = addTokenHint({ names: new Map() }, 1, `0x${'11'.repeat(20)}`, 'USDT');
+  const [add, propose] = commandsIn(hint.replace('DIGITS', '6').replaceAll('FILE', 'next.json'));
+  await succeeds(add!);
+  const draft = JSON.parse(readFileSync(join(cwd, 'next.json'), 'utf8'));
+  const condition = JSON.parse(`{${/a rule with (.*) to FILE/.exec(hint)![1]}}`);
+  draft.rules.push({ name: 'tether', operation: 'sign', chain: 1, approvals: 2, ...condition });
+  writeFileSync(join(cwd, 'next.json'), JSON.stringify(draft));
+  assert.match(await succeeds('approvals check next.json'), /Spending USDT on Ethereum/);
+  assert.equal(propose, 'approvals propose next.json');
 });

@@ -100,7 +100,7 @@ function configuredFolder(options: SharedOptions, self: PartyName): string {
 
 function missing(flag: string, setting: string): never {
   throw new MpcError('USAGE', `${flag} is missing, and the settings have no \`${setting}\``, {
-    hint: 'give --to and --out, or run `ecdsa-mpc backup setup`',
+    hint: 'give --to and --out, or run `ecdsa-mpc backup setup FILE`; `ecdsa-mpc backup keygen` creates a recovery key',
   });
 }
 

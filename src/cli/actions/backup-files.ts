@@ -110,7 +110,9 @@ export async function inFile<T>(file: string, action: () => T | Promise<T>): Pro
 export function readRecoveryKey(file: string, program?: string): RecipientPrivateKey {
   if (program !== undefined)
     return recoveryKeyOf(recipientFromPem(readText(file)), (input) => runWith(program, input));
-  const pem = readBytes(file);
+  const pem = readBytes(file, {
+    hint: 'check the name: give the private key, PREFIX.key.pem, of the pair for which the backups were made; a new key cannot open them',
+  });
   try {
     return privateKeyFromPem(pem);
   } finally {

@@ -50,7 +50,7 @@ async function write(text: string): Promise<void> {
 function folderOf(options: SharedOptions): string {
   let folder = options.state;
   if (folder === undefined) {
-    const self = requireSelf(options, ', or its state folder with --state');
+    const self = requireSelf(options, ', or name a state folder with --state');
     folder = partyFolder(options, self);
   } else if (!exists(folder))
     throw new MpcError(

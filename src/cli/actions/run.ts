@@ -5,6 +5,7 @@
 
 import { loadCluster } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
+import { NO_RECOVERY_KEY } from '../../party/backups/recipient-text.js';
 import {
   checkWritable,
   leftoversOf,
@@ -43,7 +44,7 @@ async function takePart(
     threads,
     quorum,
     receiver,
-    backupKeyPem: backupKey && readText(backupKey),
+    backupKeyPem: backupKey && readText(backupKey, NO_RECOVERY_KEY),
   });
   using _recoveryKey = result.recoveryKeyPem;
   if (saving) emit(saveBackup(self, result));

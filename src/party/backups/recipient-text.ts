@@ -7,16 +7,27 @@
  */
 import { dirname, resolve } from 'node:path';
 import { isTrusteesText, parseTrusteesFile } from '../../protocol/backup/trustees-file.js';
-import { displayPath, readText } from '../../storage/files/files.js';
+import { displayPath, READ_HINT, readText } from '../../storage/files/files.js';
+
+/** The hint for a public recovery key that cannot be read. */
+export const NO_RECOVERY_KEY = {
+  hint: `${READ_HINT}; if you have no recovery key yet, \`ecdsa-mpc backup keygen\` creates recovery.pub.pem`,
+} as const;
+const NO_TRUSTEE_KEY = {
+  hint: `${READ_HINT}; each trustee runs \`ecdsa-mpc backup keygen\`, and sends you the file that ends in .pub.pem`,
+} as const;
 
 /**
  * If `path` is a recovery key, returns its PEM. If `path` is a trustees file, returns its JSON, in which each
  * file name is replaced by the PEM in that file. Throws `FILE` if a file cannot be read.
  */
 export function readRecipientText(path: string): string {
-  const text = readText(path);
+  const text = readText(path, NO_RECOVERY_KEY);
   if (!isTrusteesText(text)) return text;
   const { policy, keys } = parseTrusteesFile(text, displayPath(path));
-  const pems = Object.entries(keys).map(([name, file]) => [name, readText(resolve(dirname(path), file))]);
+  const pems = Object.entries(keys).map(([name, file]) => [
+    name,
+    readText(resolve(dirname(path), file), NO_TRUSTEE_KEY),
+  ]);
   return JSON.stringify({ policy, keys: Object.fromEntries(pems) });
 }

@@ -2,6 +2,7 @@
 import { decimal } from '../../content/amount.js';
 import type { Catalog } from '../../content/catalog.js';
 import { COIN_DECIMALS, chainText, payableCoinOf, unlistedChainHint } from '../../content/ethereum/assets.js';
+import { addTokenHint } from '../../content/names.js';
 import { loadEthSigner } from '../../content/packages.js';
 import { MpcError } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
@@ -53,11 +54,13 @@ function assetOf(parts: PaymentParts, { asset, chain }: OrderParams): Asset {
     );
   const unlisted = chains.find((each) => payableCoinOf(each, cluster) === undefined);
   const symbols = [...new Set(all.map((each) => each.asset))];
+  // The hint has a command to paste, so only a plain word may get into it.
+  const symbol = /^[a-z]\w{0,10}$/i.test(asset) ? asset : undefined;
   throw usage(
     `${quoted(asset, 64)} is neither the coin nor a listed token of ${where(chains)}`,
     unlisted !== undefined
       ? unlistedChainHint(unlisted)
-      : `${didYouMean(asset, symbols)}pay in ${symbols.slice(0, 10).join(', ')}, or add the token to "tokens" in the approval policy`,
+      : `${didYouMean(asset, symbols)}pay in ${symbols.slice(0, 10).join(', ')}, or ${addTokenHint(cluster, chains.length === 1 ? chains[0]! : 'CHAIN', 'ADDRESS', symbol)}`,
   );
 }
 
@@ -119,7 +122,7 @@ async function recipientOf(
       : '';
   throw usage(
     `no listed address has the name ${quoted(to, 60)}`,
-    `${meant}give an address, or list the payee: ecdsa-mpc approvals add-payee`,
+    `${meant}give an address, or list the payee: ecdsa-mpc approvals add-payee ADDRESS NAME`,
   );
 }
 

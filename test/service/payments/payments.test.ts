@@ -112,6 +112,10 @@ test('bad input is refused with its cause, and leaves the id free', async () => 
     [{ amount: '1001', asset: 'USDC' }, /has 1000 USDC on chain 1, and this payment needs 1001 USDC/],
   ] as const)
     await assert.rejects(cluster.pay('alice', 'id', '1', fields), { code: 'USAGE', message });
+  await assert.rejects(cluster.pay('alice', 'id', '1', { asset: 'USDT' }), {
+    hint: /add-token USDT --chain 1 .* a rule with "asset": "USDT" .* approvals propose FILE/,
+  });
+  await assert.rejects(cluster.pay('alice', 'id', '1', { asset: '$(id)' }), { hint: /add-token SYMBOL / });
   cluster.ledger.fails = (method) =>
     method === 'eth_estimateGas'
       ? new NodeRefusal(3, 'execution reverted: blacklisted', undefined)
