@@ -197,7 +197,10 @@ test('add-person needs a passkey that two parties have seen, and waits for the a
 });
 
 test('a change can be detached, previewed with --dry-run, or collected in a draft', async () => {
-  assert.match(await succeeds(run('alice', 'remove-person', '--name=cleo', '--detach')), /^[0-9a-f]{64}\n$/);
+  const id = await succeeds(run('alice', 'remove-person', '--name=cleo', '--detach'));
+  assert.match(id, /^[0-9a-f]{64}\n$/);
+  const voids = new RegExp(`^warning: this change voids the open proposal ${id.slice(0, 16)}`, 'm');
+  assert.match((await run('alice', 'remove-payee', 'Acme Ltd', '--dry-run')).stderr, voids);
   await approve();
   assert.equal((await known('bob')).people.length, 2);
   assert.match(await succeeds(run('alice', 'remove-payee', 'Acme Ltd', '--dry-run')), /nothing was changed/);

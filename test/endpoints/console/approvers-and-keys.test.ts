@@ -228,7 +228,7 @@ test('an approver is added by fingerprint, then suspended and removed', { skip: 
   await carryThrough(/emoves the approver cleo/, (text) => !text.includes('cleo'));
 });
 
-test('a signed-in approver can enrol only under their own name, and the form preselects no passkey', {
+test('a signed-in approver can enrol only under their own name; a spare passkey is chosen, added and removed', {
   skip: NO_BROWSER,
 }, async () => {
   const { page } = ann;
@@ -263,6 +263,14 @@ test('a signed-in approver can enrol only under their own name, and the form pre
   await click('Preview change');
   await page.getByText('This passkey has no invitation on record').waitFor();
   await carryThrough(/new passkey for ben/, (text) => text.includes(spare.passkey.key));
+  await ann.goTo('Approvers and rules');
+  assert.equal(await page.locator('#person-ann details button').count(), 0);
+  await page.locator('#person-ben summary').click();
+  await click(`Remove the passkey ${enrolmentId('ben', spare.passkey).slice(0, 16)}`);
+  await carryThrough(
+    /emoves (1|a) passkey of ben/,
+    (text) => !text.includes(spare.passkey.key) && text.includes(DEVICES.ben.passkey.key),
+  );
 });
 
 test('a key is found by its address, frozen, and unfrozen through a proposal', {
