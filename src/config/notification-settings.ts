@@ -9,6 +9,7 @@ import { pathField, type SchemaOutput } from './setting-fields.js';
 
 export const EVENTS = [
   'waiting',
+  'held',
   'rejected',
   'denied',
   'done',

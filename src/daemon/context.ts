@@ -140,6 +140,7 @@ type EndpointTable =
   | 'webhooks'
   | 'notifications'
   | 'reported requests'
+  | 'reported ends'
   | 'key labels'
   | 'ethereum transactions'
   | 'ethereum outcomes'

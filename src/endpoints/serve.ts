@@ -44,6 +44,7 @@ import type { Keystore } from '../storage/keystore/keystore.js';
 import { capacityOf } from './capacity.js';
 import { readProxy } from './configured-proxy.js';
 import { consoleLink } from './console/invitations.js';
+import { ReportedEnds } from './console/reported-ends.js';
 import { ConsoleSessions } from './console/sessions.js';
 import { checkSameEndpoints, type Endpoint, type EndpointContext, openEndpoints } from './endpoints.js';
 import {
@@ -171,6 +172,7 @@ class DaemonServer implements ServiceControl {
   readonly #serverCertificates = new ServerCertificates();
   #proxy: HttpProxy | undefined;
   #webhooks: Webhooks | undefined;
+  #reportedEnds: ReportedEnds | undefined;
   #notifications: Notifications | undefined;
   /** The audit records of the start, such as that of a policy file which was replaced while no daemon ran. */
   readonly #earlyRecords: AuditEvent[] = [];
@@ -196,6 +198,7 @@ class DaemonServer implements ServiceControl {
       },
       waits: (request, over) => this.#notifications?.onRequestWaiting(request, over),
       recording: (record) => {
+        this.#reportedEnds?.recording(record);
         if (this.#notifications === undefined) this.#earlyRecords.push(record);
         else this.#notifications.onAuditRecord(record);
       },
@@ -224,6 +227,7 @@ class DaemonServer implements ServiceControl {
     const { self, settings, version, logger, signal, becomeService } = this.#options;
     const { daemon, context } = this.#host;
     this.#proxy = proxy;
+    this.#reportedEnds = settings.console && new ReportedEnds(this.#host);
     this.#notifications = new Notifications(this.#host, logger, receiver, () => this.#proxy);
     for (const record of this.#earlyRecords.splice(0)) this.#notifications.onAuditRecord(record);
     const endpointContext = this.#endpointContext();

@@ -4,6 +4,7 @@
  * of its peers.
  */
 
+import { fromHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
 import type { PublicContext } from '../daemon/context.js';
@@ -12,6 +13,7 @@ import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
 import type { ReceivedRequest, ValidRequest } from '../daemon/validate-request.js';
 import type { CommitState } from '../storage/audit/commit-state.js';
+import { describeFrozen } from './describe-frozen.js';
 import type { RequestDescription } from './schemas.js';
 
 /** An open request. Nothing in it is formatted yet, so a list of thousands is cheap. */
@@ -91,14 +93,30 @@ export const awaitsApprovers = (
 
 /** Says why a request waits, if approvers can do nothing about it. */
 export const waitReasonOf = (
-  { policyApprovals }: Pick<PublicContext, 'policyApprovals'>,
-  { request, isHeldByFreeze }: ListedRequest,
+  context: PublicContext,
+  { request, state, isHeldByFreeze }: ListedRequest,
 ): string | undefined => {
-  if (isHeldByFreeze) return 'the key is frozen';
-  return policyApprovals.waitsForFigures(request)
+  const isApprovedForPeer = state === 'approved' && request.from !== context.self;
+  if (isHeldByFreeze || (isApprovedForPeer && wouldWaitForUnfreeze(context, request)))
+    return 'the key is frozen';
+  return context.policyApprovals.waitsForFigures(request)
     ? 'the parties report different spend totals for a limit'
     : undefined;
 };
+
+/**
+ * Whether freezes keep a request from being signed once it is approved, as far as this party knows them. Only
+ * a request that approvers have approved waits for their end. Any other request fails.
+ */
+export function wouldWaitForUnfreeze(
+  { store, statements }: PublicContext,
+  { id, from, operation, facts }: ReceivedRequest,
+): boolean {
+  if (operation.name !== 'sign' || statements.decisions.approvalsOf(id).length === 0) return false;
+  const stored = store.key(fromHex(facts.key!)!);
+  const frozen = stored && describeFrozen(store, stored);
+  return frozen !== undefined && (frozen.at.includes(from) || !frozen.othersCanSign);
+}
 
 export const notOpenError = (): MpcError =>
   new MpcError('USAGE', 'there is no open request of that id', {

@@ -73,7 +73,7 @@ export interface EndListener {
 }
 
 export class Participant implements Disposable {
-  endListener: EndListener | undefined;
+  readonly endListeners = new Set<EndListener>();
   readonly attempts: PeerAttempts;
   readonly dormant: DormantRequests;
   readonly pendingDecodes: PendingDecodes;
@@ -187,7 +187,7 @@ export class Participant implements Disposable {
    * the request was open here.
    */
   end(from: PartyName, id: string, report: ControlBody<'end'>): string | undefined {
-    this.endListener?.reported(from, id, report);
+    for (const listener of this.endListeners) listener.reported(from, id, report);
     const open = this.#requests.of(from, id);
     if (report.state === 'cancelled' && open?.isDurable !== false) this.#cancellations.add(from, id);
     if (open === undefined) {
@@ -317,7 +317,7 @@ export class Participant implements Disposable {
     this.askForEnds(peer, [
       ...open.map(({ request }) => request.id),
       ...this.dormant.idsOf(peer),
-      ...(this.endListener?.awaited(peer) ?? []),
+      ...[...this.endListeners].flatMap((listener) => listener.awaited(peer)),
     ]);
   }
 

@@ -28,6 +28,7 @@ export type NotificationDetails = Omit<Notification, 'party' | 'time' | 'link'> 
 
 const PAGES: Readonly<Record<NotificationEvent, string>> = {
   waiting: 'requests',
+  held: 'requests',
   rejected: 'history',
   denied: 'history',
   done: 'history',

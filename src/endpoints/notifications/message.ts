@@ -83,6 +83,7 @@ export function literal(text: string): string {
 
 const HEADINGS: Readonly<Record<Notification['event'], string>> = {
   waiting: 'Approval needed',
+  held: 'Approved request held by a freeze',
   rejected: 'Request rejected',
   denied: 'Request denied automatically',
   done: 'Request done',
@@ -113,6 +114,8 @@ function headingOf(notification: Notification): string {
 /** Says how far the end of a request holds, unless that is clear from the heading. */
 function scopeOf({ event, from = '', onlyHere, omitted }: Notification): string | undefined {
   if (onlyHere) return `Other parties may still complete the request. ${literal(from)} knows its outcome.`;
+  if (event === 'held')
+    return 'It is signed when the key is unfrozen, unless it is rejected or expires first.';
   return event === 'undecided' && !omitted
     ? 'The request may have been signed, or may have taken effect.'
     : undefined;

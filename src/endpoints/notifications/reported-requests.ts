@@ -13,6 +13,7 @@ import { legible } from '../../core/untrusted.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import { type ControlBody, MAX_REASON } from '../../daemon/control-messages.js';
 import { type EndState, NO_RECORD } from '../../daemon/requests/states.js';
+import { findRequest, wouldWaitForUnfreeze } from '../../service/open-requests.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import {
@@ -85,10 +86,10 @@ export class ReportedRequests {
     const { table, guard } = options;
     this.#source = source;
     this.#options = options;
-    daemon.participant.endListener = {
+    daemon.participant.endListeners.add({
       awaited: (peer) => [...this.#initiators].flatMap(([id, from]) => (from === peer ? id : [])),
       reported: (from, id, report) => guard(() => this.#reported(from, id, report)),
-    };
+    });
     context.policyApprovals.stillWaits = (request) => guard(() => this.#stillWaits(request));
     for (const id of table.keys()) guard(() => this.#resume(id));
   }
@@ -117,7 +118,10 @@ export class ReportedRequests {
         return;
       case 'decided': {
         const { id, decision, by, reason } = record;
-        if (decision === 'approved') return;
+        if (decision === 'approved') {
+          this.#approved(id);
+          return;
+        }
         const refusal = outcome('rejected', reason);
         // `rule` means that the request has failed a built-in check, for example because it is outdated.
         // Nobody has decided to refuse it, so that is no news by itself.
@@ -170,6 +174,18 @@ export class ReportedRequests {
     const details = waitingEvent(this.#source, request);
     this.#remember(details, { voided });
     this.#options.announce(details, [], request);
+  }
+
+  /** Posts that a freeze holds the request. Its approvers would otherwise take it for signed. */
+  #approved(id: string): void {
+    const { context, daemon } = this.#source;
+    const open = this.#initiators.has(id) ? findRequest(daemon, context.self, id) : undefined;
+    if (open === undefined || !wouldWaitForUnfreeze(context, open.request)) return;
+    const entry = this.#entryOf(id);
+    if (entry?.events.at(-1) === 'held') return;
+    const details = { ...this.#about(id, entry), event: 'held' } as const;
+    this.#remember(details);
+    this.#options.announce(details);
   }
 
   #rejectedByApprover(record: AuditEventOf<'approval' | 'rejection'>): void {

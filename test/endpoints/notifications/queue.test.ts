@@ -33,7 +33,7 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
     settings: { requestTimeoutMillis: 1e9, notifications: { events } },
     daemon: {
       initiator: { find() {} },
-      participant: { find() {}, askForEnds() {} },
+      participant: { find() {}, askForEnds() {}, endListeners: new Set() },
       backups: { problems: () => state.problems },
     },
     context: {

@@ -1,4 +1,5 @@
-// Tests what daemons in memory post about a request, from its first message to its end.
+// Tests what daemons in memory post about a request, from its first message to its end, and the outcome that
+// their consoles show.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -6,6 +7,8 @@ import type { Settings } from '#src/config/settings.js';
 import { fromHex } from '#src/core/bytes.js';
 import { type ControlBody, encodeControl } from '#src/daemon/control-messages.js';
 import { NO_RECORD } from '#src/daemon/requests/states.js';
+import { ReportedEnds } from '#src/endpoints/console/reported-ends.js';
+import { rowOf } from '#src/endpoints/console/sections/history-story.js';
 import { type NotificationDetails, waitingEvent } from '#src/endpoints/notifications/events.js';
 import { chatText } from '#src/endpoints/notifications/message.js';
 import { ReportedRequests, reportedRequestSchema } from '#src/endpoints/notifications/reported-requests.js';
@@ -35,17 +38,21 @@ async function start(settings: DaemonSettings = {}) {
   const posts: (NotificationDetails & { party: string })[] = [];
   const run = async (party: string): Promise<void> => {
     let requests: ReportedRequests | undefined;
+    let ends: ReportedEnds | undefined;
     const announce = (details: NotificationDetails): void => void posts.push({ party, ...details });
     const { context, daemon, journal, end } = await daemons.start(party, {
       policy,
       ...settings,
-      recording: (record) => requests?.recording(record),
+      recording(record) {
+        for (const listener of [requests, ends]) listener?.recording(record);
+      },
       waits(request) {
         requests!.waits(request, true);
         announce(waitingEvent(source, request));
       },
     });
     const source = { context, daemon, settings: context.settings as Settings };
+    ends = new ReportedEnds(source);
     const table = journal.table('reported requests', reportedRequestSchema);
     requests = new ReportedRequests(source, { table, announce, guard: (act) => end.signal.aborted || act() });
   };
@@ -85,15 +92,21 @@ async function start(settings: DaemonSettings = {}) {
     daemons
       .at('bob')
       .daemon.receive(from, 'end', encodeControl('end', { id: fromHex(id)!, state, code, reason: '' }));
-  return { daemons, sharing, alice, run, ask, propose, decide, approve, expect, reportToBob };
+  /** Returns the outcome that bob's console shows beside his refusal. */
+  const outcomeAtBob = (id: string) => {
+    const entry = { id, time: '', since: '', from: 'alice', operation: 'sign', code: 'REJECTED' };
+    return rowOf(daemons.at('bob').context, { ...entry, state: 'rejected' }).outcome;
+  };
+  return { outcomeAtBob, daemons, sharing, alice, run, ask, propose, decide, approve, expect, reportToBob };
 }
 
 for (const outage of ['none', 'before the end', 'during the end'])
-  test(`a party that has refused a request posts its true end (outage: ${outage})`, async () => {
-    const { daemons, run, ask, approve, expect } = await start();
+  test(`a party that has refused a request posts and shows its true end (outage: ${outage})`, async () => {
+    const { daemons, run, ask, approve, expect, outcomeAtBob } = await start();
     const id = await ask();
     daemons.at('bob').waiting.reject(id, 'not today');
     assert.match(await expect('bob', id, 'waiting', 'rejected?'), /Other parties may still complete/);
+    assert.equal(outcomeAtBob(id), undefined);
     if (outage !== 'none') {
       await daemons.at('bob').context.synced();
       daemons.kill('bob');
@@ -105,6 +118,7 @@ for (const outage of ['none', 'before the end', 'during the end'])
     for (const party of ['alice', 'charlie']) await expect(party, id, 'waiting', 'done');
     if (outage === 'during the end') await run('bob');
     assert.match(await expect('bob', id, 'waiting', 'rejected?', 'done'), /^Request signed.*Request: /s);
+    assert.equal(outcomeAtBob(id), 'done');
     await daemons.separate('alice', 'bob');
     await expect('bob', id, 'waiting', 'rejected?', 'done');
   });
@@ -149,6 +163,18 @@ test('only the initiator can report the end of a request', async () => {
   await expect('bob', id, 'waiting');
 });
 
+test("the console takes a refused request's outcome only from its initiator, and only once", async () => {
+  const { daemons, ask, expect, reportToBob, outcomeAtBob } = await start();
+  const id = await ask();
+  daemons.at('bob').waiting.reject(id, 'not today');
+  await expect('bob', id, 'waiting', 'rejected?');
+  await reportToBob('charlie', id, 'cancelled');
+  assert.equal(outcomeAtBob(id), undefined);
+  await reportToBob('alice', id, 'failed', NO_RECORD);
+  await reportToBob('alice', id, 'cancelled');
+  assert.equal(outcomeAtBob(id), 'undecided');
+});
+
 test('a party that has begun to sign does not pass on that the request was cancelled', async ({ mock }) => {
   const { daemons, ask, expect, reportToBob } = await start();
   const id = await ask();
@@ -184,15 +210,27 @@ test('a proposal says what it will void, and the voided approval and the outdate
 
 for (const frozen of [['alice'], ['bob', 'charlie']])
   test(`the last approval leaves a request waiting until ${frozen.join(' or ')} lifts a freeze`, async () => {
-    const { daemons, alice, ask, approve, expect } = await start();
+    const { daemons, ask, approve, expect } = await start();
     const freeze = (party: string, on: boolean) =>
       freezeByOperator(daemons.at(party).context.keys, { on }, new Date());
     const id = await ask();
     for (const party of frozen) freeze(party, true);
     await settled();
     approve(id);
-    await until(() => waitsFor(alice, { id, limits: true }).waitsBecause === 'the key is frozen', 'the wait');
-    await expect('alice', id, 'waiting');
+    for (const party of PARTIES) {
+      const reason = () => waitsFor(daemons.at(party), { id, limits: true }).waitsBecause;
+      await until(() => reason() === 'the key is frozen', `the wait at ${party}`);
+      assert.match(await expect(party, id, 'waiting', 'held'), /held by a freeze.*when the key is unfrozen/s);
+    }
     freeze(frozen.at(-1)!, false);
-    await expect('alice', id, 'waiting', 'done');
+    for (const party of PARTIES) await expect(party, id, 'waiting', 'held', 'done');
   });
+
+test('a freeze that leaves a quorum holds no request', async () => {
+  const { daemons, ask, approve, expect } = await start();
+  const id = await ask();
+  freezeByOperator(daemons.at('bob').context.keys, { on: true }, new Date());
+  await settled();
+  approve(id);
+  for (const party of PARTIES) await expect(party, id, 'waiting', 'done');
+});

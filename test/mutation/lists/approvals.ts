@@ -204,6 +204,13 @@ export const mutants: readonly Mutant[] = [
     named: 'only the initiator can report the end of a request',
   },
   {
+    name: 'any peer can tell the console how a refused request has ended',
+    file: 'endpoints/console/reported-ends',
+    edits: [['this.#awaited.get(id) !== from', 'false']],
+    test: 'endpoints/notifications/reported-requests',
+    named: "the console takes a refused request's outcome only from its initiator",
+  },
+  {
     name: 'an initiator can tell the chat that a signed request was cancelled',
     file: 'endpoints/notifications/reported-requests',
     edits: [["endOf(id) === 'signing'", "endOf(id) === 'never'"]],

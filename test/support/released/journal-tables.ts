@@ -10,6 +10,7 @@ import { endedSchema, openSchema } from '#src/daemon/requests/durable/store.js';
 import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-partials.js';
 import { relayedRejection } from '#src/daemon/statements/decisions.js';
 import { prohibitionEntrySchema as prohibitionEntry } from '#src/daemon/statements/prohibition-entry.js';
+import { reportedEndSchema } from '#src/endpoints/console/reported-ends.js';
 import { storedNotification } from '#src/endpoints/notifications/notifications.js';
 import { reportedRequestSchema } from '#src/endpoints/notifications/reported-requests.js';
 import { undeliveredSchema } from '#src/endpoints/webhooks/webhooks.js';
@@ -42,6 +43,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'shares of signatures': entrySchema,
   'signed seconds': z.null(),
   notifications: storedNotification,
+  'reported ends': reportedEndSchema,
   'reported requests': reportedRequestSchema,
   webhooks: undeliveredSchema,
 };

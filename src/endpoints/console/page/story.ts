@@ -62,7 +62,20 @@ function endLabel({ state, isOutdated, isOnlyHere, paymentStates }: HistoryRow):
   return paymentStates && state === 'done' ? ['Signed', 'plain'] : [stateLabel(state), STATES[state]];
 }
 
+/** Returns the words and the colour for the outcome of a request that had ended only at this party. */
+function outcomeLabel({ outcome, operation, isOutdated }: HistoryRow): [string, Tone] | undefined {
+  if (outcome === undefined || (isOutdated && outcome === 'rejected')) return undefined;
+  const done = `${operation === 'sign' ? 'Signed' : 'Done'} by other parties`;
+  return [outcome === 'done' ? done : stateLabel(outcome), STATES[outcome]];
+}
+
+function outcomeBadge(row: HistoryRow): DomContent {
+  const label = outcomeLabel(row);
+  return label && [badge(...label), ' '];
+}
+
 export const stateBadges = (row: HistoryRow): DomContent => [
+  outcomeBadge(row),
   badge(...endLabel(row)),
   row.paymentStates?.map((each) => [
     ' ',
@@ -171,7 +184,7 @@ function steps(details: HistoryDetails): DomContent {
       details.time,
       reasonOf(details),
     ),
-    details.isOnlyHere ? step('plain', whereItEnds(details), undefined) : undefined,
+    details.isOnlyHere ? outcomeStep(details) : undefined,
     details.sending.map((line) =>
       step(SENDING[details.transaction?.state ?? 'queued'], capital(line), undefined),
     ),
@@ -197,6 +210,13 @@ const reasonOf = ({ state, reason, people, isOutdated }: HistoryDetails): DomCon
   isOutdated || (state === 'rejected' && people.some(({ decision }) => decision === 'rejected'))
     ? undefined
     : reason && renderSegments(textSegments(reason, true));
+
+function outcomeStep(details: HistoryDetails): DomContent {
+  const label = outcomeLabel(details);
+  return label === undefined
+    ? step('plain', whereItEnds(details), undefined)
+    : step(label[1], [strong(label[0]), `, according to ${details.from}`], undefined);
+}
 
 const whereItEnds = ({ id, from, requesterConsole, isOutdated }: HistoryDetails): DomContent => [
   isOutdated ? undefined : 'Other parties may still complete the request, or may have done so. ',

@@ -25,10 +25,11 @@ import {
   paymentLines,
   type RecordedMessage,
 } from '../../../storage/history/describe-message.js';
-import type { HistoryPayment, StoredHistoryEntry } from '../../../storage/history/entry.js';
+import type { EndState, HistoryPayment, StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { isEndForAll } from '../../../storage/history/merged-entry.js';
 import { withBatchTitle } from '../batch-title.js';
 import { hasOwnEscapes } from '../escapes.js';
+import { reportedEndOf } from '../reported-ends.js';
 
 /** One row of the history list. */
 export interface HistoryRow
@@ -52,6 +53,8 @@ export interface HistoryRow
   readonly isOutdated: boolean;
   /** Whether the request has ended only at this party, so that other parties may still have completed it. */
   readonly isOnlyHere: boolean;
+  /** The outcome of such a request, once its initiator has reported it. */
+  readonly outcome: EndState | undefined;
   /** Set if the request signs payments: the states that they have, as far as the history knows them. */
   readonly paymentStates: readonly NonNullable<HistoryPayment['state']>[] | undefined;
 }
@@ -164,6 +167,9 @@ export function rowOf(
   const { summary, marks } = first
     ? { ...first, summary: withBatchTitle(operation, first.summary, first.title) + more }
     : withMarks({ summary: kept?.summary ?? titleOf(context, entry, payee?.toLowerCase()), fields: [] });
+  const reported = state === 'done' ? undefined : reportedEndOf(context, id);
+  // Even an approver's rejection holds only here if it has come too late to stop the others.
+  const isOnlyHere = !isEndForAll(entry, context.self) || reported === 'done';
   return {
     id,
     time,
@@ -175,7 +181,8 @@ export function rowOf(
     keyName: keyNameOf(context, entry),
     proposer: proposerIn({ operation, from, client, note }),
     isOutdated: isOutdatedProposal(entry),
-    isOnlyHere: !isEndForAll(entry, context.self),
+    isOnlyHere,
+    outcome: isOnlyHere ? reported : undefined,
     transaction: entry.transaction,
     paymentStates: entry.messages?.[0]?.payment && [
       ...new Set(entry.messages.flatMap(({ payment }) => payment?.state ?? [])),
