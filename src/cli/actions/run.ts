@@ -5,7 +5,6 @@
 
 import { loadCluster } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
-import { NO_RECOVERY_KEY } from '../../party/backups/recipient-text.js';
 import {
   checkWritable,
   leftoversOf,
@@ -44,7 +43,9 @@ async function takePart(
     threads,
     quorum,
     receiver,
-    backupKeyPem: backupKey && readText(backupKey, NO_RECOVERY_KEY),
+    backupKeyPem:
+      backupKey &&
+      readText(backupKey, { hint: 'check the name, or create a recovery key: ecdsa-mpc backup keygen' }),
   });
   using _recoveryKey = result.recoveryKeyPem;
   if (saving) emit(saveBackup(self, result));

@@ -9,8 +9,7 @@ import { dirname, resolve } from 'node:path';
 import { isTrusteesText, parseTrusteesFile } from '../../protocol/backup/trustees-file.js';
 import { displayPath, READ_HINT, readText } from '../../storage/files/files.js';
 
-/** The hint for a public recovery key that cannot be read. */
-export const NO_RECOVERY_KEY = {
+const NO_RECOVERY_KEY = {
   hint: `${READ_HINT}; if you have no recovery key yet, \`ecdsa-mpc backup keygen\` creates recovery.pub.pem`,
 } as const;
 const NO_TRUSTEE_KEY = {
