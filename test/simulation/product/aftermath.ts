@@ -248,9 +248,9 @@ async function finishRequests(cluster: Cluster): Promise<void> {
   // A request may wait until it expires if the figures for a limit differ, as after a signing that only one
   // of its signers has counted.
   const disputed = async (): Promise<string[]> => (await Promise.all(sites.map(disputedAt))).flat();
-  // An approved request also waits while its key is frozen.
+  // An approved request also waits while its key is frozen. Only its initiator's word excuses that.
   const frozen = async (): Promise<string[]> =>
-    (await Promise.all(sites.map((site) => waitingAt(site, /frozen/)))).flat();
+    (await Promise.all(sites.map((site) => waitingAt(site, /frozen/, true)))).flat();
   const mayFinish = async (): Promise<boolean> => {
     const excused = [...(await disputed()), ...(await frozen())];
     return (await Promise.all(sites.map(openAt))).flat().some(({ id }) => !excused.includes(id));

@@ -32,9 +32,11 @@ const problemsAt = async (site: Site): Promise<readonly string[]> =>
 export const disputedAt = (site: Site): Promise<string[]> => waitingAt(site, /spend totals/);
 
 /** Returns the requests that no approver can help, and that wait for this `reason`. */
-export async function waitingAt(site: Site, reason: RegExp): Promise<string[]> {
+export async function waitingAt(site: Site, reason: RegExp, onlyOwn = false): Promise<string[]> {
   const { requests } = await site.command('requests', { limits: true });
-  return requests.flatMap(({ id, waitsBecause = '' }) => (reason.test(waitsBecause) ? [id] : []));
+  return requests.flatMap(({ id, from, waitsBecause = '' }) =>
+    reason.test(waitsBecause) && (!onlyOwn || from === site.name) ? [id] : [],
+  );
 }
 
 /** Adds the requests of {@link disputedAt} to the trace, with what the party's `status` says about limits. */
