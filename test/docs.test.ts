@@ -277,6 +277,17 @@ test('docs/performance.md shows every plot, and names targets and benchmarks tha
   }
 });
 
+test('docs/performance.md names the locked versions of the peers, and all crates come from crates.io', () => {
+  const lock = read('scripts/bench/peers/Cargo.lock');
+  assert.deepEqual(matches(lock, /^source = "(.+)"$/gm), [
+    'registry+https://github.com/rust-lang/crates.io-index',
+  ]);
+  for (const crate of ['dkls23-core', 'cait-sith', 'frost-ed25519']) {
+    const [version] = matches(lock, new RegExp(`^name = "${crate}"\\nversion = "(.+)"$`, 'gm'));
+    assert.ok(read('docs/performance.md').includes(`/crates/${crate}) ${version}`), crate);
+  }
+});
+
 /**
  * Whether `source` declares a test called `name`. A title that is a template also counts, if `name` matches
  * it and the values of its placeholders appear in the same file.

@@ -1,27 +1,35 @@
 /**
  * `make bench-against REF=COMMIT` compares this version with an earlier one, which it builds in a temporary
- * folder with the same packages. The two versions take turns or run at the same time, so that the ratios are
- * valid even on a noisy machine. Each version runs its own costs.ts, so the messages that costs.ts accepts
- * must not change.
+ * folder with the same packages. REF may also be the folder of a built checkout. The two versions take turns
+ * or run at the same time, so that the ratios are valid even on a noisy machine. Each version runs its own
+ * costs.ts, so the messages that costs.ts accepts must not change.
  */
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { CurveName } from '#src/crypto/curve/curve.js';
+import { launcherOf } from './cluster.js';
 import { COMMANDS, costOf, nameOf } from './commands.js';
 import type { Answer, Question, Step } from './costs.js';
 import { Daemons, type Setting } from './daemons.js';
 import { LIMITED, prepareLimited, WORKLOADS } from './everyday.js';
-import { duration, middle, printTable, QUICK, ROOT, rounded } from './measure.js';
+import { QUICK, ROOT, rounded } from './measure.js';
+import { type AtOnce, type Both, Samples } from './samples.js';
 import { FAR, loadAt, policyOf, SINGLES, STEADY_MILLIS, TURNS, WALLET, warmUp } from './service.js';
 import { COUNTS, fillTo, prepare, SETTING } from './waiting.js';
+import {
+  compareBulk,
+  compareDemo,
+  compareFirst,
+  compareKeys,
+  compareReady,
+  compareSingle,
+  compareWaits,
+} from './waits.js';
 
 const KEYS = QUICK ? 1 : 3;
 const USES = QUICK ? 1 : 12;
-
-/** A pair of values: one for the earlier version, and one for this version. */
-type Both<T> = readonly [before: T, now: T];
 
 const git = (...args: string[]): Buffer => execFileSync('git', args, { cwd: ROOT, maxBuffer: 2 ** 30 });
 
@@ -51,29 +59,6 @@ async function inTurns<T>(turn: number, sample: (which: 0 | 1) => Promise<T>): P
   return [await sample(0), now];
 }
 
-/** Samples of both versions, grouped by name. */
-class Samples {
-  readonly #samples = new Map<string, Both<number>[]>();
-
-  add(name: string, sample: Both<number>): void {
-    this.#samples.set(name, [...(this.#samples.get(name) ?? []), sample]);
-  }
-
-  /** Prints both medians and their ratio. The range of the ratios of individual turns shows the noise. */
-  print(title: string, format = duration): void {
-    const rows = [...this.#samples].map(([name, samples]) => {
-      const [before, now] = [
-        middle(samples.map(([first]) => first)),
-        middle(samples.map(([, last]) => last)),
-      ];
-      const ratios = samples.map(([first, last]) => last / first);
-      const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
-      return [name, format(before), format(now), (now / before).toFixed(2), range];
-    });
-    printTable(title, ['', 'before', 'now', 'ratio', 'single ratios'], rows);
-  }
-}
-
 const MULTIPLICATIONS = ['paillier', 'ot'] as const;
 
 /** Returns the steps in the life of a key that signs `uses` times. */
@@ -89,12 +74,12 @@ const BEGINNING = lifeOf(1).slice(0, -1);
 
 /** Asks a child process to measure a step. Rejects if the child exits without answering. */
 function ask(child: ChildProcess, question: Question): Promise<Answer> {
-  return new Promise((resolve, reject) => {
+  return new Promise((answered, reject) => {
     const ended = () => reject(new Error(`a version has ended at ${question.step}`));
     child.once('exit', ended);
     child.once('message', (answer) => {
       child.off('exit', ended);
-      resolve(answer as Answer);
+      answered(answer as Answer);
     });
     child.send(question);
   });
@@ -156,9 +141,6 @@ async function withDaemons(
   await atOnce((daemons) => daemons.keygen(setting.curve));
   await measure(atOnce, [earlier, present]);
 }
-
-/** Runs an action on both versions at the same time, so that both see the same load on the machine. */
-type AtOnce = <T>(act: (daemons: Daemons) => Promise<T>) => Promise<Both<T>>;
 
 const figureOf = <K extends string>(
   [before, now]: Both<Readonly<Record<K, number>>>,
@@ -286,16 +268,23 @@ const WHOLE: Comparisons = {
   steps: compareSteps,
   commands: compareCommands,
   service: compareServices,
+  waits: compareWaits,
 };
 /**
- * All comparisons that can be named, including the individual parts of `service`. `waiting`, `everyday` and
- * `limits` need version 0.3 or later.
+ * All comparisons that can be named, including the individual parts of `service` and `waits`. `waiting`,
+ * `everyday` and `limits` need version 0.3 or later, and `waits` needs 0.4.
  */
 const COMPARISONS: Comparisons = {
   ...WHOLE,
   wallet: compareWallet,
   delay: compareDelayed,
   nist: compareNist,
+  keys: compareKeys,
+  first: compareFirst,
+  single: compareSingle,
+  bulk: compareBulk,
+  ready: compareReady,
+  demo: compareDemo,
   waiting: compareWaiting,
   everyday: compareEveryday,
   limits: compareLimited,
@@ -307,15 +296,15 @@ if (ref === undefined || ref === '' || unknown.length > 0) {
   console.error(`make bench-against REF=COMMIT, with ARGS of ${Object.keys(COMPARISONS).join(', ')}`);
   process.exitCode = 2;
 } else {
-  const commit = commitOf(ref);
-  const before = buildOf(commit);
+  const commit = existsSync(launcherOf(ref)) ? undefined : commitOf(ref);
+  const before = commit === undefined ? resolve(ref) : buildOf(commit);
   try {
     const changed =
       git('status', '--porcelain', '--', 'src', 'test', 'scripts').length > 0 ? ', with changes' : '';
-    console.log(`before: ${commit}\nnow: ${commitOf('HEAD')}${changed}`);
+    console.log(`earlier version: ${commit ?? before}\nthis version: ${commitOf('HEAD')}${changed}`);
     for (const name of named.length > 0 ? named : Object.keys(WHOLE))
       await COMPARISONS[name]?.([before, ROOT]);
   } finally {
-    rmSync(before, { recursive: true });
+    if (commit !== undefined) rmSync(before, { recursive: true });
   }
 }

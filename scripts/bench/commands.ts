@@ -28,7 +28,7 @@ export interface CommandCost {
 }
 
 /** Runs a command of the version in the folder `root`, with the example cluster. */
-export async function costOf({ args }: Command, root = ROOT): Promise<CommandCost> {
+export async function costOf({ args }: Pick<Command, 'args'>, root = ROOT): Promise<CommandCost> {
   const cwd = await makeCluster({});
   try {
     const began = performance.now();

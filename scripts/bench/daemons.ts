@@ -215,7 +215,10 @@ export class Daemons implements AsyncDisposable {
     return ask(join(this.stateFolderOf(party), 'control.sock'), params);
   }
 
-  /** Creates a key, including its pairwise setup. Later signatures use this key. */
+  /**
+   * Creates a key, which later signatures use. With `ot` and two signers, the pairwise setup is left to the
+   * first signature.
+   */
   async keygen(curve: CurveName, kinds?: readonly string[]): Promise<Effort> {
     const [began, cpu] = [performance.now(), this.cpu];
     this.#key = (await this.ask({ do: 'keygen', curve, kinds })).keyId;

@@ -68,7 +68,7 @@ async function sequences(primes: readonly PrimeSource[]): Promise<Row[]> {
     const cluster = new LockstepCluster(names);
     using key = new MemoryKey(names, multiplicationOf(multiplication, primes), { cluster });
     const waves: string[] = [];
-    for (const step of [key.keygen, key.setUp, key.presign, key.sign, key.refresh]) {
+    for (const step of [key.keygen, key.setUp, key.presign, key.sign, key.refreshShares, key.refresh]) {
       const before = cluster.waves;
       await step();
       waves.push(`${cluster.waves - before}`);
@@ -109,7 +109,11 @@ export async function benchGrowth(): Promise<void> {
     const primes = await primesOf(Math.max(3, ...COUNTS), pool);
     const measured = await growth(pool, primes);
     printTable('More parties', ['parties', ...STEPS], measured.map(rowOf));
-    printTable('Messages in sequence', ['multiplication', ...STEPS, 'refresh'], await sequences(primes));
+    printTable(
+      'Messages in sequence',
+      ['multiplication', ...STEPS, 'refresh of the shares', 'refresh with setup'],
+      await sequences(primes),
+    );
     if (!QUICK) draw(measured);
   } finally {
     await pool.close();

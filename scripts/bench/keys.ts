@@ -40,7 +40,7 @@ async function makeFolder(count: number): Promise<string> {
   return path;
 }
 
-/** Stores a key with a pairwise setup, as key generation does. */
+/** Stores a key with a pairwise setup, as key generation does if quorums are larger than two. */
 function addKey(store: Keystore, name: string): void {
   using share = testKey().share(0);
   using setup = testSetup();

@@ -9,6 +9,7 @@ import { benchGrowth } from './growth.js';
 import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
 import { benchPayments } from './payments.js';
+import { benchPeers } from './peers.js';
 import { benchScaling } from './scaling.js';
 import { benchSchemes } from './schemes.js';
 import { benchDefaults, benchLeaks, benchService } from './service.js';
@@ -25,6 +26,7 @@ const TABLES: Benches = {
   schemes: benchSchemes,
   waiting: benchWaiting,
   growth: benchGrowth,
+  peers: benchPeers,
   keys: benchKeys,
   commands: benchCommands,
   history: benchHistory,

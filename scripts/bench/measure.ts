@@ -34,10 +34,17 @@ export const cpuOfProcess = (pid: number): number => cpuIn(`/proc/${pid}/stat`);
 /** Like {@link cpuOfProcess}, for the main thread only. */
 export const cpuOfMainThread = (pid: number): number => cpuIn(`/proc/${pid}/task/${pid}/stat`);
 
-function cpuIn(path: string): number {
+/** Like {@link cpuOfProcess}, with all descendants of the process, whether they still run or have exited. */
+export function cpuOfTree(pid: number): number {
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean);
+  return children.reduce((sum, child) => sum + cpuOfTree(Number(child)), cpuIn(`/proc/${pid}/stat`, 4));
+}
+
+/** Adds the first `count` of these times: user, system, and the same two of the children that have exited. */
+function cpuIn(path: string, count = 2): number {
   const text = readFileSync(path, 'utf8');
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  return 10 * (Number(fields[11]) + Number(fields[12]));
+  return 10 * fields.slice(11, 11 + count).reduce((sum, ticks) => sum + Number(ticks), 0);
 }
 
 /** Returns the resident memory of a process, in MB. Linux only. */

@@ -9,7 +9,13 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import type { KeyShare } from '#src/protocol/key-share.js';
 import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
 import type { Presignature } from '#src/protocol/presign.js';
-import { refresh, refreshRounds, type SharingState, sharingState } from '#src/protocol/refresh.js';
+import {
+  refresh,
+  refreshRounds,
+  refreshWithoutSetup,
+  type SharingState,
+  sharingState,
+} from '#src/protocol/refresh.js';
 import type { Compute } from '#src/protocol/session/run.js';
 import { MemoryCluster, type TestParty, testParty } from '#test/support/protocol/memory-network.js';
 import { keygenAt, presignAt, setUpAt, signAt } from '#test/support/protocol/protocols.js';
@@ -118,6 +124,17 @@ export class MemoryKey implements Disposable {
     });
   };
 
+  /** Refreshes the shares without a new setup. The new shares are discarded, since they could not sign. */
+  refreshShares = (): Promise<Cost> => {
+    const operation = this.#newOperation('refresh');
+    return this.#measured((party) => {
+      const { share } = this.#stateOf(party);
+      const rounds = refreshRounds(share.sharing);
+      return party.session({ operation, rounds }, (run) => refreshWithoutSetup(run, share));
+    });
+  };
+
+  /** Refreshes the shares and the setup in one session. */
   refresh = (): Promise<Cost> => {
     const operation = this.#newOperation('refresh');
     return this.#measured(

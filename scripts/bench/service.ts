@@ -4,7 +4,6 @@
  */
 import { Daemons, type Load, type Setting } from './daemons.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
-import { PEER_BUILD, Peer } from './peer.js';
 
 /** The defaults of `init` and `keygen` for four parties. {@link OF_THREE} has those for three. */
 const OF_FOUR: Setting = { signers: 3, parties: 4, multiplication: 'ot', curve: 'P-256' };
@@ -90,9 +89,7 @@ const medianOf = (loads: readonly Load[], figure: keyof Load): number =>
   middle(loads.map((each) => each[figure]));
 
 export async function benchService(): Promise<void> {
-  await using peer = await Peer.start();
   const rows: Row[] = [];
-  const ofPeer: number[] = [];
   for (const setting of SERVICES) {
     const { curve, delay = 0 } = setting;
     await using daemons = await Daemons.start(setting);
@@ -101,12 +98,7 @@ export async function benchService(): Promise<void> {
     const lone = duration(await daemons.lone(SINGLES));
     for (const atATime of [1, loadAt(delay)]) {
       const loads: Load[] = [];
-      for (let turn = 0; turn < TURNS; turn += 1) {
-        loads.push(await daemons.steady(STEADY_MILLIS, atATime));
-        // The third-party implementation alternates with the daemons that it is compared with, so that both
-        // see the same load on the machine.
-        if (peer !== undefined && setting === WALLET) ofPeer.push(await peer.cpuOfSignature());
-      }
+      for (let turn = 0; turn < TURNS; turn += 1) loads.push(await daemons.steady(STEADY_MILLIS, atATime));
       rows.push([
         `${policyOf(setting)}, ${curve}`,
         `${delay} ms`,
@@ -131,12 +123,6 @@ export async function benchService(): Promise<void> {
     ],
     rows,
   );
-  if (peer !== undefined)
-    printTable(
-      'The peer: the protocol alone, without network, disk and approvals',
-      ['key', 'program', 'CPU of a signature'],
-      [[`${policyOf(WALLET)}, ${WALLET.curve}`, PEER_BUILD, duration(middle(ofPeer))]],
-    );
 }
 
 /**

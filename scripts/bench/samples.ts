@@ -1,0 +1,32 @@
+/** Pairs of measurements, of an earlier version and of this one. */
+import type { Daemons } from './daemons.js';
+import { duration, middle, printTable } from './measure.js';
+
+/** A pair of values: one for the earlier version, and one for this version. */
+export type Both<T> = readonly [before: T, now: T];
+
+/** Runs an action on both versions at the same time, so that both see the same load on the machine. */
+export type AtOnce = <T>(act: (daemons: Daemons) => Promise<T>) => Promise<Both<T>>;
+
+/** Samples of both versions, grouped by name. */
+export class Samples {
+  readonly #samples = new Map<string, Both<number>[]>();
+
+  add(name: string, sample: Both<number>): void {
+    this.#samples.set(name, [...(this.#samples.get(name) ?? []), sample]);
+  }
+
+  /** Prints both medians and their ratio. The range of the ratios of individual turns shows the noise. */
+  print(title: string, format = duration): void {
+    const rows = [...this.#samples].map(([name, samples]) => {
+      const [before, now] = [
+        middle(samples.map(([first]) => first)),
+        middle(samples.map(([, last]) => last)),
+      ];
+      const ratios = samples.map(([first, last]) => last / first);
+      const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
+      return [name, format(before), format(now), (now / before).toFixed(2), range];
+    });
+    printTable(title, ['', 'earlier version', 'this version', 'ratio', 'single ratios'], rows);
+  }
+}
