@@ -116,7 +116,7 @@ export class Narrator {
       case 'settled':
         return [`✓ All parties hold a share of epoch ${event.epoch}`];
       case 'setup':
-        return [`✓ Pairwise set-up completed with ${parties(event.peers)}`];
+        return event.skipped ? [] : [`✓ Pairwise set-up completed with ${parties(event.peers)}`];
       case 'not-in-quorum':
         return [`✓ Not in the quorum (${event.quorum.join(' + ')}): nothing to do here`];
       case 'signature':

@@ -41,7 +41,7 @@ export const ERROR_CODES = {
   PEER_LEFT: { exit: 3, meaning: 'a peer exited, was interrupted or restarted' },
   NOT_ALONE: {
     exit: 3,
-    meaning: 'the key is in use, and the operation must be repeated with exclusive access',
+    meaning: 'the key is in use, and needs exclusive access for a pairwise setup or a confirmation',
   },
   INCOMPLETE: { exit: 3, meaning: 'audit logs are valid, but lack records that other logs refer to' },
   UNDECIDED: {

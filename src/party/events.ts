@@ -190,8 +190,14 @@ export type PartyEvent =
       readonly keyId: string;
       readonly epoch: number;
     }
-  /** The pairwise setup is complete. */
-  | { readonly event: 'setup'; readonly party: PartyName; readonly peers: number }
+  /** The pairwise setup is complete, or a new sharing needs none yet. */
+  | {
+      readonly event: 'setup';
+      readonly party: PartyName;
+      readonly peers: number;
+      /** True if no setup was made. Signers that need one make it later. */
+      readonly skipped?: true;
+    }
   /** This party is not in the quorum of this signature and takes no part in it. */
   | {
       readonly event: 'not-in-quorum';

@@ -87,13 +87,11 @@ export interface KeyUse {
    * Whether other operations may be using the key at the same time. The participants must agree on this
    * value.
    *
-   * If it is true, the participants do not confirm a sharing, because that erases older shares, which the
-   * other operations may still need. If a confirmation is necessary, all participants fail with `NOT_ALONE`
-   * and change nothing.
+   * If it is true, the participants neither confirm a sharing nor replace a pairwise setup. Both actions erase
+   * older secrets, which the other operations may still need. If one of these actions is necessary, the
+   * operation fails with `NOT_ALONE` and changes nothing.
    */
   readonly shared?: boolean | undefined;
-  /** True if the operation runs without an approved request, as the refill of a pool does. */
-  readonly isUnapproved?: boolean | undefined;
 }
 
 /**
@@ -348,8 +346,13 @@ export class KeyRing {
    */
   async open(context: OperationContext, keyId: Uint8Array, use: KeyUse): Promise<SharingState> {
     using _turn = await this.#turnToSetUp(context.session, keyId, use);
-    const { sharing, setup } = await this.settle(context, keyId, use);
-    if (setup === undefined && use.isUnapproved) this.#setups.checkNoneCaught(use.parties);
+    const { sharing, setup, hasSomeSetup } = await this.settle(context, keyId, use);
+    // A shared operation may be the refill of a pool, which nobody has approved. So it creates only the first
+    // setup of its quorum, and starts no search for primes. A peer that has failed a check gets none this way,
+    // because it could guess some bits of each new setup's secret until a guess passes.
+    const isFirst = !hasSomeSetup && !this.#setups.hasCaught(use.parties);
+    if (setup === undefined && use.shared && !(isFirst && context.session.multiplication.name === 'ot'))
+      throw notAloneError(keyId);
     const pairwise = setup
       ? this.#setups.use(context.session, sharing, setup)
       : await this.setUp(context, sharing, use.parties);
@@ -385,8 +388,6 @@ export class KeyRing {
   ): Promise<PairwiseSetup> {
     const { multiplication } = session;
     const { keyId, shid } = sharing;
-    // Choose these now. If two operations create a setup at the same time, they may store the two in a
-    // different order at each party, and the parties would then keep different ones.
     const replaced = sharingOf(this.stored(keyId), shid).setups.filter((each) =>
       parties.every((party) => each.parties.includes(party)),
     );
@@ -493,7 +494,7 @@ const mayConfirmOneOf = (key: StoredKey, parties: readonly PartyName[]): boolean
 const notAloneError = (keyId: Uint8Array): MpcError =>
   new MpcError(
     'NOT_ALONE',
-    `the key ${printId(keyId)} needs a confirmation, which cannot run while other operations use it`,
+    `the key ${printId(keyId)} needs a pairwise setup or a confirmation, which cannot run while other operations use it`,
     { hint: 'start again when nothing else uses the key' },
   );
 

@@ -24,7 +24,6 @@ export class LoadedSetups {
    * these ids.
    */
   readonly #invalidIds = new Set<string>();
-  /** The peers that have failed a check since this process started. */
   readonly #caught = new Set<PartyName>();
 
   constructor(store: Keystore, log: KeyLog) {
@@ -59,7 +58,7 @@ export class LoadedSetups {
     { keyId, shid }: Sharing,
     id: Uint8Array,
   ): PairwiseSetup {
-    // Another operation may have invalidated or replaced the setup since the participants chose it.
+    // Another operation may have invalidated the setup since the participants chose it.
     const isStored = this.#stored(keyId, shid).some((each) => equalBytes(each.id, id));
     if (!isStored || this.#invalidIds.has(printId(id)))
       throw new MpcError('NOT_ALONE', `the pairwise setup of the key ${printId(keyId)} is no longer valid`, {
@@ -92,18 +91,9 @@ export class LoadedSetups {
     }
   }
 
-  /**
-   * Throws if one of `parties` has failed a check. Such a peer gets a new pairwise setup only for an approved
-   * request. Otherwise it could ask for new setups without limit, until its guess at some bits of a setup's
-   * secret happens to pass the check.
-   */
-  checkNoneCaught(parties: readonly PartyName[]): void {
-    const caught = parties.filter((party) => this.#caught.has(party));
-    if (caught.length === 0) return;
-    throw new MpcError(
-      'DISAGREEMENT',
-      `${caught.join(', ')} has failed a check, so only an approved request creates a new pairwise setup`,
-    );
+  /** Whether one of `parties` has failed a check since this process started. */
+  hasCaught(parties: readonly PartyName[]): boolean {
+    return parties.some((party) => this.#caught.has(party));
   }
 
   /**

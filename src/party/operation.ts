@@ -236,7 +236,7 @@ export interface Participants extends CurveAndPolicy {
   readonly parties: readonly PartyName[];
   /** The newest sharing of the key. Undefined if the key does not exist yet. */
   readonly sharing?: Sharing | undefined;
-  /** Whether a pairwise setup that these parties can use is stored. */
+  /** Whether these parties need no new pairwise setup. */
   readonly hasSetup: boolean;
 }
 

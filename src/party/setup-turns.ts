@@ -22,12 +22,18 @@ export class SetupTurns {
     const semaphore = this.#turns.get(name) ?? new Semaphore(1);
     this.#turns.set(name, semaphore);
     const slot = await semaphore.enter(signal);
-    const leave = (): void => {
-      slot[Symbol.dispose]();
-      if (semaphore.isUnused) this.#turns.delete(name);
+    const turn = {
+      [Symbol.dispose]: (): void => {
+        slot[Symbol.dispose]();
+        if (semaphore.isUnused) this.#turns.delete(name);
+      },
     };
-    if (!isStored()) return { [Symbol.dispose]: leave };
-    leave();
-    return undefined;
+    let isMissing = false;
+    try {
+      isMissing = !isStored();
+      return isMissing ? turn : undefined;
+    } finally {
+      if (!isMissing) turn[Symbol.dispose]();
+    }
   }
 }

@@ -36,6 +36,8 @@ export interface AgreedSharing {
   readonly confirmation: Confirmation | undefined;
   /** A pairwise setup that all participants hold. If it is undefined, they must create one. */
   readonly setup: Uint8Array | undefined;
+  /** Whether any participant has listed a pairwise setup, even one that others lack. */
+  readonly hasSomeSetup: boolean;
   /** Whether the sharing still has to be confirmed, by an operation that runs alone on the key. */
   readonly outstanding: boolean;
 }
@@ -106,5 +108,6 @@ export async function agreeOnSharing(
     confirmation,
     outstanding,
     setup: listed.find((id) => all.every(({ setups }) => includes(setups, id))),
+    hasSomeSetup: all.some(({ setups }) => setups.length > 0),
   };
 }

@@ -55,8 +55,8 @@ test('daemons can switch to `ot` one by one: the key keeps signing, and a refres
     using store = await openKeystore(daemons.stateOf(party), { party });
     const forms = store.keys().flatMap(({ sharings }) => sharings.flatMap(({ setups }) => setups));
     assert.deepEqual(
-      forms.map(({ multiplication }) => multiplication),
-      [SETUP_FORMS.ot],
+      forms.filter(({ multiplication }) => multiplication !== SETUP_FORMS.ot),
+      [],
     );
   }
   const { faults, missing } = await daemons.verifyLogs();

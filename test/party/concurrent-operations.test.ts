@@ -126,7 +126,7 @@ describe('an operation without exclusive use of the key', () => {
     for (const der of valuesOf(await homes.command(sign))) assertSignature(sharing, request.message, der);
   }
 
-  test('creates a pairwise setup after a failed check has invalidated the stored one', async () => {
+  test('does not create a pairwise setup after a failed check has invalidated the stored one', async () => {
     const intercept: Intercept = (from, _to, bytes) => {
       const frame = decodeFrame(bytes);
       if (frame.kind !== 'round' || from !== 'alice' || frame.step !== 'presign') return undefined;
@@ -138,7 +138,14 @@ describe('an operation without exclusive use of the key', () => {
       Promise.all(['one', 'two'].map((name) => outcomeOf(keys.sign(work, name, keyId, request, SHARED))));
     for (const outcomes of valuesOf(await homes.command(both, { intercept })))
       for (const outcome of outcomes) assert.ok('error' in outcome && outcome.error.code !== 'NOT_ALONE');
+    await assertNotAlone();
+    await assertSigns({});
     await assertSigns(SHARED);
+  });
+
+  test('does not create a pairwise setup with Paillier', async () => {
+    homes.multiplyBy('paillier');
+    await assertNotAlone().finally(() => homes.multiplyBy('ot'));
   });
 
   test('does not complete an interrupted confirmation, even if all parties take part', async () => {

@@ -167,8 +167,11 @@ export async function finishKey(context: KeyContext, sharing: Sharing): Promise<
   const { keyId, parties } = sharing;
   const use = { operation: 'keygen', parties };
   const { setup } = await keys.agree({ session, name: `${name} agree` }, keyId, use);
-  if (setup === undefined && setsUpAhead(context, sharing))
-    (await keys.setUp(context, sharing, parties))[Symbol.dispose]();
+  if (setup !== undefined) return;
+  if (setsUpAhead(context, sharing)) return (await keys.setUp(context, sharing, parties))[Symbol.dispose]();
+  // Programs expect both events after every new key.
+  session.progress('new shares', 1, 1);
+  context.emit({ event: 'setup', party: keys.self, peers: parties.length - 1, skipped: true });
 }
 
 /** Says which stored key `completePendingKey` may complete. */

@@ -203,5 +203,6 @@ async function renewShares(
   });
   const refreshed = share.sharing;
   keys.confirm(refreshed, share.confirmation);
+  session.progress('new shares', 1, 1);
   return { refreshed, backup };
 }

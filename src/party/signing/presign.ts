@@ -36,10 +36,8 @@ export function signersOf(
   if (needed.length === 0 || needed.toSorted().join() !== quorum.join())
     throw refused(`${quorum.join(', ')} are not a quorum of the key's policy`);
   const { security } = cluster;
-  const multiplication = isEcdsa(curve.name) ? cluster.multiplication : 'none';
-  const hasSetup = setups.some((setup) =>
-    isSetupUsableFor(setup, { multiplication, security, parties: quorum }),
-  );
+  const wanted = { multiplication: cluster.multiplication, security, parties: quorum };
+  const hasSetup = !isEcdsa(curve.name) || setups.some((setup) => isSetupUsableFor(setup, wanted));
   return { parties: quorum, curve, policy, sharing, hasSetup };
 }
 
@@ -52,7 +50,7 @@ export async function makePresignatures(
   const { session, name, shared } = context;
   if (!isEcdsa(session.curve.name)) throw refused(`keys on ${session.curve.name} have no presignatures`);
   const terms = { quorum: listOf(quorum), count };
-  const use = { operation: 'presign', parties: quorum, terms, shared, isUnapproved: true };
+  const use = { operation: 'presign', parties: quorum, terms, shared };
   using state = await context.keys.open(context, keyId, use);
   const presignatures = await presignBatch(session, `${name} batch`, state, quorum, count);
   return { presignatures, epoch: state.share.sharing.epoch };

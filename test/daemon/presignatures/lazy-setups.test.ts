@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import type { PartyName } from '#src/core/errors.js';
 import { operationOf } from '#src/party/operations/table.js';
+import { SetupTurns } from '#src/party/setup-turns.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
 import {
   ask,
@@ -124,27 +125,46 @@ test('a crash in any round of a setup leaves the key and the other setups usable
   assert.equal(made(), 0);
 });
 
-test('a peer that has failed a check gets a new setup only for an approved request', async (context) => {
+/** Makes bob refill a pool with alice. Asserts that alice creates a setup only for the signature after that. */
+async function assertNeedsRequest(context: TestContext, holders: Holders): Promise<void> {
   const warnings: string[] = [];
-  const holders = await key.start({}, ['alice', 'charlie']);
-  await holders.daemons.start('bob', { presignatures: 1, warned: (reason) => warnings.push(reason) });
+  holders.daemons.kill('bob');
+  await holders.daemons.lose('bob');
+  const warned = (reason: string): void => void warnings.push(reason);
+  const bob = await holders.daemons.start('bob', { presignatures: 1, warned });
+  const { keyId, shid } = holders.sharing;
+  for (const { id } of holders.key('bob')!.sharings[0]!.setups) bob.keystore.eraseSetup(keyId, shid, id);
+  const made = countSetups(context, holders.daemons, 'alice');
+  bob.context.pool.want({ keyId, quorum: ['alice', 'bob'] });
+  await until(() => made() > 0 || warnings.some((text) => /a pairwise setup/.test(text)), 'the refill');
+  assert.equal(made(), 0);
+  const requests = [1, 2, 3].map(() => holders.assertSigns(['alice', 'bob']));
+  await Promise.all(requests);
+  assert.equal(made(), 1);
+}
+
+test('a peer that claims to have lost a setup gets a new one only for an approved request', async (context) => {
+  await assertNeedsRequest(context, await key.start());
+});
+
+test('a peer that has failed a check gets a new setup only for an approved request', async (context) => {
+  const holders = await key.start();
   holders.rule = (from, _to, frame) =>
     from === 'bob' && frame.kind === 'round' && frame.step === 'presign' && frame.round === 'commit'
       ? [garbled(frame)]
       : undefined;
   await failure(holders.assertSigns(['alice', 'bob']));
   holders.rule = () => undefined;
-  const made = countSetups(context, holders.daemons, 'alice');
-  const { daemon, context: bob } = holders.at('bob');
-  bob.pool.want({ keyId: holders.sharing.keyId, quorum: ['alice', 'bob'] });
-  daemon.linkUp('alice');
-  await until(
-    () => made() > 0 || warnings.some((text) => /only an approved request/.test(text)),
-    'the refill',
-  );
-  assert.equal(made(), 0);
-  await holders.assertSigns(['alice', 'bob']);
-  assert.equal(made(), 1);
+  await assertNeedsRequest(context, holders);
+});
+
+test('a turn is given up if the key store cannot be read', async () => {
+  const [turns, { signal }] = [new SetupTurns(), new AbortController()];
+  const first = await turns.take('key', () => false, signal);
+  const second = turns.take('key', () => assert.fail('EIO'), signal);
+  first![Symbol.dispose]();
+  await assert.rejects(second, /EIO/);
+  assert.equal(await turns.take('key', () => true, AbortSignal.timeout(60_000)), undefined);
 });
 
 test('quorums of three get one setup with the key, and keep their own if that is lost', async (context) => {

@@ -104,6 +104,20 @@ export const mutants: readonly Mutant[] = [
     named: 'a peer that has failed a check gets a new setup only for an approved request',
   },
   {
+    name: 'a peer replaces pairwise setups without approval',
+    file: 'party/key-ring',
+    edits: [['!hasSomeSetup &&', '']],
+    test: 'daemon/presignatures/lazy-setups',
+    named: 'a peer that claims to have lost a setup gets a new one only for an approved request',
+  },
+  {
+    name: 'a peer starts searches for primes without approval',
+    file: 'party/key-ring',
+    edits: [["&& context.session.multiplication.name === 'ot'", '']],
+    test: 'party/concurrent-operations',
+    named: 'does not create a pairwise setup with Paillier',
+  },
+  {
     name: 'concurrent requests each create a pairwise setup',
     file: 'party/setup-turns',
     edits: [['new Semaphore(1)', 'new Semaphore(9)']],

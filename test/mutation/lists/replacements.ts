@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a crash restores a group that was taken back',
     file: 'approvals/spending',
-    edits: [['this.replacements.store(unsynced);', ';']],
+    edits: [['this.replacements.restore(unsynced);', ';']],
     test: 'approvals/replacements',
     named: 'a group that is missing from the spend totals gives a replacement no discount, even after',
   },
