@@ -22,7 +22,6 @@
  */
 
 import type { PasskeyApproval } from '../../approvals/assertion.js';
-import { isOutdatedProposal, OUTDATED } from '../../approvals/proposal.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -32,7 +31,6 @@ import type { ResourceUsage } from '../../core/usage.js';
 import type { PartyEvent } from '../../party/events.js';
 import type { OperationOutcome } from '../../party/operation.js';
 import type { OperationRequest } from '../../party/operations/table.js';
-import { toldOf } from '../../protocol/session/blame.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import {
   type Decision,
@@ -58,7 +56,14 @@ import { CutOffAttempts } from './cut-off-attempts.js';
 import { callAtTime, expiryOf, tooLateTo } from './open-request.js';
 import { type InitiatorContext, OwnRequest, type RequestCaller, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
-import { afterStorageFailure, cancelled, expired, failureRecord, unfinished } from './request-errors.js';
+import {
+  afterStorageFailure,
+  cancelled,
+  expired,
+  failureRecord,
+  reasonForPeers,
+  unfinished,
+} from './request-errors.js';
 import { effectRecord, recordFacts, recordRequested } from './request-records.js';
 import type { ReviewableRequest } from './reviews.js';
 import { Scheduler, type SchedulerListeners } from './scheduler.js';
@@ -171,7 +176,7 @@ export class Initiator {
    * passed to {@link run}.
    */
   open(request: ValidRequest, caller: RequestCaller): OwnRequest {
-    const { self, audit, settings, pool, clock, statements } = this.#context;
+    const { self, audit, settings, pool, clock, statements, policyApprovals } = this.#context;
     if (this.#stopping) throw this.#stopping;
     caller.signal.throwIfAborted();
     const { id, operation, content } = request;
@@ -185,7 +190,10 @@ export class Initiator {
     this.#scheduler.add(own);
     own.startTimer('expiry', () =>
       callAtTime(clock, expiryOf(request, this.#context), settings.requestTimeoutMillis, () =>
-        own.endAfterAttempt({ error: expired(own, this.#context), state: 'expired' }),
+        own.endAfterAttempt({
+          error: expired(own, this.#context, policyApprovals.waitsForPeople(request)),
+          state: 'expired',
+        }),
       ),
     );
     try {
@@ -520,12 +528,9 @@ export class Initiator {
   #reportEnd(own: OwnRequest, error?: MpcError): void {
     const { emit, self: party } = this.#context;
     const { id, from, operation, participants } = own.request;
-    // Peers are not told why a request was refused, unless every party can see the reason for itself.
-    const isOvertaken = isOutdatedProposal({ operation: operation.name, reason: error?.message });
-    const told = isOvertaken ? `the proposal is ${OUTDATED}` : error && toldOf(error, MAX_REASON);
     this.answers.reportEnd(own, {
       code: error?.code ?? '',
-      reason: told ?? '',
+      reason: error ? reasonForPeers(operation.name, own.state, error) : '',
       parties: [...participants.parties],
     });
     emit({

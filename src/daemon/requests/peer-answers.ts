@@ -3,11 +3,11 @@
  * connects or is lost. A peer is "lost" when it has restarted or has been unreachable for too long.
  */
 
+import { isOutdatedProposal } from '../../approvals/proposal.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
-import { toldOf } from '../../protocol/session/blame.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
 import { dependsOnRules, reasonOf, refusalError } from '../approvals/refusal.js';
 import { BusyError } from '../busy-error.js';
@@ -17,7 +17,13 @@ import type { Announcer } from './announcer.js';
 import { ABSENT_MILLIS, type Chooser } from './chooser.js';
 import { AT_ONCE_MILLIS } from './head-start.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
-import { failureRecord, mayBeSigned, oldCopyHint } from './request-errors.js';
+import {
+  failureRecord,
+  mayBeSigned,
+  OUTDATED_PROPOSAL,
+  oldCopyHint,
+  reasonForPeers,
+} from './request-errors.js';
 import { type EndReason, type EndState, isEnd, NO_RECORD, stateAfter } from './states.js';
 
 export class PeerAnswers {
@@ -254,7 +260,7 @@ export class PeerAnswers {
     { ids }: ControlBody<'pending'>,
     endOf: (id: string) => EndState | undefined,
   ): void {
-    const { audit, post, partials } = this.#context;
+    const { self, audit, post, partials } = this.#context;
     for (const bytes of ids) {
       const id = toHex(bytes);
       const own = this.#own.get(id);
@@ -263,7 +269,9 @@ export class PeerAnswers {
       if (audit.unfinished().has(id)) continue;
       const end = endOf(id);
       const [state, code] = [end ?? 'failed', end === undefined ? NO_RECORD : ''];
-      const report = { id: bytes, state, code, reason: `it ended while ${from} was away` };
+      const isOutdated = isOutdatedProposal(audit.begun(self).refusals.get(id) ?? {});
+      const reason = isOutdated ? OUTDATED_PROPOSAL : `it ended while ${from} was away`;
+      const report = { id: bytes, state, code, reason };
       const parties = partials.lastQuorumOf(id);
       post(from, 'end', parties === undefined ? report : { ...report, parties });
     }
@@ -292,7 +300,8 @@ export class PeerAnswers {
     if (logged === undefined) return;
     const state = logged.commitState !== 'uncommitted' ? 'undecided' : stateAfter(error, ending);
     record(failureRecord(id, error, state));
-    const report = { id: fromHex(id)!, state, code: error.code, reason: toldOf(error, MAX_REASON) };
+    const reason = reasonForPeers(logged.request.operation, state, error);
+    const report = { id: fromHex(id)!, state, code: error.code, reason };
     for (const peer of this.#peersUp()) post(peer, 'end', report);
   }
 

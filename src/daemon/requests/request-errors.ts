@@ -3,11 +3,13 @@
  * outcome.
  */
 
+import { isOutdatedProposal, OUTDATED } from '../../approvals/proposal.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
+import { toldOf } from '../../protocol/session/blame.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { MAX_REASON } from '../control-messages.js';
-import type { EndReason, EndState } from './states.js';
+import type { EndReason, EndState, RequestState } from './states.js';
 
 interface Connections {
   readonly self: PartyName;
@@ -60,11 +62,30 @@ export function expired(
     request,
   }: { readonly waitingFor: readonly PartyName[]; readonly request: { readonly id: string } },
   context: Parameters<typeof timedOut>[2],
+  lacksApprovals = false,
 ): MpcError {
   const what = `the request ${request.id} has waited too long${waitingFor.length === 0 ? ': it could not begin' : ''}`;
-  const hint =
-    'have those parties approve the request, and ask again; requestTimeout in the settings says how long a request may wait';
-  return timedOut(what, waitingFor, context, hint);
+  const again = 'ask again; requestTimeout in the settings says how long a request may wait';
+  // The parties only wait for the approvers, so naming them would send the reader to the wrong people.
+  if (lacksApprovals && waitingFor.every((name) => name === context.self || context.isUp(name)))
+    return new MpcError('TIMEOUT', `${what}: it did not get enough approvals`, {
+      culprits: waitingFor,
+      hint: `tell the approvers, and ${again}`,
+    });
+  return timedOut(what, waitingFor, context, `have those parties approve the request, and ${again}`);
+}
+
+export const OUTDATED_PROPOSAL = `the proposal is ${OUTDATED}`;
+
+/**
+ * Returns what peers are told about the error that has ended a request. They show it to their approvers. The
+ * error's own message may have private details, and is mostly withheld.
+ */
+export function reasonForPeers(operation: string, state: RequestState, error: MpcError): string {
+  if (isOutdatedProposal({ operation, reason: error.message })) return OUTDATED_PROPOSAL;
+  if (error.code !== 'INTERRUPTED') return toldOf(error, MAX_REASON);
+  // The general meaning of this code blames a user, but a daemon also withdraws requests, and stops.
+  return state === 'cancelled' ? 'the requester has withdrawn it' : 'it was interrupted at the requester';
 }
 
 /**

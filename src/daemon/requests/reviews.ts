@@ -6,7 +6,10 @@
  * Thousands of requests may be waiting, so they are reviewed in slices, with pauses in between. A late review
  * is harmless, because gate.ts computes the verdict once more just before this party commits to an operation.
  */
+import { OUTDATED } from '../../approvals/proposal.js';
 import { asMpcError, type MpcError } from '../../core/errors.js';
+import { freezesOf } from '../../party/freezes/freezes.js';
+import { freezeOf } from '../../party/operations/unfreeze.js';
 import { NotHolderError } from '../../party/request-fields.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import { type Decision, rejectionDecision } from '../approvals/approval-request.js';
@@ -80,6 +83,11 @@ export const failedCheck = (cause: unknown): Decision =>
     reason: toldOf(asMpcError(cause), MAX_REASON),
   });
 
+const ALREADY_LIFTED = rejectionDecision('rule', {
+  type: 'check',
+  reason: `the freeze is already lifted, so the proposal is ${OUTDATED}`,
+});
+
 export class Reviews implements Disposable {
   readonly #context: DaemonContext;
   readonly #roles: readonly [RequestSource, RequestSource];
@@ -138,6 +146,7 @@ export class Reviews implements Disposable {
     const { request, isApproved } = reviewed;
     try {
       if (hasTakenEffect(this.#context, id, request.content)) reviewed.finish();
+      else if (!isApproved && this.#liftsNothing(request)) reviewed.refuse(ALREADY_LIFTED);
       else if (isOutdated(this.#context, request))
         this.#decode(request).catch((cause: unknown) => this.#failed(cause));
       else if (!isApproved) policyApprovals.settle(approvalRequest(request));
@@ -158,6 +167,15 @@ export class Reviews implements Disposable {
 
   #find(id: string): ReviewableRequest | undefined {
     return this.#roles[0].reviewed(id) ?? this.#roles[1].reviewed(id);
+  }
+
+  /**
+   * Whether this party asks to lift a freeze that another request has lifted. A peer's request does not
+   * count, because that peer may have missed the lifting, and then needs its own request.
+   */
+  #liftsNothing({ from, content }: ValidRequest): boolean {
+    const { self, store } = this.#context;
+    return content.operation === 'unfreeze' && from === self && freezesOf(store).isLifted(freezeOf(content));
   }
 
   async #decode(request: ValidRequest): Promise<void> {

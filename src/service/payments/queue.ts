@@ -187,7 +187,7 @@ export class Queue {
       if (!isOwn)
         await this.#requests.leave(
           job,
-          binding ? 'another party has made the payment' : 'the payment has failed',
+          binding ? 'another party has made the payment' : `the payment ${idText(job.order.id)} has failed`,
         );
       if (!isSameOrder(claim.order, job.order)) {
         this.#disagree(job, claim.order);

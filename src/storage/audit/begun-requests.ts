@@ -23,6 +23,12 @@ export const MAX_BEGUN = 50_000;
 /** When {@link MAX_BEGUN} is exceeded, this many of the newest requests are kept. */
 const KEPT_AFTER_TRIM = 45_000;
 const MAX_FAILURES = 10_000;
+const MAX_REFUSALS = 200;
+
+interface Refusal {
+  readonly operation: string;
+  readonly reason: string | undefined;
+}
 
 /**
  * Returns the first half of an id, which is enough to identify a request. Two requests with the same first
@@ -40,6 +46,7 @@ export class BegunRequests {
   #forgotten = 0;
   readonly #rejections = new Map<string, SignedRejection>();
   readonly #failures = new Map<string, 'failed' | 'rejected'>();
+  readonly #refusals = new Map<string, Refusal>();
 
   /**
    * The latest requests that have failed or were denied, but may start again. They are not carried into the
@@ -52,6 +59,16 @@ export class BegunRequests {
   addFailure(id: string, end: 'failed' | 'rejected'): void {
     this.#failures.set(id, end);
     if (this.#failures.size > MAX_FAILURES) this.#failures.delete(this.#failures.keys().next().value!);
+  }
+
+  /** Why the latest requests other than for signing were refused. They serve as {@link failures} do. */
+  get refusals(): ReadonlyMap<string, Refusal> {
+    return this.#refusals;
+  }
+
+  addRefusal(id: string, refusal: Refusal): void {
+    this.#refusals.set(id, refusal);
+    if (this.#refusals.size > MAX_REFUSALS) this.#refusals.delete(this.#refusals.keys().next().value!);
   }
 
   /** The cutoff time, in milliseconds since 1970. All requests created up to this time count as begun. */

@@ -341,6 +341,10 @@ export class RequestTracker {
       if (end !== undefined) this.#forbidRestart(open.request, end);
       else if (event.event === 'failed' || event.event === 'decided')
         this.begun(open.request.from).addFailure(event.id, event.event === 'failed' ? 'failed' : 'rejected');
+      const { from, operation } = open.request;
+      const isRefused = event.event === 'decided' || (event.event === 'failed' && event.state === 'rejected');
+      if (isRefused && operation !== 'sign')
+        this.begun(from).addRefusal(event.id, { operation, reason: event.reason });
       this.#unfinished.delete(event.id);
     }
   }

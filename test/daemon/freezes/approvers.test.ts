@@ -101,6 +101,23 @@ test('a freeze and its lifting reach a party that was offline, and the freeze ca
   await assertAgreement(daemons);
 });
 
+test('a second request to lift a freeze ends as outdated once the first has lifted it', async () => {
+  const { daemons, key, first: alice, freeze } = await start('alice', 'bob');
+  const bob = daemons.at('bob');
+  giveFreeze(alice, freeze);
+  await frozenAt(bob, key);
+  const lifted = askToLift(alice);
+  const id = await waitingAt(bob);
+  const second = failure(askToLift(bob));
+  await until(() => alice.waiting.waiting.length === 2, 'the second request');
+  alice.context.statements.decide(id, decisionAt(alice, 'bea', id));
+  bob.context.statements.decide(id, decisionAt(bob, 'cleo', id));
+  await lifted;
+  assert.match((await second).message, /the freeze is already lifted, so the proposal is outdated/);
+  await until(() => alice.waiting.waiting.length === 0, 'its end at alice');
+  await assertAgreement(daemons);
+});
+
 test('only approvers can lift a freeze, even in the approval mode "auto"', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();

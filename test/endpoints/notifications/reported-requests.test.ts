@@ -131,10 +131,11 @@ test('every party posts a rejection, a cancellation or an expiry once', async ()
   alice.daemon.initiator.cancel(cancelled);
   for (const party of PARTIES) {
     await expect(party, rejected, 'waiting', 'rejected');
-    await expect(party, cancelled, 'waiting', 'cancelled');
+    assert.match(await expect(party, cancelled, 'waiting', 'cancelled'), /Reason: .*(cancelled|withdrawn)/);
   }
   clock.pass(61_000);
-  for (const party of PARTIES) await expect(party, expired, 'waiting', 'expired');
+  for (const party of PARTIES)
+    assert.match(await expect(party, expired, 'waiting', 'expired'), /did not get enough approvals/);
 });
 
 test('a request that is lost in a crash of its initiator gets its end after the restart', async () => {
@@ -147,6 +148,18 @@ test('a request that is lost in a crash of its initiator gets its end after the 
   await run('alice');
   await expect('alice', id, 'waiting', 'failed');
   await expect('bob', id, 'waiting', 'failed?', 'failed');
+});
+
+test('a party that was down learns that a proposal is outdated, and not just rejected', async () => {
+  const { daemons, run, propose, approve, expect } = await start();
+  const [change, other] = [await propose({ tokens: [] }), await propose({ chains: [] })];
+  await daemons.at('bob').context.synced();
+  daemons.kill('bob');
+  await daemons.lose('bob');
+  approve(change);
+  await expect('alice', other, 'waiting', 'rejected');
+  await run('bob');
+  assert.match(await expect('bob', other, 'waiting', 'rejected'), /^Proposal outdated/);
 });
 
 test('the end of a request is unknown if its initiator has no record of it', async () => {
