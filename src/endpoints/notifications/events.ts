@@ -2,6 +2,7 @@
  * Derives the events that approvers and operators should be notified of. The events have two receivers: the
  * webhook of a chat service, and the operator's script that the setting `notify` names.
  */
+import { joined } from '../../approvals/wording.js';
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';
 import { fromHex } from '../../core/bytes.js';
@@ -12,9 +13,11 @@ import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { nameOfKey } from '../../daemon/host.js';
 import { describeFrozen } from '../../service/describe-frozen.js';
+import type { FrozenDescription } from '../../service/freeze-schemas.js';
 import { findRequest } from '../../service/open-requests.js';
 import { voidedByChange } from '../../service/voided-by-change.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
+import { unlessFileFails } from '../../storage/files/files.js';
 import type { Notification } from './message.js';
 
 export interface NotificationSource {
@@ -96,6 +99,7 @@ export function aboutRequest(
     morePayments: payments.slice(MAX_LISTED_PAYMENTS).length || undefined,
     grave: riskFlagsIn(messages),
     note: facts?.note,
+    replaces: facts?.predecessors?.at(-1),
     key,
     keyName,
   };
@@ -163,16 +167,52 @@ export function paymentEvent(payment: Payment): NotificationDetails {
   return { event, payment, from, client, note, key, keyName, reason };
 }
 
+function freezesOfKey(
+  { context: { store } }: NotificationSource,
+  key: string,
+): FrozenDescription | undefined {
+  const stored = store.key(fromHex(key)!);
+  return stored && describeFrozen(store, stored);
+}
+
+/** Returns the event for an operator's freeze, which warns if the other parties can still sign. */
+export function frozenEvent(
+  source: NotificationSource,
+  key: string,
+  operator: PartyName,
+): NotificationDetails {
+  // A damaged key must not keep the freeze from being posted.
+  const frozen = unlessFileFails(() => freezesOfKey(source, key));
+  const reason =
+    frozen?.othersCanSign && frozen.people.length === 0
+      ? `the key is frozen only at ${joined(frozen.at)}: ${joined(frozen.others)} can still sign with it`
+      : undefined;
+  return { event: 'frozen', key, operator, reason };
+}
+
 /** Returns the event for a lifted freeze, which says whether another freeze of the key remains. */
 export function unfrozenEvent(
-  { context: { store } }: NotificationSource,
+  source: NotificationSource,
   key: string,
   operator: PartyName | undefined,
 ): NotificationDetails {
-  const stored = store.key(fromHex(key)!);
-  const frozen = stored && describeFrozen(store, stored);
+  const frozen = freezesOfKey(source, key);
   const reason = frozen && `the key is still frozen at ${frozen.at.join(', ')}`;
   return { event: 'unfrozen', key, operator, reason };
+}
+
+/** Says where an approver is still suspended after a lifting. */
+function remainingSuspension(
+  { context: { self, statements } }: NotificationSource,
+  { person, by, lifting }: AuditEventOf<'suspension'>,
+): string | undefined {
+  const { prohibitions, reports } = statements;
+  const authors = prohibitions.authorsOf(person);
+  if (authors.length > 0) return `${person} is still suspended by ${authors.join(', ')}`;
+  if (by !== self) return undefined;
+  // An operator ends the suspensions of other parties only here. Without `lifting`, the peers hear nothing.
+  const peers = [...reports.peersWith(person, true), ...(lifting === undefined ? reports.unreached : [])];
+  return peers.length === 0 ? undefined : `${person} is still suspended at ${joined(peers)}`;
 }
 
 /**
@@ -180,25 +220,19 @@ export function unfrozenEvent(
  * change that the record describes has been made.
  */
 export function eventOf(source: NotificationSource, record: AuditEvent): NotificationDetails | undefined {
-  const { self, statements } = source.context;
+  const { self } = source.context;
   switch (record.event) {
     case 'freeze':
-      return {
-        event: 'frozen',
-        key: record.key,
-        approver: record.person,
-        operator: record.person ? undefined : self,
-      };
+      return record.person
+        ? { event: 'frozen', key: record.key, approver: record.person }
+        : frozenEvent(source, record.key, self);
     case 'unfreeze':
       return unfrozenEvent(source, record.key, record.by === 'operator' ? self : undefined);
     case 'suspension': {
       const { person: approver, by: operator, reason } = record;
       if (record.suspended)
         return record.lifting === undefined ? { event: 'suspended', approver, operator, reason } : undefined;
-      const others = statements.prohibitions.authorsOf(approver);
-      const remaining =
-        others.length === 0 ? undefined : `${approver} is still suspended by ${others.join(', ')}`;
-      return { event: 'suspension-lifted', approver, operator, reason: remaining };
+      return { event: 'suspension-lifted', approver, operator, reason: remainingSuspension(source, record) };
     }
     case 'approval-policy':
       return record.request === undefined

@@ -2,6 +2,7 @@
 
 import { isOutdatedProposal, proposerIn } from '../../approvals/proposal.js';
 import type { NotificationEvent } from '../../config/notification-settings.js';
+import { chainName } from '../../content/ethereum/assets.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import { isolated, legible } from '../../core/untrusted.js';
@@ -22,6 +23,8 @@ export interface Notification {
   readonly client?: string | undefined;
   readonly operation?: string | undefined;
   readonly summary?: string | undefined;
+  /** The request in whose place this one asks for the same payments. */
+  readonly replaces?: string | undefined;
   /** The final state of the request. Set only in the message that reports its end. */
   readonly state?: EndState | undefined;
   /** Set if the request has ended only at this party, so that other parties may still complete it. */
@@ -111,6 +114,13 @@ function headingOf(notification: Notification): string {
   return isOutdatedProposal(notification) ? 'Proposal outdated' : HEADINGS[event];
 }
 
+/** Says where the event has happened. An operator's freeze holds only at their own party. */
+function placeOf({ event, party, operator, onlyHere }: Notification): string {
+  if ((event === 'frozen' || event === 'unfrozen') && operator !== undefined && operator !== party)
+    return `${literal(operator)}, reported by ${literal(party)}`;
+  return `${literal(party)}${onlyHere ? ' only' : ''}`;
+}
+
 /** Says how far the end of a request holds, unless that is clear from the heading. */
 function scopeOf({ event, from = '', onlyHere, omitted }: Notification): string | undefined {
   if (onlyHere) return `Other parties may still complete the request. ${literal(from)} knows its outcome.`;
@@ -123,11 +133,17 @@ function scopeOf({ event, from = '', onlyHere, omitted }: Notification): string 
 
 const POLICY_CHANGE = /^policy change: /;
 
+/** The summary of several messages ends with the id of the key, whose name has a line of its own. */
+const SEVERAL_MESSAGES = /^(sign \d+ \w+ \([^()]*\)) with the key [0-9a-f]+$/;
+
+/** The events whose `reason` says what the event leaves unchanged. */
+const WARNS: readonly Notification['event'][] = ['frozen', 'unfrozen', 'suspension-lifted'];
+
 const line = (label: string, value: string | undefined): string | undefined =>
   value && `${label}: ${literal(value)}`;
 
 const endLines = ({ id, amount, asset, to, payee, chain, hash, fee, feeAsset }: Payment) => [
-  line('Payment', `${amount} ${asset} to ${to}${payee ? ` (${payee})` : ''} on chain ${chain}`),
+  line('Payment', `${amount} ${asset} to ${to}${payee ? ` (${payee})` : ''} on ${chainName(chain)}`),
   line('Payment id', id),
   line('Transaction', hash),
   line('Fee', fee && `${fee} ${feeAsset ?? ''}`.trim()),
@@ -135,7 +151,7 @@ const endLines = ({ id, amount, asset, to, payee, chain, hash, fee, feeAsset }: 
 
 const requestText = ({ summary, operation }: Notification): string | undefined =>
   summary === undefined || quotesRequester(operation ?? 'sign')
-    ? (summary ?? operation)
+    ? (summary?.replace(SEVERAL_MESSAGES, '$1') ?? operation)
     : summaryWords(summary);
 
 /** The summary of a request with one payment is that of the payment, so it is not repeated. */
@@ -152,8 +168,10 @@ export function chatText(notification: Notification): string {
   const { payment, payments = [payment] } = notification;
   const people = new Set(payments.flatMap((each) => each?.by ?? []).concat(proposerIn(notification) ?? []));
   const actor = operator ? `the operator of ${operator}` : approver;
+  // A party issues the suspensions that approvers ask for at its console, and tells its peers no name.
+  const mayBeByApprover = event === 'suspended' && (operator !== party || notification.reason !== undefined);
   const lines = [
-    `${headingOf(notification)} at ${literal(party)}${notification.onlyHere ? ' only' : ''}`,
+    `${headingOf(notification)} at ${placeOf(notification)}`,
     scopeOf(notification),
     omitted && `${omitted} more of these events occurred, too many to list.`,
     notification.operation === 'approvals'
@@ -164,6 +182,7 @@ export function chatText(notification: Notification): string {
     line('Total', notification.total),
     line('High risk', notification.grave?.join(', ')),
     ...(payment ? endLines(payment) : paymentLines(notification)),
+    line('Replaces the request', notification.replaces?.slice(0, 16)),
     line('Key', notification.keyName ?? notification.key),
     line('Requested by', client ? `${client} at ${from}` : from),
     line('Asked for by (unverified)', [...people].join(', ')),
@@ -172,8 +191,8 @@ export function chatText(notification: Notification): string {
     line('Approval no longer counts', notification.voided?.join(', ')),
     approvers
       ? line('Can approve', actor ?? (approvers.join(', ') || 'nobody at present'))
-      : line('By', actor),
-    line(event === 'unfrozen' || event === 'suspension-lifted' ? 'Warning' : 'Reason', notification.reason),
+      : actor && `${line('By', actor)}${mayBeByApprover ? ', or an approver at its console' : ''}`,
+    line(WARNS.includes(event) ? 'Warning' : 'Reason', notification.reason),
     line('ID', id?.slice(0, 16)),
     notification.link,
   ];

@@ -26,6 +26,7 @@ import type { PostResult } from '../webhooks/post.js';
 import { endIdOf } from '../webhooks/start-webhooks.js';
 import {
   eventOf,
+  frozenEvent,
   type NotificationDetails,
   type NotificationSource,
   notificationOf,
@@ -63,8 +64,8 @@ export class Notifications implements Disposable {
   readonly #queue: NotificationQueue;
   readonly #scripts = new Map<NotificationEvent, Notifier>();
   readonly #requests: ReportedRequests;
-  /** The suspended approvers. The lifting of a suspension that never held here is no news. */
-  readonly #suspended: Set<string>;
+  /** The approvers who are known to be suspended somewhere. The lifting of no suspension is no news. */
+  readonly #suspended = new Set<string>();
   readonly #proxy: CurrentProxy | undefined;
   #receiver: ChatWebhook | undefined;
 
@@ -87,7 +88,7 @@ export class Notifications implements Disposable {
       clock,
       signal,
       post: (id, message) => this.#post(id, message),
-      summary: (event, omitted) => this.#message({ event, omitted }),
+      summary: (event, omitted) => this.#store(this.#message({ event, omitted })),
       warn: (reason) => logger.warn({ reason }, 'notifications'),
     });
     this.use(receiver);
@@ -109,10 +110,9 @@ export class Notifications implements Disposable {
       announce: (...message) => this.#announce(...message),
       guard: (act) => this.#runAndLogErrors(act),
     });
-    this.#suspended = new Set([...statements.suspended, ...statements.prohibitions.unnamed]);
     statements.prohibitions.frozenByPeer = (key, operator, isFrozen) =>
       this.#runAndLogErrors(() =>
-        this.#announce(isFrozen ? { event: 'frozen', key, operator } : unfrozenEvent(source, key, operator)),
+        this.#announce((isFrozen ? frozenEvent : unfrozenEvent)(source, key, operator)),
       );
     const { context, daemon } = source;
     // The promises reject when the daemon stops, which is not an error.
@@ -141,6 +141,9 @@ export class Notifications implements Disposable {
     const { notify, notifyEvents = ['waiting'] } = this.#source.settings;
     this.#receiver?.[Symbol.dispose]();
     this.#receiver = receiver;
+    // Suspensions are not followed while there is no receiver.
+    const { suspended, prohibitions } = this.#source.context.statements;
+    for (const person of [...suspended, ...prohibitions.unnamed]) this.#suspended.add(person);
     for (const [event, script] of this.#scripts)
       script.program = notifyEvents.includes(event) ? notify : undefined;
     this.#queue.retry();
@@ -197,13 +200,13 @@ export class Notifications implements Disposable {
   }
 
   #report(record: AuditEvent): void {
+    const details = eventOf(this.#source, record);
     if (record.event === 'suspension') {
       const { person, suspended } = record;
       if (!suspended && !this.#suspended.has(person)) return;
-      const { prohibitions } = this.#source.context.statements;
-      this.#suspended[prohibitions.authorsOf(person).length > 0 ? 'add' : 'delete'](person);
+      // The reason of a lifting says where the approver is still suspended.
+      this.#suspended[suspended || details?.reason ? 'add' : 'delete'](person);
     }
-    const details = eventOf(this.#source, record);
     if (details !== undefined) this.#announce(details);
   }
 
@@ -272,13 +275,20 @@ export class Notifications implements Disposable {
     const { event } = details;
     const events = [event, ...corrects];
     const queued = this.#message(details);
-    const { id, at } = queued;
+    const { at } = queued;
     events
       .map((each) => this.#scripts.get(each)!)
       .find(({ program }) => program !== undefined)
       ?.notify(request, undefined, () => scriptFields(notificationOf(this.#source, details, at)));
-    if (events.some((each) => this.#isPosted(each)) && this.#queue.add(queued))
-      this.#stored.put(id, { event, at, body: JSON.stringify(queued.message()) }, at + GIVE_UP_MILLIS);
+    if (events.some((each) => this.#isPosted(each)) && this.#queue.add(queued)) this.#store(queued);
+  }
+
+  /** Keeps a message for the next start, until it is delivered. */
+  #store(queued: QueuedNotification): QueuedNotification {
+    const { id, at, about } = queued;
+    const body = JSON.stringify(queued.message());
+    this.#stored.put(id, { event: about.event, at, body }, at + GIVE_UP_MILLIS);
+    return queued;
   }
 
   async #post(id: string, message: ChatMessage): Promise<PostResult | undefined> {

@@ -33,7 +33,7 @@ export interface QueuedNotification {
   readonly id: string;
   /** When the event occurred, milliseconds since 1970. */
   readonly at: number;
-  readonly about: Pick<Notification, 'id' | 'key' | 'approver' | 'payment'> & {
+  readonly about: Pick<Notification, 'id' | 'state' | 'key' | 'approver' | 'payment' | 'omitted'> & {
     readonly event: NotificationEvent;
   };
   readonly message: () => ChatMessage;
@@ -46,7 +46,7 @@ export interface NotificationQueueOptions {
   readonly signal: AbortSignal;
   /** Posts a message. Resolves to undefined if there is no webhook any more. */
   readonly post: (id: string, message: ChatMessage) => Promise<PostResult | undefined>;
-  /** Creates the summary that replaces `omitted` messages. */
+  /** Creates and stores the summary that replaces `omitted` messages. */
   readonly summary: (event: NotificationEvent, omitted: number) => QueuedNotification;
   readonly warn: (reason: string) => void;
 }
@@ -58,6 +58,8 @@ const subjectsOf = ({ about: { event, id, key, approver, payment } }: QueuedNoti
     payment && `payment ${payment.id}`,
     ['frozen', 'unfrozen'].includes(event) ? `freeze ${key}` : !id && approver && `approver ${approver}`,
   ].filter((subject) => typeof subject === 'string');
+
+const eventsIn = ({ about }: QueuedNotification): number => about.omitted ?? 1;
 
 /** Adds the time of the event below the heading. */
 function asLate(message: ChatMessage): ChatMessage {
@@ -77,7 +79,8 @@ export class NotificationQueue {
   readonly #delivery: DeliveryQueue;
   /** The messages in the order of their events. */
   readonly #messages = new Map<string, QueuedNotification>();
-  readonly #omitted = new Map<NotificationEvent, number>();
+  /** The summary of each event that is over its quota. It joins the messages once there is room. */
+  readonly #summaries = new Map<NotificationEvent, QueuedNotification>();
   /** Why the last attempt failed, if it did. */
   #failure: string | undefined;
   #failedAt = 0;
@@ -98,7 +101,10 @@ export class NotificationQueue {
   /** Says which messages are undelivered, and why. A message that was given up is reported for a day. */
   get problem(): string | undefined {
     const [first] = this.#messages.values();
-    const count = [...this.#omitted.values()].reduce((sum, each) => sum + each, this.#messages.size);
+    const count = [...this.#messages.values(), ...this.#summaries.values()].reduce(
+      (sum, each) => sum + eventsIn(each),
+      0,
+    );
     const isWaiting = first && (this.#failure || count > 1 || this.#now - first.at >= FIRST_ATTEMPT_MILLIS);
     const lost = this.#recentlyLost;
     const problems = [
@@ -113,9 +119,11 @@ export class NotificationQueue {
   /** Adds a message, and returns whether it was queued. Otherwise it is counted for the summary. */
   add(queued: QueuedNotification): boolean {
     const { event } = queued.about;
-    const omitted = this.#omitted.get(event) ?? 0;
-    if (omitted > 0 || this.#countOf(event) >= MAX_QUEUED) {
-      this.#omitted.set(event, omitted + 1);
+    const summary = this.#summaries.get(event);
+    if (summary !== undefined || this.#countOf(event) >= MAX_QUEUED) {
+      const omitted = (summary ? eventsIn(summary) : 0) + eventsIn(queued);
+      this.#summaries.set(event, this.#options.summary(event, omitted));
+      summary?.done();
       queued.done();
       return false;
     }
@@ -130,9 +138,9 @@ export class NotificationQueue {
     if (event === undefined) return;
     this.#messages.delete(id);
     this.#delivery.delete(id);
-    const omitted = this.#omitted.get(event);
-    this.#omitted.delete(event);
-    if (omitted !== undefined) this.add(this.#options.summary(event, omitted));
+    const summary = this.#summaries.get(event);
+    this.#summaries.delete(event);
+    if (summary !== undefined) this.add(summary);
     if (this.#messages.size === 0) this.#failure = undefined;
   }
 
@@ -184,12 +192,23 @@ export class NotificationQueue {
     return queued;
   }
 
+  /** Whether a message calls for the approval of a request whose end is in the queue already. */
+  #asksInVain({ about: { event, id } }: QueuedNotification): boolean {
+    if (event !== 'waiting' || id === undefined) return false;
+    return [...this.#messages.values()].some(({ about }) => about.id === id && about.state !== undefined);
+  }
+
   async #send(queued: QueuedNotification): Promise<Attempt> {
     const { signal, post } = this.#options;
+    const isLate = this.#now - queued.at >= LATE_MILLIS;
+    if (isLate && this.#asksInVain(queued)) {
+      this.#finish(queued);
+      return { outcome: 'dropped' };
+    }
     let result: PostResult | undefined;
     try {
       const message = queued.message();
-      result = await post(queued.id, this.#now - queued.at < LATE_MILLIS ? message : asLate(message));
+      result = await post(queued.id, isLate ? asLate(message) : message);
     } catch (error) {
       // Report only the code of an unexpected error, because its message could contain the secret URL.
       return this.#onFailure(queued, { outcome: 'failed' }, `error ${asMpcError(error).code}`);

@@ -194,7 +194,9 @@ export class AuditLog implements Disposable {
    * Returns the requests of the initiator `from` that must never start again. For each of them, this party
    * may have released its partial signature, or the request has reached a final state.
    */
-  begun(from: PartyName): Pick<BegunRequests, 'has' | 'endOf' | 'forgotten' | 'rejections' | 'failures'> {
+  begun(
+    from: PartyName,
+  ): Pick<BegunRequests, 'has' | 'endOf' | 'forgotten' | 'rejections' | 'failures' | 'refusals'> {
     return this.#requests.begun(from);
   }
 

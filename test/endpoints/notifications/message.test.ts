@@ -93,3 +93,15 @@ test('shows a threshold in words, but leaves a text to sign as it is', () => {
   assert.match(textOf('keygen'), /policy 2 of 3 \(alice, bob, charlie\)/);
   assert.ok(textOf('sign').includes(summary));
 });
+
+test('a payroll names the request that it replaces, and a suspension is not blamed on an operator alone', () => {
+  const [party, time] = ['bob', ''];
+  const summary = 'sign 2 payments (ethereum) with the key 05b7';
+  assert.match(
+    chatText({ event: 'waiting', party, time, operation: 'sign', summary, replaces: 'ab'.repeat(32) }),
+    /^Request: `sign 2 payments \(ethereum\)`\nReplaces the request: `(ab){8}`$/m,
+  );
+  const by = (operator: string) => chatText({ event: 'suspended', party, time, operator }).split('\n').at(-1);
+  assert.equal(by('bob'), 'By: `the operator of bob`');
+  assert.equal(by('alice'), 'By: `the operator of alice`, or an approver at its console');
+});

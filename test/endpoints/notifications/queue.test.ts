@@ -26,6 +26,8 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
     problems: [] as string[],
     limits: [] as string[],
     suspenders: [] as string[],
+    suspended: [] as string[],
+    suspendedAt: [] as string[],
     unfinished: new Map<string, object>(),
   };
   const [posts, warnings]: [(ChatMessage & { status: number; second: number })[], unknown[]] = [[], []];
@@ -42,7 +44,11 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
       store: { list: () => [], key() {} },
       synced: async () => {},
       audit: { unfinished: () => state.unfinished },
-      statements: { suspended: [], prohibitions: { unnamed: [], authorsOf: () => state.suspenders } },
+      statements: {
+        suspended: state.suspended,
+        prohibitions: { unnamed: [], authorsOf: () => state.suspenders },
+        reports: { peersWith: () => state.suspendedAt, unreached: [] },
+      },
       limits: { problems: () => state.limits },
       policyApprovals: { file: {}, decides: () => false, waitsForPeople: () => false },
     },
@@ -95,7 +101,7 @@ test('the end of a payment is posted once, with its hash, unless the settings le
   );
   assert.deepEqual(chatText(all.posts[0]!).split('\n'), [
     'Payment made at `alice`',
-    'Payment: `250.5 USDC to 0xb (Acme Ltd) on chain 1`',
+    'Payment: `250.5 USDC to 0xb (Acme Ltd) on Ethereum`',
     'Payment id: `＠channel`',
     'Transaction: `0xc`',
     'Fee: `0.1 ETH`',
@@ -149,6 +155,54 @@ test('a policy that is installed by hand, an unfreeze and the lifting of a suspe
       ['suspension-lifted', undefined],
       ['unfrozen', undefined],
     ],
+  );
+});
+
+test('a lifting at one party says where the suspension still holds, even one from before the webhook', async () => {
+  const { notifications, state, posts, pass, reload } = start();
+  state.suspended.push('ann');
+  reload();
+  state.suspendedAt = ['bob', 'charlie'];
+  notifications.onAuditRecord({ event: 'suspension', person: 'ann', by: 'alice', suspended: false });
+  notifications.onAuditRecord({
+    event: 'suspension',
+    person: 'ann',
+    by: 'bob',
+    suspended: false,
+    lifting: 'a',
+  });
+  await pass(3);
+  assert.deepEqual(
+    posts.map(({ event, reason }) => [event, reason]),
+    [
+      ['suspension-lifted', 'ann is still suspended at bob and charlie'],
+      ['suspension-lifted', undefined],
+    ],
+  );
+});
+
+test('the summary of the events that did not fit into the queue survives restarts', async () => {
+  const { freeze, stored } = start();
+  for (let count = 0; count < MAX_QUEUED + 10; count += 1) freeze();
+  start(stored);
+  const { notifications, posts, pass } = start(stored);
+  assert.match(notifications.problem!, new RegExp(`^${MAX_QUEUED + 10} notifications`));
+  await pass(MAX_QUEUED + 5);
+  assert.deepEqual([posts.length, posts.at(-1)!.omitted, stored.size], [MAX_QUEUED + 1, 10, 0]);
+});
+
+test('after an outage, nobody is asked to approve a request that has ended', async () => {
+  const time = new Date(Date.now() - 3_600_000);
+  const entry = (event: string, id: string, state?: string) => {
+    const body = JSON.stringify({ text: event, party: 'alice', time, event, id, state });
+    return [`${event} ${id}`, { event, at: time.getTime(), body }] as const;
+  };
+  const entries = [entry('waiting', 'a'), entry('waiting', 'b'), entry('done', 'a', 'done')];
+  const { posts, pass } = start(new Map<string, unknown>(entries));
+  await pass(4);
+  assert.deepEqual(
+    posts.map(({ event, id }) => `${event} ${id}`),
+    ['waiting b', 'done a'],
   );
 });
 

@@ -9,11 +9,13 @@ import { type ControlBody, encodeControl } from '#src/daemon/control-messages.js
 import { NO_RECORD } from '#src/daemon/requests/states.js';
 import { ReportedEnds } from '#src/endpoints/console/reported-ends.js';
 import { rowOf } from '#src/endpoints/console/sections/history-story.js';
-import { type NotificationDetails, waitingEvent } from '#src/endpoints/notifications/events.js';
+import { frozenEvent, type NotificationDetails, waitingEvent } from '#src/endpoints/notifications/events.js';
 import { chatText } from '#src/endpoints/notifications/message.js';
 import { ReportedRequests, reportedRequestSchema } from '#src/endpoints/notifications/reported-requests.js';
+import { freezesOf } from '#src/party/freezes/freezes.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
+import { printId } from '#src/protocol/key-share.js';
 import { freezeByOperator } from '#src/service/freezes.js';
 import { waitsFor } from '#src/service/waits-for.js';
 import { decisionAt, policyWith, TWO_PEOPLE } from '../../support/approvals/people.js';
@@ -167,6 +169,23 @@ test('the end of a request is unknown if its initiator has no record of it', asy
   const id = await ask();
   await reportToBob('alice', id, 'failed', NO_RECORD);
   assert.match(await expect('bob', id, 'waiting', 'undecided'), /alice has no record/);
+});
+
+test("an operator's freeze says where it holds, and warns while the other parties can still sign", async () => {
+  const { daemons, sharing } = await start();
+  const { context, daemon } = daemons.at('bob');
+  const postOf = async (operator: string): Promise<string> => {
+    freezeByOperator(daemons.at(operator).context.keys, { on: true }, new Date());
+    const isKnown = () => freezesOf(context.store).isByPeer(operator, printId(sharing.keyId));
+    await until(isKnown, 'the freeze reaches bob');
+    const source = { context, daemon, settings: context.settings as Settings };
+    return chatText({ party: 'bob', time: '', ...frozenEvent(source, printId(sharing.keyId), operator) });
+  };
+  assert.match(
+    await postOf('alice'),
+    /^Key frozen at `alice`, reported by `bob`\n.*Warning: .*only at alice: bob and charlie can still sign/s,
+  );
+  assert.doesNotMatch(await postOf('charlie'), /Warning/);
 });
 
 test('only the initiator can report the end of a request', async () => {
