@@ -1,4 +1,4 @@
-// Tests that an interrupted party exits within a second, even while OpenSSL generates its recovery key.
+// Tests that an interrupted party exits within a second, even while it searches for primes.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -106,12 +106,12 @@ const text = (run: Run, where: string): string =>
   Buffer.from(run.output.get(where)! as Uint8Array).toString();
 
 /**
- * Returns the secret numbers of a private key in PEM: the scalar of an EC key, or the exponent and the primes
- * of an RSA key.
+ * Returns the secret numbers of a private key in PEM: the scalar of an EC key, or the primes of an RSA key
+ * and the numbers that follow from them.
  */
 function numbersOf(pem: string): Uint8Array[] {
-  const { d, p, q } = createPrivateKey(pem).export({ format: 'jwk' });
-  return [d, p, q].flatMap((value) =>
+  const { d, p, q, dp, dq, qi } = createPrivateKey(pem).export({ format: 'jwk' });
+  return [d, p, q, dp, dq, qi].flatMap((value) =>
     value === undefined ? [] : [new Uint8Array(Buffer.from(value, 'base64url'))],
   );
 }
@@ -137,9 +137,20 @@ const writtenBy = ({ subject, ciphertext }: Backup): string[] => [
   hexOf(whole.output.get(`backup-${subject.party}.key.pem`) as Uint8Array),
 ];
 
+/**
+ * Returns the recorded values from which a party's recovery key is built: its public modulus, and its secret
+ * numbers, also with other first and last bits. Another test checks where those numbers appear.
+ */
+function partsOfRecoveryKey(party: string): string[] {
+  const pem = text(whole, `backup-${party}.key.pem`);
+  const modulus = Buffer.from(createPrivateKey(pem).export({ format: 'jwk' }).n!, 'base64url');
+  const middles = [modulus, ...numbersOf(pem)].map((number) => hexOf(number.subarray(8, -8)));
+  return [...whole.secrets].filter((hex) => middles.some((middle) => hex.includes(middle)));
+}
+
 test('no recorded secret appears in the output', () => {
   assert.ok(whole.secrets.size > 1000, `${whole.secrets.size} were recorded`);
-  const written = new Set(backups.flatMap(writtenBy));
+  const written = new Set([...backups.flatMap(writtenBy), ...PARTIES.flatMap(partsOfRecoveryKey)]);
   assert.deepEqual(sightings(recordedIn(whole, written), whole), []);
 });
 
@@ -189,7 +200,8 @@ test('records the shares, the primes and κ, and neither they nor values derived
 test('TLS keys and recovery keys are found in their own files, and nowhere else', () => {
   for (const party of PARTIES) {
     for (const file of [`certs/${party}-key.pem`, `backup-${party}.key.pem`]) {
-      const found = numbersOf(text(whole, file)).flatMap((number) => sightings([['it', number]], whole));
+      const numbers = numbersOf(text(whole, file)).map((number) => ['it', number] as const);
+      const found = sightings(numbers, whole);
       assert.ok(found.length > 0);
       assert.deepEqual([...new Set(found)], [`it: ${file}, base64`]);
     }

@@ -57,9 +57,9 @@ async function loadSteps() {
   return { ceremony, BackupMaker, curveByName };
 }
 
-async function newRecoveryKey({ background }: Party): Promise<RecoveryKey> {
+async function newRecoveryKey({ compute, background }: Party): Promise<RecoveryKey> {
   const { makeRecoveryKey } = await import('../../party/backups/backup-maker.js');
-  return makeRecoveryKey(background);
+  return makeRecoveryKey(compute, background);
 }
 
 /**

@@ -5,7 +5,7 @@
  *
  * - `modpow.ts` computes powers with secrets, and `public-power.ts` powers of public numbers. `rsa-power.ts`
  *   and `roots.ts` compute powers and roots with OpenSSL's RSA.
- * - `prime.ts` and `sieve.ts` test primality and search for safe primes.
+ * - `prime.ts` and `sieve.ts` test primality and search for safe primes. `rsa-key.ts` generates RSA keys.
  * - `sample.ts` draws random integers, and `params.ts` has the security parameters.
  * - `linear-form.ts` evaluates linear forms modulo q for the multiplication by oblivious transfer.
  */

@@ -9,8 +9,8 @@
  */
 import { constants, createPrivateKey, type JsonWebKey, privateDecrypt } from 'node:crypto';
 import { bigintToBytes, bitLength, bytesToBigint } from '../../core/bytes.js';
-import { modPow } from './modpow.js';
 import { modInverse } from './modular.js';
+import { rsaJwk } from './rsa-key.js';
 
 /** RSA decryption of a block as long as the modulus. */
 type Decrypt = (block: Uint8Array) => Uint8Array;
@@ -18,30 +18,6 @@ type Decrypt = (block: Uint8Array) => Uint8Array;
 function rsaDecryption(jwk: JsonWebKey): Decrypt {
   const key = createPrivateKey({ key: jwk, format: 'jwk' });
   return (block) => privateDecrypt({ key, padding: constants.RSA_NO_PADDING }, block);
-}
-
-function base64url(value: bigint): string {
-  const bytes = bigintToBytes(value);
-  const text = Buffer.from(bytes.buffer).toString('base64url');
-  bytes.fill(0);
-  return text;
-}
-
-/** The RSA key whose decryption computes sixteenth roots of squares modulo p₁p₂: y ↦ y^d. */
-function rootKey(p1: bigint, p2: bigint, d: bigint): JsonWebKey {
-  return {
-    kty: 'RSA',
-    n: base64url(p1 * p2),
-    e: base64url(16n),
-    d: base64url(d),
-    p: base64url(p1),
-    q: base64url(p2),
-    dp: base64url(d % (p1 - 1n)),
-    dq: base64url(d % (p2 - 1n)),
-    // The inverse of p₂ by Fermat's little theorem, because `modInverse` takes time that depends on the
-    // primes.
-    qi: base64url(modPow(p2, p1 - 2n, p1)),
-  };
 }
 
 /** x^(2^squarings) mod N. */
@@ -62,7 +38,8 @@ export class EighthRoots {
     this.#N = p1 * p2;
     this.#d = modInverse(16n, ((p1 - 1n) / 2n) * ((p2 - 1n) / 2n))!;
     try {
-      this.#decrypt = makeDecryption(rootKey(p1, p2, this.#d));
+      // Decryption with this key computes sixteenth roots of squares.
+      this.#decrypt = makeDecryption(rsaJwk(p1, p2, 16n, this.#d));
     } catch {
       // This version of OpenSSL refuses such a key.
     }

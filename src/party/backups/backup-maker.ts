@@ -1,12 +1,12 @@
 /** Creates, verifies and decrypts backups of one party's shares, encrypted to one recovery key. */
-import { equalBytes, type Secret } from '../../core/bytes.js';
+import { equalBytes, Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { createBackup, recoverShare, verifyBackup } from '../../protocol/backup/backup.js';
 import { backupToText, parseBackup } from '../../protocol/backup/backup-file.js';
 import { privateKeyFromPem, type Recipient, recipientFromPem } from '../../protocol/backup/recipient.js';
+import { rsaRecoveryKey } from '../../protocol/backup/recovery-key-job.js';
 import type { KeyShare, Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
-import { makeKeyPair } from './recovery-key.js';
 
 /** A backup that this party made. */
 export interface CreatedBackup {
@@ -31,9 +31,9 @@ export interface RecoveryKey {
  * Generates an RSA recovery key. Rejects if `signal` is aborted first. The caller must dispose of the private
  * key.
  */
-export async function makeRecoveryKey(signal: AbortSignal): Promise<RecoveryKey> {
-  const { publicPem, privatePem } = await makeKeyPair('rsa-3072', signal);
-  return { recipient: recipientFromPem(publicPem), privatePem };
+export async function makeRecoveryKey(compute: Compute, signal: AbortSignal): Promise<RecoveryKey> {
+  const { publicPem, secret } = await compute(rsaRecoveryKey, undefined, { signal });
+  return { recipient: recipientFromPem(publicPem), privatePem: Secret.own(secret.privatePem) };
 }
 
 export interface BackupMakerOptions {

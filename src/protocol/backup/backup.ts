@@ -4,7 +4,8 @@
  * This folder implements backups by publicly verifiable encryption:
  *
  * - `pve.ts` has the encryption and its proof, and `backup-file.ts` the file format.
- * - `recipient.ts` and `hpke.ts` encrypt to a single recovery key.
+ * - `recipient.ts` and `hpke.ts` encrypt to a single recovery key. `recovery-key-job.ts` generates the
+ *   ceremony's.
  * - `trustees.ts` and `trustees-file.ts` encrypt to a group of trustees, and `opening.ts` opens such a
  *   backup.
  * - `whole-key.ts` rebuilds the private key from the backups of a quorum.

@@ -45,7 +45,7 @@ export type TrusteeScheme = (typeof TRUSTEE_SCHEMES)[number];
 const PLAINTEXT_BYTES = 32;
 export const COINS_BYTES = 32;
 
-const RSA_BITS = 3072;
+export const RSA_BITS = 3072;
 const RSA_BYTES = RSA_BITS / 8;
 const RSA_EXPONENT = 65537;
 

@@ -264,4 +264,25 @@ export const mutants: readonly Mutant[] = [
     test: 'crypto/zk/prm',
     named: 'refuses s = −t^κ',
   },
+  {
+    name: 'RSA key: one round of the primality test is left out',
+    file: 'crypto/math/rsa-key',
+    edits: [['round < ROUNDS', 'round < ROUNDS - 1']],
+    test: 'crypto/math/rsa-key',
+    named: 'passes seven rounds',
+  },
+  {
+    name: 'RSA key: a prime may be 1 modulo the exponent',
+    file: 'crypto/math/rsa-key',
+    edits: [['p % E !== 1n', 'true']],
+    test: 'crypto/math/rsa-key',
+    named: 'refused without a round',
+  },
+  {
+    name: 'RSA key: the primes may be close',
+    file: 'crypto/math/rsa-key',
+    edits: [['(p1 - p2) ** 2n >', 'true || (p1 - p2) ** 2n >']],
+    test: 'crypto/math/rsa-key',
+    named: 'close primes',
+  },
 ];

@@ -4,5 +4,5 @@
  */
 import { isMainThread } from 'node:worker_threads';
 
-// Worker threads and the process that creates a recovery key also load this module, but they are not parties.
+// Worker threads and other commands also load this module, but they are not parties.
 if (isMainThread && process.argv.some((word) => word.startsWith('--self'))) await import('../shortcuts.js');
