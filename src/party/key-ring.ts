@@ -87,8 +87,8 @@ export interface KeyUse {
    * Whether other operations may be using the key at the same time. The participants must agree on this
    * value.
    *
-   * If it is true, the participants neither confirm a sharing nor replace a pairwise setup. Both actions erase
-   * older secrets, which the other operations may still need. If one of these actions is necessary, the
+   * If it is true, the participants neither confirm a sharing nor replace a pairwise setup. Both actions
+   * erase older secrets, which the other operations may still need. If one of these actions is necessary, the
    * operation fails with `NOT_ALONE` and changes nothing.
    */
   readonly shared?: boolean | undefined;
@@ -348,8 +348,8 @@ export class KeyRing {
     using _turn = await this.#turnToSetUp(context.session, keyId, use);
     const { sharing, setup, hasSomeSetup } = await this.settle(context, keyId, use);
     // A shared operation may be the refill of a pool, which nobody has approved. So it creates only the first
-    // setup of its quorum, and starts no search for primes. A peer that has failed a check gets none this way,
-    // because it could guess some bits of each new setup's secret until a guess passes.
+    // setup of its quorum, and starts no search for primes. A peer that has failed a check gets none this
+    // way, because it could guess some bits of each new setup's secret until a guess passes.
     const isFirst = !hasSomeSetup && !this.#setups.hasCaught(use.parties);
     if (setup === undefined && use.shared && !(isFirst && context.session.multiplication.name === 'ot'))
       throw notAloneError(keyId);

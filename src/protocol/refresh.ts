@@ -1,7 +1,7 @@
 /**
  * Proactive refresh (docs/security/protocol.md §9). Every party deals a sharing of 0, which changes all
- * shares but not the key. The parties may also create a new pairwise setup. Each party stores its new share and
- * setup before it confirms them.
+ * shares but not the key. The parties may also create a new pairwise setup. Each party stores its new share
+ * and setup before it confirms them.
  */
 
 import { onNetwork } from '../core/bitcoin-networks.js';

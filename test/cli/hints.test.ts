@@ -1,6 +1,6 @@
 /**
- * Checks every command line that a message, a hint or a help text names against the real commands, and follows
- * the hints that a new user meets first.
+ * Checks every command line that a message, a hint or a help text names against the real commands, and
+ * follows the hints that a new user meets first.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';

@@ -425,8 +425,8 @@ async function reshareKey(context: KeyContext & BackupInputs, asked: ReshareRequ
 }
 
 /**
- * Runs {@link finishKey}. It is not an error if a peer disconnects first, because the next use of the key does
- * what is left.
+ * Runs {@link finishKey}. It is not an error if a peer disconnects first, because the next use of the key
+ * does what is left.
  */
 async function finishUnlessLeft(context: KeyContext, sharing: Sharing): Promise<void> {
   try {

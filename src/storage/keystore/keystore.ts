@@ -108,8 +108,8 @@ const SEED_BYTES = 32;
 
 /**
  * The maximum number of pairwise setups for a sharing. A party needs at most one for each quorum that it
- * signs in. But each interrupted attempt to create a setup leaves an extra one behind, and a peer could interrupt attempts
- * forever.
+ * signs in. But each interrupted attempt to create a setup leaves an extra one behind, and a peer could
+ * interrupt attempts forever.
  */
 const MAX_SETUPS = MAX_PARTIES;
 

@@ -125,7 +125,9 @@ test('a crash in any round of a setup leaves the key and the other setups usable
   assert.equal(made(), 0);
 });
 
-/** Makes bob refill a pool with alice. Asserts that alice creates a setup only for the signature after that. */
+/**
+ * Makes bob refill a pool with alice. Asserts that alice creates a setup only for the signature after that.
+ */
 async function assertNeedsRequest(context: TestContext, holders: Holders): Promise<void> {
   const warnings: string[] = [];
   holders.daemons.kill('bob');
