@@ -7,26 +7,12 @@
 import * as cborg from 'cborg';
 import { z } from 'zod';
 import { bigintToBytes, bitLength, bytesToBigint, signedToBytes } from './bytes.js';
+import { CborReader, type PlainData, UndecodableError } from './cbor-reader.js';
 import { MpcError } from './errors.js';
 import { memoized } from './memoized.js';
 import { misplacedBytes } from './misplaced-bytes.js';
 
-/**
- * Data that can be encoded. A number must be an integer whose absolute value is below 2^53. Larger integers
- * must be converted to byte strings. An object key must not be `__proto__`, and must not consist of digits
- * only.
- */
-export type PlainData =
-  | null
-  | boolean
-  | number
-  | string
-  | Uint8Array
-  | readonly PlainData[]
-  | { readonly [key: string]: PlainData };
-
-/** How deep arrays and maps may be nested. */
-const MAX_DEPTH = 8;
+export { type PlainData, UndecodableError };
 
 /**
  * The maximum number of values in a message. Each list, map and map key counts as a value too. A limit on
@@ -34,18 +20,6 @@ const MAX_DEPTH = 8;
  * memory. No message from an honest party has more than 6,000 values.
  */
 const MAX_VALUES = 16_384;
-
-/**
- * The error for input that is not a canonical encoding or does not fit its schema. It does not say which
- * party is at fault, because only the caller knows who sent the input. `reason` may quote the input, for
- * example a map key. Therefore control characters in `reason` are replaced, and its length is limited.
- */
-export class UndecodableError extends Error {
-  constructor(reason: string) {
-    super(reason.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, '?').slice(0, 200));
-    this.name = 'UndecodableError';
-  }
-}
 
 /**
  * Encodes `value` in canonical CBOR. The library cborg sorts map keys by the rule of the older RFC 7049,
@@ -60,67 +34,6 @@ export function encode(value: PlainData): Uint8Array {
   return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }
 
-const DECODING: cborg.DecodeOptions = {
-  strict: true,
-  allowIndefinite: false,
-  allowUndefined: false,
-  allowBigInt: false,
-};
-
-/** Checks each value as it is read, before objects are built from it. Throws {@link UndecodableError}. */
-class PlainTokenizer extends cborg.Tokenizer {
-  #valuesLeft: number;
-  /** The lists and maps that enclose the next value, each with the number of values that it still expects. */
-  readonly #open: { readonly isMap: boolean; lacks: number }[] = [];
-
-  constructor(bytes: Uint8Array, maxValues: number) {
-    // Pass a plain `Uint8Array`, even if `bytes` is a `Buffer`. cborg extracts byte strings with `slice`, and
-    // they must be copies. The `slice` method of a `Buffer` does not copy.
-    super(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), DECODING);
-    this.#valuesLeft = maxValues;
-  }
-
-  override next(): cborg.Token {
-    if (this.#valuesLeft-- === 0) throw new UndecodableError('has too many values');
-    const start = this.pos();
-    const token = super.next();
-    if (token.type === cborg.Type.string) this.#keepByteOrderMark(token, start);
-    const { type, value } = token;
-    if (type === cborg.Type.float) throw new UndecodableError('has a floating-point number');
-
-    while (this.#open.at(-1)?.lacks === 0) this.#open.pop();
-    const around = this.#open.at(-1);
-    const isKey = around?.isMap && around.lacks % 2 === 0;
-    // V8 treats a key of digits as an array index, and allocates memory for all lower indices. Even the tiny
-    // map {"999": 0} would take 12 kB.
-    if (isKey && typeof value === 'string' && /^\d+$/.test(value))
-      throw new UndecodableError('has a key of digits only');
-    // zod silently drops the key `__proto__` from a map. The encodings with and without that key would then
-    // give the same value, but each value must have only one encoding.
-    if (isKey && value === '__proto__') throw new UndecodableError('has the key __proto__');
-    if (around !== undefined) around.lacks -= 1;
-
-    const isMap = type === cborg.Type.map;
-    if (isMap || type === cborg.Type.array) this.#open.push({ isMap, lacks: isMap ? 2 * value : value });
-    if (this.#open.length > MAX_DEPTH) throw new UndecodableError('nested too deeply');
-    return token;
-  }
-
-  /**
-   * Restores a byte order mark (U+FEFF) at the start of a string, which cborg drops. Otherwise such a string
-   * could be stored but never read: `decode` encodes its result again, and would get different bytes.
-   */
-  #keepByteOrderMark(token: cborg.Token, start: number): void {
-    const { data } = this;
-    // The low five bits of the first byte are the string's length if they are below 24. The values 24 to 27
-    // mean that the length follows in 1, 2, 4 or 8 bytes.
-    const minor = data[start]! & 31;
-    const first = start + 1 + (minor < 24 ? 0 : 1 << (minor - 24));
-    if (minor > 0 && data[first] === 0xef)
-      token.value = Buffer.from(data.subarray(first, this.pos())).toString();
-  }
-}
-
 /**
  * Decodes `bytes` into plain data. Throws {@link UndecodableError} if the input is longer than `maxBytes`,
  * has more than `maxValues` values, or is not a canonical encoding. A higher `maxValues` than the default is
@@ -129,16 +42,7 @@ class PlainTokenizer extends cborg.Tokenizer {
 export function decode(bytes: Uint8Array, maxBytes: number, maxValues = MAX_VALUES): PlainData {
   if (bytes.length > maxBytes)
     throw new UndecodableError(`${bytes.length} bytes, at most ${maxBytes} allowed`);
-  try {
-    const tokenizer = new PlainTokenizer(bytes, maxValues);
-    const value: PlainData = cborg.decode(bytes, { tokenizer, rejectDuplicateMapKeys: true });
-    if (Buffer.compare(cborg.encode(value), bytes) !== 0)
-      throw new UndecodableError('not the canonical encoding');
-    return value;
-  } catch (error) {
-    if (error instanceof UndecodableError) throw error;
-    throw new UndecodableError(error instanceof Error ? error.message : 'undecodable');
-  }
+  return new CborReader(bytes, maxValues).read();
 }
 
 /**

@@ -41,7 +41,9 @@ export function misplacedBytes(schema: Schema | null | undefined, value: unknown
 
 function within(value: object, schemaAt: (key: string) => Schema | null | undefined): string[] | undefined {
   if (value instanceof Uint8Array) return undefined;
-  for (const [key, item] of Object.entries(value)) {
+  for (const key of Object.keys(value)) {
+    const item = (value as DecodedMap)[key];
+    if (typeof item !== 'object') continue;
     const path = misplacedBytes(schemaAt(key), item);
     if (path !== undefined) return [key, ...path];
   }

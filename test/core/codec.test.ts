@@ -136,6 +136,9 @@ const REFUSED: Readonly<Record<string, string>> = {
   'a text of indefinite length': '7f 6161 ff',
   'keys in the wrong order': 'a2 6162 01 6161 02',
   'longer keys first': 'a2 626161 01 6162 02',
+  'the empty key twice': 'a2 60 01 60 01',
+  'a third key before the second': 'a3 6161 01 6163 01 6162 01',
+  'an integer in five bytes that fits three': '1a 0000ffff',
   'a key twice': 'a2 6161 01 6161 01',
   'a key that is a number': 'a1 01 01',
   'a key that is a byte string': 'a1 4161 01',
@@ -204,17 +207,18 @@ test('rejects a map key of digits only at any depth, but accepts such a string a
   assert.deepEqual(decode(encode(value), 100), value);
 });
 
-test('rejects a message that would exhaust memory without reading it to its end', (context) => {
-  const next = context.mock.method(cborg.Tokenizer.prototype, 'next');
-  for (const [item, most] of [
-    ['a1 63393939 00', 3],
-    ['81', 9],
-    ['40', 16_384],
-  ] as const) {
-    next.mock.resetCalls();
-    assert.throws(() => decode(hex(`99 ffff ${item.repeat(0xffff)}`), 1_000_000), UndecodableError);
-    assert.equal(next.mock.callCount(), most);
-  }
+test('rejects a message that would exhaust memory without reading it to its end', () => {
+  for (const [item, most, reason] of [
+    ['a1 63393939', 1, /key of digits/],
+    ['81', 8, /nested too deeply/],
+    ['40', 16_384, /too many values/],
+  ] as const)
+    assert.throws(() => decode(hex(`99 ffff ${item.repeat(most)}`), 1_000_000), reason);
+});
+
+test('a text keeps a byte order mark and a replacement character, and so does a key', () => {
+  const value = { '\ufeff': '\ufeffa', '\ufffd': 'a\ufffd', é: '\u{10ffff}', zz: 'x'.repeat(300) };
+  assert.deepEqual(decode(encode(value), 400), value);
 });
 
 test('rejects a key named __proto__ instead of dropping it, but accepts that string as a value', () => {

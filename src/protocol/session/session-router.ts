@@ -150,12 +150,12 @@ export class SessionRouter {
 
   async #takeControl(from: PartyName, { subject, body }: ControlFrame): Promise<void> {
     const { control } = this.#options;
-    const shown = `a control message (${printable(subject)})`;
-    if (!control) return this.#notice(from, `${shown}, which this party does not handle`);
+    const shown = (): string => `a control message (${printable(subject)})`;
+    if (!control) return this.#notice(from, `${shown()}, which this party does not handle`);
     const bytes = body.length + HANDLING_BYTES;
     const handled = this.#handled.get(from) ?? 0;
     if (handled + bytes > HANDLED_BYTES)
-      return this.#notice(from, `${shown}, since too many others are not handled yet`);
+      return this.#notice(from, `${shown()}, since too many others are not handled yet`);
     this.#handled.set(from, handled + bytes);
     try {
       await control(from, subject, body);
