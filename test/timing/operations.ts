@@ -64,12 +64,14 @@ function multiples(name: 'P-256' | 'secp256k1'): Readonly<Record<string, Operati
   const point = on.multiplyBase(bytesToBigint(scalar()));
   const ofG = (k: bigint) => on.multiplyBaseAll([k]);
   const ofPoint = (k: bigint) => on.multiplyAll([point], [k]);
+  const checked = (k: bigint) => on.areMultiples([point, point], [k, k], [point, point], [k, k], randomBytes);
   return {
     [`multiple of the base point, ${name}`]: onNumber(ofG),
     [`G times a short secret, ${name}`]: onNumber(ofG, shortScalar()),
     [`G times a sparse secret, ${name}`]: onNumber(ofG, sparseScalar()),
     [`multiple of another point, ${name}`]: onNumber(ofPoint),
     [`the same by a short secret, ${name}`]: onNumber(ofPoint, shortScalar()),
+    [`check in the exponent, ${name}`]: onNumber(checked),
   };
 }
 

@@ -193,7 +193,7 @@ export class Curve {
 
   /**
    * Whether k_i·P_i = Q_i + d_i·G for all i, with secret k_i ≠ 0 and d_i. An adversary who chose P_i and Q_i
-   * before this call deceives the check with probability 1/q.
+   * before this call deceives the check with probability at most 2^−128.
    *
    * On P-256 an x-coordinate takes half the time of a point. So the check adds k_i·S to both sides, for a
    * random S, and compares their x-coordinates: equal ones mean that the sides are equal or opposite, and
@@ -206,7 +206,9 @@ export class Curve {
     ds: readonly bigint[],
     random: Random,
   ): boolean {
-    const { xsOfMultiples } = this.parameters;
+    const { areMultiples, xsOfMultiples } = this.parameters;
+    if (areMultiples !== undefined)
+      return areMultiples(Point.valuesOf(Ps, this), ks, Point.valuesOf(Qs, this), ds);
     if (xsOfMultiples === undefined) return areSums(this.multiplyAll(Ps, ks), Qs, this.multiplyBaseAll(ds));
     const s = this.randomScalar(random);
     const [S, ...ofG] = this.multiplyBaseAll([s, ...ks.map((k, i) => k * s + ds[i]!)]);

@@ -45,5 +45,11 @@ export interface Group {
   multiplyBasePublic(scalars: readonly bigint[]): GroupPoint[];
   multiplyAll(points: readonly GroupPoint[], scalars: readonly bigint[]): GroupPoint[];
   xsOfMultiples?(points: readonly GroupPoint[], scalars: readonly bigint[]): bigint[];
+  areMultiples?(
+    Ps: readonly GroupPoint[],
+    ks: readonly bigint[],
+    Qs: readonly GroupPoint[],
+    ds: readonly bigint[],
+  ): boolean;
   multiplyAllPublic(points: readonly GroupPoint[], scalars: readonly bigint[]): GroupPoint[];
 }

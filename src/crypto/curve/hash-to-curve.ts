@@ -4,8 +4,8 @@
  *
  * The hash to the field is noble's. The map to the curve is ours, because noble's map is too slow for a
  * pairwise setup (docs/security/dependencies.md). Nearly all of the time goes into square roots and
- * inversions. OpenSSL computes the roots: the map yields two x-coordinates, exactly one of which belongs to a
- * point, and decoding that point gives its y. All messages share each inversion.
+ * inversions. The curve's decoder computes the roots: the map yields two x-coordinates, exactly one of which
+ * belongs to a point, and decoding that point gives its y. All messages share each inversion.
  *
  * The map does not exist for secp256k1 itself, only for a curve E' with an isogeny to it (§6.6.3). The
  * isogeny multiplies y by a rational function of x. So it takes x-coordinates of points on E' to

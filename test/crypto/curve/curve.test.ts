@@ -273,6 +273,21 @@ for (const curve of (['P-256', 'secp256k1'] as const).map(curveByName))
       assert.equal(curve[way](Ps, ks, [cancelling, ...others], ds, known), false);
     });
 
+test('areMultiples on secp256k1 finds a wrong equation anywhere, and errors that cancel in a plain sum', () => {
+  const curve = curveByName('secp256k1');
+  const secrets = () => Array.from({ length: 33 }, () => curve.randomScalar(randomBytes));
+  const [ks, ds] = [secrets(), secrets()];
+  const Ps = [curve.G, curve.G.negate(), curve.identity, ...curve.multiplyBaseAll(secrets().slice(3))];
+  const Qs = curve.multiplyAll(Ps, ks).map((multiple, i) => multiple.subtract(curve.multiplyBase(ds[i]!)));
+  const fit = (errors: Readonly<Record<number, Point>>) => {
+    const changed = Qs.map((Q, i) => Q.add(errors[i] ?? curve.identity));
+    return curve.areMultiples(Ps, ks, changed, ds, randomBytes);
+  };
+  assert.ok(fit({}));
+  for (const at of [0, 2, 15, 16, 31, 32]) assert.equal(fit({ [at]: curve.G }), false);
+  for (const other of [1, 16]) assert.equal(fit({ 0: curve.G, [other]: curve.G.negate() }), false);
+});
+
 // k·(P + S) and Q + (k·s + d)·G have the same x if they are opposite. Only a party that knows S = s·G can aim
 // at that.
 test('areMultiples on P-256 is deceived only by somebody who guesses S, which is drawn for each call', () => {

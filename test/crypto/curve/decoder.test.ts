@@ -4,6 +4,7 @@ import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import * as fc from 'fast-check';
 import { bigintToBytes, concatBytes } from '#src/core/bytes.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
 import { uncompressed } from '#src/crypto/curve/decoder.js';
 
 const CURVES = { prime256v1: p256.Point, secp256k1: secp256k1.Point };
@@ -36,6 +37,9 @@ for (const [name, group] of Object.entries(CURVES)) {
         const expected = noble(bytes);
         if (expected === undefined) assert.throws(() => uncompressed(name, bytes));
         else assert.deepEqual(Uint8Array.from(uncompressed(name, bytes)), expected);
+        // secp256k1 has a decoder of its own.
+        const point = curveByName(name === 'secp256k1' ? name : 'P-256').point(bytes);
+        assert.deepEqual(point?.toUncompressed(), expected);
       }),
       { numRuns: 200 },
     );

@@ -330,7 +330,21 @@ export const mutants: readonly Mutant[] = [
     named: 'tells multiples from all other points',
   },
   {
-    name: 'areMultiples: one equation is enough on secp256k1',
+    name: 'areMultiples: all equations have the same weight on secp256k1',
+    file: 'crypto/curve/secp256k1',
+    edits: [['bytesToBigint(randomBytes(WEIGHT_BYTES))', '1n']],
+    test: 'crypto/curve/curve',
+    named: 'errors that cancel in a plain sum',
+  },
+  {
+    name: 'an x without a point is decoded on secp256k1',
+    file: 'crypto/curve/secp256k1',
+    edits: [['(y * y) % p !== square', 'false']],
+    test: 'crypto/curve/curve',
+    named: 'anything but the compressed encoding',
+  },
+  {
+    name: 'areMultiplesPublic: one equation is enough on secp256k1',
     file: 'crypto/curve/curve',
     edits: [['sums.every(', 'sums.some(']],
     test: 'crypto/curve/curve',
