@@ -78,7 +78,7 @@ export class CborReader {
   /** Moves past `length` bytes, and returns the position of the first. */
   #take(length: number): number {
     const start = this.#at;
-    if (length > this.#bytes.length - start) throw new UndecodableError('is cut short');
+    if (length > this.#bytes.length - start) throw new UndecodableError('its end is missing');
     this.#at += length;
     return start;
   }

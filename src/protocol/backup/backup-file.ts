@@ -222,8 +222,7 @@ export function parseBackup(file: Uint8Array | string): Backup {
     return decodeBackup(typeof file === 'string' ? bytesOfText(file) : file);
   } catch (error) {
     if (!(error instanceof UndecodableError)) throw error;
-    const why = /not enough (data|entries)/.test(error.message) ? 'its end is missing' : error.message;
-    throw new MpcError('BACKUP', `the file is damaged, or is not a backup: ${why}`, {
+    throw new MpcError('BACKUP', `the file is damaged, or is not a backup: ${error.message}`, {
       hint: 'use a whole copy of the backup, without other text: a single changed byte or digit is refused',
     });
   }

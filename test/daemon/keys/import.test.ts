@@ -155,7 +155,14 @@ describe('an interrupted import can be repeated', () => {
   ) =>
     homes.command(async ({ self, keys, work }: Home) => {
       using privateKey = self === 'alice' ? Secret.fromBigint(x, 32) : undefined;
-      const context = { ...work, keys: keys.ring, clock: systemClock, name: `attempt ${number}`, privateKey };
+      const context = {
+        ...work,
+        keys: keys.ring,
+        clock: systemClock,
+        name: `attempt ${number}`,
+        privateKey,
+        setsUpAhead: true,
+      };
       return (await importKey.run(context, content)).sharing!;
     }, options);
 
