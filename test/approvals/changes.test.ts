@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { changesOf, describeChange, newWarnings } from '#src/approvals/changes.js';
 import { enrolmentId } from '#src/approvals/enrolments.js';
-import { textsIn } from '#src/approvals/lists.js';
+import { listProblems, textsIn } from '#src/approvals/lists.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { type ApprovalPolicy, approvalPolicySchema } from '#src/approvals/policy.js';
 import { Authenticator, PAYEE, PEOPLE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
@@ -211,16 +211,18 @@ const leavesOf = (value: unknown, path: string[] = []): string[][] =>
 
 /**
  * Whether a policy fits the schema. In addition, a rule that needs no approvals must not name approvers or
- * consoles, and `monthZone` requires `perMonth`.
+ * consoles, `monthZone` requires `perMonth`, and a list must not repeat an address that has a hold.
  */
-const isFit = (sections: object): boolean =>
-  approvalPolicySchema
-    .safeParse({ version: 1, previous: null, ...sections })
-    .data?.rules.every(
-      ({ approvals, of, including, consoles, perMonth, monthZone }) =>
-        (approvals > 0 || (of ?? including ?? consoles) === undefined) &&
-        (perMonth !== undefined || monthZone === undefined),
-    ) ?? false;
+function isFit(sections: object): boolean {
+  const { data } = approvalPolicySchema.safeParse({ version: 1, previous: null, ...sections });
+  if (data === undefined || [...listProblems(data.lists)].some(({ what }) => what.includes('notBefore')))
+    return false;
+  return data.rules.every(
+    ({ approvals, of, including, consoles, perMonth, monthZone }) =>
+      (approvals > 0 || (of ?? including ?? consoles) === undefined) &&
+      (perMonth !== undefined || monthZone === undefined),
+  );
+}
 
 const files = fc.record(SECTIONS).filter(isFit);
 

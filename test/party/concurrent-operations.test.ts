@@ -143,11 +143,6 @@ describe('an operation without exclusive use of the key', () => {
     await assertSigns(SHARED);
   });
 
-  test('does not create a pairwise setup with Paillier', async () => {
-    homes.multiplyBy('paillier');
-    await assertNotAlone().finally(() => homes.multiplyBy('ot'));
-  });
-
   test('does not complete an interrupted confirmation, even if all parties take part', async () => {
     const failing: NonNullable<CommandOptions['store']> = (_self, keystore) => {
       let confirmed = 0;

@@ -15,7 +15,7 @@ import {
   nobody,
 } from '../../support/daemons/daemons.js';
 import { HOLDERS, HONEST, type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
-import { garbled } from '../../support/protocol/memory-network.js';
+import { errorAt, garbled } from '../../support/protocol/memory-network.js';
 import { until } from '../../support/until.js';
 
 const key = new HoldersOfKey();
@@ -158,6 +158,16 @@ test('a peer that has failed a check gets a new setup only for an approved reque
   await failure(holders.assertSigns(['alice', 'bob']));
   holders.rule = () => undefined;
   await assertNeedsRequest(context, holders);
+});
+
+test('with Paillier, a shared operation creates no setup', async () => {
+  const { daemons, sharing } = await threeOfFour.make();
+  daemons.homes.multiplyBy('paillier');
+  const outcomes = await daemons.homes.command(
+    ({ keys, work }) => keys.presign(work, 'refill', sharing.keyId, HOLDERS, 1, { shared: true }),
+    { parties: HOLDERS },
+  );
+  for (const self of HOLDERS) assert.equal(errorAt(outcomes, self).code, 'NOT_ALONE');
 });
 
 test('a turn is given up if the key store cannot be read', async () => {

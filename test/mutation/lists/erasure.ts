@@ -114,8 +114,8 @@ export const mutants: readonly Mutant[] = [
     name: 'a peer starts searches for primes without approval',
     file: 'party/key-ring',
     edits: [["&& context.session.multiplication.name === 'ot'", '']],
-    test: 'party/concurrent-operations',
-    named: 'does not create a pairwise setup with Paillier',
+    test: 'daemon/presignatures/lazy-setups',
+    named: 'with Paillier, a shared operation creates no setup',
   },
   {
     name: 'concurrent requests each create a pairwise setup',
