@@ -68,9 +68,9 @@ export interface OperationContext {
 
 /**
  * Whether a new sharing gets a pairwise setup among all its parties at once. Otherwise each quorum creates
- * its own when it first needs one. That saves nearly all the work for a key that is never used, and it does
- * no work twice as long as each quorum is one pair. Larger quorums have pairs in common. With Paillier, the
- * first signature would have to wait for a search for primes.
+ * its own when it first needs one, so a key that is never used costs almost nothing. Waiting does not pay if
+ * a quorum has more than two parties, because such quorums would repeat the work for the pairs that they
+ * share. Nor does it pay with Paillier, where the first signature would wait for a search for primes.
  */
 export const setsUpAhead = (context: OperationContext, { policy }: Sharing): boolean => {
   const { name } = context.session.multiplication;
@@ -350,9 +350,9 @@ export class KeyRing {
     // A shared operation may be the refill of a pool, which nobody has approved. So it creates only the first
     // setup of its quorum, and starts no search for primes. A peer that has failed a check gets none this
     // way, because it could guess some bits of each new setup's secret until a guess passes.
-    const isFirst = !hasSomeSetup && !this.#setups.hasCaught(use.parties);
-    if (setup === undefined && use.shared && !(isFirst && context.session.multiplication.name === 'ot'))
-      throw notAloneError(keyId);
+    const mustRunAlone =
+      hasSomeSetup || context.session.multiplication.name !== 'ot' || this.#setups.hasCaught(use.parties);
+    if (setup === undefined && use.shared && mustRunAlone) throw notAloneError(keyId);
     const pairwise = setup
       ? this.#setups.use(context.session, sharing, setup)
       : await this.setUp(context, sharing, use.parties);

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { decode } from '#src/core/codec.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
-import { allOf } from '#src/crypto/access/policy.js';
+import { allOf, parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { deal } from '#src/protocol/dealing.js';
@@ -81,8 +81,8 @@ after(() => {
   for (const homes of all) homes.dispose();
 });
 
-async function newKey(): Promise<{ readonly homes: Homes; readonly sharing: Sharing }> {
-  const homes = new Homes(PARTIES, { curve, policy, by: 'ot' });
+async function newKey(of = policy): Promise<{ readonly homes: Homes; readonly sharing: Sharing }> {
+  const homes = new Homes(PARTIES, { curve, policy: of, by: 'ot' });
   all.push(homes);
   const [sharing] = valuesOf(await homes.command(({ keys, work }) => keys.generate(work, 'keygen')));
   return { homes, sharing: sharing! };
@@ -95,9 +95,11 @@ async function setupsAt(homes: Homes, self: PartyName): Promise<number> {
 }
 
 /** The key still works for its real parties. */
-async function assertSigns(homes: Homes, sharing: Sharing): Promise<void> {
-  const request = { quorum: PARTIES, receivers: ['alice'], message: new Uint8Array(3) };
-  const signed = await homes.command(({ keys, work }) => keys.sign(work, 'last', sharing.keyId, request));
+async function assertSigns(homes: Homes, sharing: Sharing, quorum = PARTIES): Promise<void> {
+  const request = { quorum, receivers: ['alice'], message: new Uint8Array(3) };
+  const signed = await homes.command(({ keys, work }) => keys.sign(work, 'last', sharing.keyId, request), {
+    parties: quorum,
+  });
   assertSignature(sharing, request.message, valuesOf(signed)[0]);
 }
 
@@ -109,6 +111,26 @@ function assertCaught(outcomes: Parameters<typeof errorAt>[0]): void {
   for (const { code, message } of errors) if (code !== 'PEER_ABORTED') assert.match(message, NAMED);
   assert.ok(errors.some(({ code }) => code === 'PROTOCOL'));
 }
+
+test('an impostor cannot take part in a refresh that makes no pairwise setup', async () => {
+  const twoOfThree = parsePolicy({ threshold: 2, of: PARTIES }, PARTIES);
+  const { homes, sharing } = await newKey(twoOfThree);
+  const stranger = new Stranger();
+  const [agreeing, rounds] = [agreeOnSharingRounds(curve), refreshRounds(sharing)];
+  const outcomes = await homes.command(
+    async (home) => {
+      if (home.self !== 'charlie') return void (await home.keys.refresh(home.work, 'r', sharing.keyId));
+      await stranger.join(home, 'r', agreeing, (run) => stranger.repeat(run, 'r', agreeing[0]!));
+      await stranger.join(home, 'r refresh', rounds, async (run) => {
+        await deal(run, { step: 'refresh', curve, policy: twoOfThree });
+        await stranger.repeat(run, 'r refresh', rounds.at(-1)!);
+      });
+    },
+    { intercept: stranger.intercept },
+  );
+  assertCaught(outcomes);
+  await assertSigns(homes, sharing, ['alice', 'charlie']);
+});
 
 describe('an impostor in the place of charlie', () => {
   test('cannot take part in a refresh', async () => {

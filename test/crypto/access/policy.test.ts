@@ -8,6 +8,7 @@ import {
   formatPolicy,
   isPartyName,
   isSatisfied,
+  largestQuorum,
   leaves,
   MAX_GATES_DEEP,
   MAX_PARTIES,
@@ -307,6 +308,15 @@ test('party names', () => {
   ]) {
     assert.ok(!isPartyName(name), name);
   }
+});
+
+test('largestQuorum is the size of the largest quorum that needs all its parties', () => {
+  fc.assert(
+    fc.property(policies(), (policy) => {
+      const sizes = subsets(policy).map((present) => reduceQuorum(policy, present)?.length ?? 0);
+      assert.equal(largestQuorum(policy), Math.max(...sizes));
+    }),
+  );
 });
 
 test('AND and OR equal their thresholds', () => {

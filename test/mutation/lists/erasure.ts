@@ -106,14 +106,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a peer replaces pairwise setups without approval',
     file: 'party/key-ring',
-    edits: [['!hasSomeSetup &&', '']],
+    edits: [['hasSomeSetup ||', '']],
     test: 'daemon/presignatures/lazy-setups',
     named: 'a peer that claims to have lost a setup gets a new one only for an approved request',
   },
   {
     name: 'a peer starts searches for primes without approval',
     file: 'party/key-ring',
-    edits: [["&& context.session.multiplication.name === 'ot'", '']],
+    edits: [["|| context.session.multiplication.name !== 'ot'", '']],
     test: 'daemon/presignatures/lazy-setups',
     named: 'with Paillier, a shared operation creates no setup',
   },

@@ -90,6 +90,13 @@ export const mutants: readonly Mutant[] = [
     named: 'the history: a chain code',
   },
   {
+    name: 'a refresh without a pairwise setup ignores a failed proof',
+    file: 'protocol/refresh',
+    edits: [['share, share, store)', 'share, share, store).catch(() => undefined)']],
+    test: 'adversary/stand-in',
+    named: 'an impostor cannot take part in a refresh that makes no pairwise setup',
+  },
+  {
     name: 'a refresh changes the public key',
     file: 'protocol/refresh',
     edits: [['!isConsistent(curve, policy, publicKey, refreshed)', 'false']],
