@@ -61,7 +61,8 @@ test('the old backups pass the restore drill without manifests', async () => {
 
 test('the commands of the upgrade page succeed with the old backup settings', async () => {
   await cluster.start();
-  const steps = read(REPOSITORY, 'docs/operate/upgrading.md').split('\n## From 0.3.0\n')[1]!.split('\n#')[0]!;
+  const page = read(REPOSITORY, 'docs/operate/upgrading.md');
+  const steps = page.split('\n### After the upgrade from 0.3.0\n')[1]!.split('\n#')[0]!;
   const commands = [...steps.matchAll(/^ *ecdsa-mpc (.*)$/gm)].map(([, line]) => line!);
   assert.equal(commands.length, 3);
   const [setup, drill, check] = commands.map((line) =>
