@@ -85,7 +85,6 @@ export const countsAt = (entry: SpendEntry, time: number): boolean =>
 
 /** The properties by which entries are matched to a rule. */
 interface SpendAccount {
-  readonly rule: string;
   /**
    * Identifies what is counted:
    *
@@ -120,7 +119,6 @@ export const accountsOf = memoized(
       return `${chain} ${token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'}`;
     };
     const describe = ({ name, ...conditions }: Rule): SpendAccount => ({
-      rule: name,
       asset: assetOf(conditions),
       conditions: createHash('sha256').update(JSON.stringify(conditions)).digest('hex').slice(0, 16),
       periods: limitsOf(conditions).flatMap((limit) => (limit.sum === sum ? limit.period : [])),

@@ -34,8 +34,8 @@ export function someOf(needed: number, names: readonly string[]): string {
   return needed === 1 ? joined(names, 'or') : `${needed} of ${names.length} (${joined(names)})`;
 }
 
-export const counted = (number: number, one: string, many = `${one}s`): string =>
-  `${number} ${number === 1 ? one : many}`;
+export const counted = (number: number, noun: string): string =>
+  `${number} ${noun}${number === 1 ? '' : 's'}`;
 
 /** Adds thousands separators to a decimal number. */
 export const withThousandsSeparators = (amount: string): string =>

@@ -193,19 +193,19 @@ export const quoted = (text: string, max = QUOTE_MAX): string =>
   `"${printable(text.replaceAll('"', "'"), max)}"`;
 
 /**
- * Applies {@link quoted} to two texts that differ. If a text is longer than `max`, both are shown starting
+ * Applies {@link quoted} to two texts that differ. If a text is too long for it, both are shown starting
  * shortly before their first difference. Otherwise the difference could be cut off.
  */
-export function quotedPair(first: string, second: string, max = QUOTE_MAX): readonly [string, string] {
+export function quotedPair(first: string, second: string): readonly [string, string] {
   const [one, other] = [
     printable(first, Number.POSITIVE_INFINITY),
     printable(second, Number.POSITIVE_INFINITY),
   ];
-  if (one.length <= max && other.length <= max) return [quoted(one, max), quoted(other, max)];
+  if (one.length <= QUOTE_MAX && other.length <= QUOTE_MAX) return [quoted(one), quoted(other)];
   let same = 0;
   while (same < one.length && one[same] === other[same]) same += 1;
   const start = Math.max(0, same - 20);
-  const from = (text: string) => quoted(start === 0 ? text : `...${text.slice(start)}`, max);
+  const from = (text: string) => quoted(start === 0 ? text : `...${text.slice(start)}`);
   return [from(one), from(other)];
 }
 

@@ -11,8 +11,6 @@ const MAX_PRINCIPALS = 256;
 const LAST_SECOND = 253_402_300_799n;
 
 export interface SshCertificate {
-  /** The certificate's key type, such as `ssh-ed25519-cert-v01@openssh.com`. */
-  readonly algorithm: string;
   readonly nonce: Uint8Array;
   /** The public key that the certificate is issued for. */
   readonly holder: SshPublicKey;
@@ -95,7 +93,6 @@ export function parseCertificate(bytes: Uint8Array): SshCertificate {
   fields.end();
   const ends = end > LAST_SECOND ? undefined : end;
   return {
-    algorithm,
     nonce,
     holder,
     serial,

@@ -82,9 +82,6 @@ export const plainName = (name: Name): string =>
     })
     .join('');
 
-/** Formats a distinguished name as one line of printable ASCII. Throws `CONTENT` if it cannot be decoded. */
-export const nameText = (name: Name): string => visible(plainName(name));
-
 /**
  * Returns the strings that a subject's distinguished name adds to the decoded field `names`. Attributes that
  * only give a location, such as the country, are left out.

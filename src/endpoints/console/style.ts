@@ -122,7 +122,7 @@ th, td { padding: 0.625rem 1rem 0.625rem 0; vertical-align: baseline; }
 th { padding-top: 0; }
 th:last-child, td:last-child { padding-right: 0; }
 td { border-top: 1px solid var(--line); overflow-wrap: break-word; }
-td code, td.wide { overflow-wrap: anywhere; }
+td code { overflow-wrap: anywhere; }
 tr:last-child td { padding-bottom: 0; }
 
 button, .button, input, select, textarea {

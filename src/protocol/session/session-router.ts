@@ -127,8 +127,9 @@ export class SessionRouter {
     for (const channel of this.#open.values()) channel.announceWaiting();
   }
 
-  /** Stops receiving. Open operations fail with `reason`. */
-  close(reason: MpcError = new MpcError('INTERRUPTED', 'this party is closing')): void {
+  /** Stops receiving. Open operations fail with `INTERRUPTED`. */
+  close(): void {
+    const reason = new MpcError('INTERRUPTED', 'this party is closing');
     this.#unsubscribe();
     for (const channel of this.#open.values()) channel.fail(reason);
   }

@@ -30,10 +30,6 @@ export function section(title: string, ...parts: readonly DomContent[]): HTMLEle
 export const card = (...parts: readonly DomContent[]): HTMLElement =>
   element('div', { class: 'card' }, parts);
 
-/** A grid that places as many cards side by side as fit. */
-export const cards = (...parts: readonly DomContent[]): HTMLElement =>
-  element('div', { class: 'cards' }, parts);
-
 /** A placeholder card that is shown instead of an empty list. */
 export const empty = (...parts: readonly DomContent[]): HTMLElement =>
   element('div', { class: 'card empty' }, parts);
