@@ -74,8 +74,6 @@ export interface ClusterConfig extends Catalog {
   readonly multiplication: Multiplication['name'];
   /** The signing policy from the file. By default, all parties must sign together. */
   readonly policy: Policy;
-  /** Whether the file specifies a signing policy. */
-  readonly policyGiven: boolean;
   /**
    * Maps blockchain addresses to the labels that approvers see next to them. This field is not in the cluster
    * file. The daemon fills it from the address lists of the approval policy, if it decides on requests by
@@ -346,7 +344,6 @@ export function parseCluster(text: string, path: string, overrides: ClusterOverr
       parties.map((party) => party.name),
       shown,
     ),
-    policyGiven: file.policy !== undefined,
     ...catalogOf(file),
     knownHostsPath,
     hosts: knownHostsPath === undefined ? new Map() : parseKnownHosts(readText(knownHostsPath)),

@@ -246,10 +246,6 @@ export function describeList(
   });
 }
 
-/** Describes the open requests, which are those that have not ended yet, oldest first. */
-export const describeRequests = (daemon: Daemon, self: PartyName): RequestDescription[] =>
-  describeList(listRequests(daemon, self));
-
 export function describeRequest(listed: ListedRequest): RequestDescription {
   const { request, valid, since, state, waitingFor, until, keyTakenBy } = listed;
   const { id, from, operation, facts } = request;

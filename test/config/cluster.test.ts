@@ -63,8 +63,8 @@ test('the cluster file of the repository loads, with its defaults', () => {
   assert.equal(cluster.caCertPath, join(repository, 'certs', 'rootCA.pem'));
   assert.equal(clusterParty(cluster, 'dave').keyPath, join(repository, 'certs', 'dave-key.pem'));
   assert.equal(formatPolicy(cluster.policy), 'And(Leaf(alice), Leaf(bob), Leaf(charlie), Leaf(dave))');
-  const { curve, security, multiplication, policyGiven } = cluster;
-  assert.deepEqual([curve, security, multiplication, policyGiven], ['P-256', 112, 'paillier', false]);
+  const { curve, security, multiplication } = cluster;
+  assert.deepEqual([curve, security, multiplication], ['P-256', 112, 'paillier']);
 });
 
 test('the command line overrides the multiplication protocol of the file', () => {
@@ -91,7 +91,6 @@ test('every optional field is read', () => {
   assert.equal(cluster.parties[0]?.fingerprint, fingerprint);
   assert.equal(cluster.curve, 'secp256k1');
   assert.equal(cluster.security, 128);
-  assert.equal(cluster.policyGiven, true);
   assert.equal(formatPolicy(cluster.policy), 'Threshold(2, Leaf(alice), Leaf(bob), Leaf(charlie))');
 });
 

@@ -212,7 +212,6 @@ test('a mutated recovery key is refused, or can be used', () => {
           .decrypt(info, privateKey.recipient.encryptor(info)(plaintext, new Uint8Array(32)))
           ?.dispose();
       }
-      unlessRefused(() => privateKeyFromPem(bytes, 'secret'), refusalWith('FILE'));
     }),
     cases(),
   );

@@ -8,12 +8,11 @@ import { printId } from '#src/protocol/key-share.js';
 import {
   describeKey,
   describeList,
-  describeRequests,
   describeStatus,
   MAX_SUMMARY,
   SUMMARY_BUDGET,
 } from '#src/service/describe.js';
-import type { ListedRequest } from '#src/service/open-requests.js';
+import { type ListedRequest, listRequests } from '#src/service/open-requests.js';
 import { COMMANDS } from '#src/service/schemas.js';
 import {
   ask,
@@ -136,8 +135,9 @@ test('a request that waits for its key names the request that has reserved the k
   const lock = context.locks.of(printId(sharing.keyId));
   await lock.reserve('another', 'charlie', never);
   const asked = ask(daemons, 'alice', sharing);
-  await until(() => describeRequests(daemon, 'alice')[0]?.state === 'approved', 'the approval');
-  assert.equal(describeRequests(daemon, 'alice')[0]!.keyTakenBy, 'another');
+  const first = () => describeList(listRequests(daemon, 'alice'))[0];
+  await until(() => first()?.state === 'approved', 'the approval');
+  assert.equal(first()!.keyTakenBy, 'another');
   lock.release('another');
   await asked;
 });

@@ -156,9 +156,4 @@ export class FirstLine {
     const lines = this.#bytes.toString('utf8').split(/\r?\n/);
     return lines.find((line) => line.trim() !== '')?.trim() ?? '';
   }
-
-  /** The number of bytes collected. */
-  get length(): number {
-    return this.#bytes.length;
-  }
 }

@@ -309,13 +309,13 @@ export function recipientFromPem(text: string): RecoveryKeyRecipient {
 }
 
 /**
- * The recovery key in PEM (PKCS #8, PKCS #1 or SEC 1; encrypted with `passphrase`).
- * Throws `FILE` when it cannot be read, or cannot receive backups.
+ * The recovery key in PEM (PKCS #8, PKCS #1 or SEC 1).
+ * Throws `FILE` when it is encrypted, cannot be read, or cannot receive backups.
  */
-export function privateKeyFromPem(pem: Uint8Array, passphrase?: string): RecipientPrivateKey {
+export function privateKeyFromPem(pem: Uint8Array): RecipientPrivateKey {
   let key: KeyObject;
   try {
-    key = validatedKey(openPem(pem, passphrase));
+    key = validatedKey(openPem(pem));
   } catch {
     // The error has no cause attached, because OpenSSL's error could quote the private key.
     throw new MpcError('FILE', 'not a private key in PEM, or its passphrase is missing or wrong', {
@@ -335,12 +335,12 @@ export function privateKeyFromPem(pem: Uint8Array, passphrase?: string): Recipie
  * Parses a private key. A string cannot be wiped, so the key is converted to one only if the first attempt
  * fails, as it does when the lines of the PEM were changed.
  */
-function openPem(saved: Uint8Array, passphrase: string | undefined): KeyObject {
+function openPem(saved: Uint8Array): KeyObject {
   using pem = Secret.own(savedBytes(saved));
   try {
-    return createPrivateKey({ key: Buffer.from(pem.bytes.buffer), format: 'pem', passphrase });
+    return createPrivateKey({ key: Buffer.from(pem.bytes.buffer), format: 'pem' });
   } catch {
-    return createPrivateKey({ key: savedPem(savedText(saved)), format: 'pem', passphrase });
+    return createPrivateKey({ key: savedPem(savedText(saved)), format: 'pem' });
   }
 }
 

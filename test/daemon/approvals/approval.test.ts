@@ -172,7 +172,7 @@ test("the hook's exit status is the decision, and its first output line is the r
 test("keeps only the first 4096 bytes of a hook's output", () => {
   const line = new FirstLine();
   for (let count = 0; count < 1_000; count++) line.push(new Uint8Array(10_000).fill(0x61));
-  assert.equal(line.length, 4096);
+  assert.equal(line.text.length, 4096);
 });
 
 test('a hook does not have to read its input', async () => {

@@ -69,8 +69,8 @@ for (const scheme of SCHEMES) {
     assert.equal(Secret.live, live);
   });
 
-  test(`${scheme}: an encrypted recovery key needs its passphrase`, () => {
-    const { recipient, privatePem } = keys.get(scheme)!;
+  test(`${scheme}: an encrypted recovery key is refused`, () => {
+    const { privatePem } = keys.get(scheme)!;
     const encrypted = createPrivateKey(privatePem).export({
       format: 'pem',
       type: 'pkcs8',
@@ -78,10 +78,7 @@ for (const scheme of SCHEMES) {
       passphrase: 'open sesame',
     } as const) as string;
     const pem = new TextEncoder().encode(encrypted);
-    assert.deepEqual(privateKeyFromPem(pem, 'open sesame').recipient.encoded, recipient.encoded);
-    for (const wrong of [undefined, 'sesame', '']) {
-      assert.throws(() => privateKeyFromPem(pem, wrong), fileError(/passphrase/));
-    }
+    assert.throws(() => privateKeyFromPem(pem), fileError(/passphrase/));
   });
 }
 
