@@ -52,7 +52,8 @@ export function decode(bytes: Uint8Array, maxBytes: number, maxValues = MAX_VALU
 export const decodeOwn = ({ buffer, byteOffset, length }: Uint8Array): unknown =>
   cborg.decode(new Uint8Array(buffer, byteOffset, length));
 
-const byteString = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a byte string');
+/** A byte string of any length. */
+export const byteString = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a byte string');
 
 /** A byte string of exactly `length` bytes. */
 export const bytesField = (length: number) =>

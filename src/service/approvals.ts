@@ -8,10 +8,11 @@ import { quoted } from '../core/untrusted.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
+import { notOpenError } from '../daemon/statements/decisions.js';
 import { approvalRequest } from '../daemon/validate-request.js';
 import { clampedDate } from '../storage/audit/fields.js';
 import { limitFiguresOf } from './limits.js';
-import { findRequest, notOpenError, waitReasonOf } from './open-requests.js';
+import { findRequest, waitReasonOf } from './open-requests.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 import { voidedByChange } from './voided-by-change.js';
 

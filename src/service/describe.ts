@@ -20,6 +20,7 @@ import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
 import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
+import { notOpenError } from '../daemon/statements/decisions.js';
 import type { PeerConnectionState } from '../network/tls-transport.js';
 import { recoveryStateOf } from '../party/backups/losses.js';
 import type { WrittenBackup } from '../party/backups/stored-backup.js';
@@ -42,7 +43,6 @@ import {
   findRequest,
   type ListedRequest,
   listRequests,
-  notOpenError,
   waitReasonOf,
 } from './open-requests.js';
 import {

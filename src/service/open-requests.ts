@@ -118,11 +118,6 @@ export function wouldWaitForUnfreeze(
   return frozen !== undefined && (frozen.at.includes(from) || !frozen.othersCanSign);
 }
 
-export const notOpenError = (): MpcError =>
-  new MpcError('USAGE', 'there is no open request of that id', {
-    hint: 'list the open requests: ecdsa-mpc requests',
-  });
-
 function ofOwn(own: OwnRequest, initiator: Daemon['initiator']): ListedRequest {
   const { request, since, waitingFor, isRunning, isApproved } = own;
   const state = isRunning ? 'running' : isApproved ? 'approved' : 'waiting';

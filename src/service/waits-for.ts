@@ -3,8 +3,9 @@
  */
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
+import { notOpenError } from '../daemon/statements/decisions.js';
 import { approvalRequest } from '../daemon/validate-request.js';
-import { findRequest, notOpenError, waitReasonOf } from './open-requests.js';
+import { findRequest, waitReasonOf } from './open-requests.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 
 /** Throws `USAGE` if no open request has this id. */

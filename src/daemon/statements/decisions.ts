@@ -395,7 +395,7 @@ export class Decisions {
 
 export const isRejection = ({ decision }: PasskeyApproval): boolean => decision === 'rejected';
 
-const notOpenError = (): MpcError =>
+export const notOpenError = (): MpcError =>
   new MpcError('USAGE', 'there is no open request of that id', {
     hint: 'list the open requests: ecdsa-mpc requests',
   });

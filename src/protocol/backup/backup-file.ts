@@ -13,6 +13,7 @@ import { z } from 'zod';
 import { onNetwork } from '../../core/bitcoin-networks.js';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import {
+  byteString,
   bytesField,
   decode,
   decodeAs,
@@ -97,8 +98,6 @@ const policyField = z.codec(z.custom<PlainData>(), z.custom<Policy>(), {
   },
   encode: policyToPlain,
 });
-
-const byteString = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a byte string');
 
 const recipientField = (scheme: Scheme) =>
   z.codec(byteString, z.custom<Recipient>(), {

@@ -118,3 +118,6 @@ export const icon = (path: string): SVGElement =>
     { class: 'icon', viewBox: '0 0 24 24', 'aria-hidden': 'true' },
     svgElement('path', { d: path }),
   );
+
+/** The attributes of an input whose text the browser must neither complete nor correct. */
+export const PLAIN = { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false' };

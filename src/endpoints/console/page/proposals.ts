@@ -6,7 +6,7 @@ import type { PolicyView } from '../sections/policy-view.js';
 import type { PolicyEdit, ProposalPreview } from '../sections/proposals.js';
 import { changeList } from './changes.js';
 import { ask } from './client.js';
-import { field, notice } from './components.js';
+import { field, notice, PLAIN } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
 import { addressOf, type PageContext } from './page.js';
@@ -91,8 +91,6 @@ class FormValues extends FormData {
     return this.getAll(name).map(String);
   }
 }
-
-const PLAIN = { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false' };
 
 const input = (
   label: string,

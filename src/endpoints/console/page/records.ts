@@ -1,7 +1,7 @@
 /** Renders each record of the audit log as a sentence. */
 import type { ConsoleState } from '../state.js';
 import { element } from './elements.js';
-import { count, list, shortId, time } from './words.js';
+import { count, DECIDERS, list, shortId, time } from './words.js';
 
 type OperationWords = ConsoleState['words'];
 type AuditRecord = ConsoleState['records'][number];
@@ -14,14 +14,6 @@ export const record = (each: AuditRecord, words: OperationWords): HTMLElement =>
     ' ',
     element('span', {}, 'id' in each ? [shortId(each.id), ' '] : undefined, sentence(each, words)),
   );
-
-const DECIDERS = {
-  asker: 'the requester',
-  user: 'the operator',
-  rule: 'the settings',
-  command: 'the approval hook',
-  policy: 'the approval policy',
-};
 
 function sentence(record: AuditRecord, words: OperationWords): string {
   switch (record.event) {

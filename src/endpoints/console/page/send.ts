@@ -6,7 +6,7 @@ import type { AccountView, Balances } from '../sections/payments.js';
 import type { PaymentAction } from '../sections/sending.js';
 import { Challenges } from './challenges.js';
 import { ask, ResponseError } from './client.js';
-import { address, field, notice, quiet } from './components.js';
+import { address, field, notice, PLAIN, quiet } from './components.js';
 import { type ConfirmationOptions, confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
 import type { PageContext } from './page.js';
@@ -84,7 +84,6 @@ const nextId = {
   },
 };
 
-const PLAIN = { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false' };
 const OTHER = 'other';
 
 /** Builds the form's fields. `read` returns their values, or throws an error that says what is missing. */

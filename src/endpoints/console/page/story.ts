@@ -11,7 +11,7 @@ import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotic
 import { addressOf } from './page.js';
 import { textSegments } from './segments.js';
 import { readable, renderSegments } from './text.js';
-import { capital, fact, list } from './words.js';
+import { capital, DECIDERS, fact, list } from './words.js';
 
 export const STATES: Readonly<Record<EndState, Tone>> = {
   done: 'good',
@@ -20,14 +20,6 @@ export const STATES: Readonly<Record<EndState, Tone>> = {
   expired: 'plain',
   failed: 'bad',
   undecided: 'caution',
-};
-
-const DECIDERS: Readonly<Record<string, string>> = {
-  asker: 'the requester',
-  user: 'the operator',
-  rule: 'the settings',
-  command: 'the approval hook',
-  policy: 'the approval policy',
 };
 
 const EXACT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'long' });
@@ -154,7 +146,8 @@ function steps(details: HistoryDetails): DomContent {
     rule,
     rules = rule === undefined ? [] : [rule],
   } = details;
-  const decider = details.isOutdated ? undefined : by && `Decided at this party by ${DECIDERS[by] ?? by}`;
+  const deciders: Readonly<Record<string, string>> = DECIDERS;
+  const decider = details.isOutdated ? undefined : by && `Decided at this party by ${deciders[by] ?? by}`;
   return [
     step('plain', [strong(requesterOf(details)), ' submitted the request'], since),
     batchOperationId &&

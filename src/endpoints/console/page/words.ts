@@ -25,3 +25,12 @@ export const fact = (name: string, value: DomContent): DomContent => [
   element('dt', {}, name),
   element('dd', {}, value),
 ];
+
+/** Who has decided on a request at a party, by the field `by` of its audit record. */
+export const DECIDERS = {
+  asker: 'the requester',
+  user: 'the operator',
+  rule: 'the settings',
+  command: 'the approval hook',
+  policy: 'the approval policy',
+};
