@@ -61,7 +61,7 @@ const NEXT = 'the next approval policy';
  * Returns the reason why no request can ever satisfy a rule (too few approvers or consoles), or undefined if
  * the rule can be satisfied.
  */
-export function unsatisfiableReason(rule: Rule, policy: ApprovalPolicy): string | undefined {
+function unsatisfiableReason(rule: Rule, policy: ApprovalPolicy): string | undefined {
   const approvers = approversOf(rule, policy);
   const parties = rule.from ?? [...policy.consoles.keys()];
   const isEligibleFor =

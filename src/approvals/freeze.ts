@@ -125,7 +125,7 @@ export function approvalsOf(
 }
 
 /** The result of `check`, or `undefined` if it throws `FORBIDDEN`. */
-export function unlessForbidden<T>(check: () => T): T | undefined {
+function unlessForbidden<T>(check: () => T): T | undefined {
   try {
     return check();
   } catch (error) {

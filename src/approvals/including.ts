@@ -43,7 +43,7 @@ export const countEmpty = (seats: readonly Seat[]): number => seats.length - cou
  * Returns the seats at which one more approver would help, if all their approvers have approved. These can be
  * more than {@link countEmpty} says, because an approver who fits two seats can move to the other one.
  */
-export function openSeats(seats: readonly Seat[]): readonly Seat[] {
+function openSeats(seats: readonly Seat[]): readonly Seat[] {
   const filled = countFilled(seats);
   return seats.filter((seat) => countFilled(seats.filter((other) => other !== seat)) === filled);
 }

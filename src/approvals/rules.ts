@@ -521,7 +521,7 @@ export const areIndependent = (
  * approver or its console. If the result is n, the attacker must control at least n approvers or consoles in
  * total to fake all approvals in `given` (Konig's theorem).
  */
-export function countIndependentApprovals(given: readonly VerifiedApproval[]): number {
+function countIndependentApprovals(given: readonly VerifiedApproval[]): number {
   const byPerson = new Map<string, PartyName[]>();
   for (const { person, console } of given) byPerson.set(person, [...(byPerson.get(person) ?? []), console]);
   return matchingSize([...byPerson.values()]);

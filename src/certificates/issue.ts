@@ -13,7 +13,7 @@ import { keyFingerprint, publicDer } from '../network/certificate.js';
 
 const CA_DAYS = 3_650;
 /** How long a party's certificate is valid unless the user says otherwise. */
-export const PARTY_DAYS = 825;
+const PARTY_DAYS = 825;
 /** Certificates are backdated by this much, so that machines with a slow clock accept them. */
 const CLOCK_SKEW_MILLIS = 60 * 60 * 1_000;
 

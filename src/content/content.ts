@@ -93,7 +93,7 @@ export const MESSAGE_TYPES = {
  * The message types that a new key signs by default, unless it is a BIP-340 key. Keys created by version
  * 0.1.0 also sign these types.
  */
-export const DEFAULT_KINDS: readonly MessageTypeName[] = ['bytes'];
+const DEFAULT_KINDS: readonly MessageTypeName[] = ['bytes'];
 
 export const defaultKindsOn = (curve: CurveName): MessageTypeName[] =>
   curve === 'BIP-340' ? ['bitcoin'] : [...DEFAULT_KINDS];

@@ -47,8 +47,7 @@ export const lifetimeDays = (seconds: number): number =>
   seconds > 0 ? Math.max(1, Math.ceil(withoutTolerance(seconds) / DAY)) : 0;
 
 /** Whether a Unix time, in seconds, is in the future by more than the clock tolerance. */
-export const isAhead = (seconds: number, now: Date): boolean =>
-  withoutTolerance(seconds - now.getTime() / 1000) > 0;
+const isAhead = (seconds: number, now: Date): boolean => withoutTolerance(seconds - now.getTime() / 1000) > 0;
 
 /**
  * Returns the words " from TIME" for the summary of a message that becomes valid at `begins`. Returns an

@@ -113,7 +113,7 @@ export const MAX_BACKED_UP = 1_000;
 export const MAX_EPOCHS = 1_000;
 
 /** The maximum number of presignatures in one `discard` message. */
-export const MAX_DISCARDED = 1_024;
+const MAX_DISCARDED = 1_024;
 
 /** A request id. It is a hash of 32 bytes, so that nobody can find two requests with the same id. */
 const id = bytesField(32);

@@ -164,7 +164,7 @@ export class PaymentRun {
 export const printPayment = (payment: Payment): void => printJson({ event: 'payment', ...payment });
 
 /** Prints lines that contain users' text. A long line is folded, for the reason given at `printFolded`. */
-export function printLines(lines: readonly string[]): void {
+function printLines(lines: readonly string[]): void {
   for (const line of lines) {
     const indent = /^ */.exec(line)![0];
     folded(line.trimStart(), indent, `${indent}  > `, 1.5 * WIDTH).forEach(printLine);

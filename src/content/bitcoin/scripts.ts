@@ -37,7 +37,7 @@ export interface KeyOrigin {
  */
 export type Derivations = readonly (readonly [publicKey: Uint8Array, KeyOrigin])[];
 
-export const hash160 = (bytes: Uint8Array): Uint8Array => ripemd160(sha256(bytes));
+const hash160 = (bytes: Uint8Array): Uint8Array => ripemd160(sha256(bytes));
 
 /**
  * Builds the two SegWit output scripts (BIP-141, version 0) for `hash`: the native script, and the script

@@ -64,7 +64,7 @@ export const decodeCall = (
   decodeArguments(parameters, data.subarray(4), library, `the call of ${printable(text, 120)}`);
 
 /** Like {@link decodeCall}, for bytes without a selector. Error messages begin with `subject`. */
-export function decodeArguments(
+function decodeArguments(
   parameters: readonly AbiParameter[],
   bytes: Uint8Array,
   library: EthereumLibrary,

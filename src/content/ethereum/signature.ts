@@ -32,7 +32,7 @@ export interface FunctionSignature {
   readonly selector: string;
 }
 
-export const MAX_DECLARATION = 8192;
+const MAX_DECLARATION = 8192;
 /** The maximum nesting depth of tuples and lists. */
 export const MAX_NESTING = 12;
 /** The maximum length of a function name or parameter name. */

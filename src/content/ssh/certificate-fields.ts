@@ -4,7 +4,7 @@ import { refusal, timeText, utf8 } from '../message-type.js';
 import { CERTIFICATE_SUFFIX, KEY_TYPES, type SshPublicKey, takeKey } from './keys.js';
 import { SshCursor } from './wire.js';
 
-export const MAX_CERTIFICATE_BYTES = 64 * 1024;
+const MAX_CERTIFICATE_BYTES = 64 * 1024;
 /** The maximum number of principals (user or host names) that OpenSSH accepts in a certificate. */
 const MAX_PRINCIPALS = 256;
 /** The last second of the year 9999. A certificate that expires later is treated as never expiring. */

@@ -25,7 +25,7 @@ const [UTF8, TELETEX, BMP] = [0x0c, 0x14, 0x1e];
 const ASCII = [0x12, 0x13, 0x16, 0x17, 0x18, 0x1a, 0x1b];
 const [CONSTRUCTED, CLASS, CONTEXT, NUMBER] = [0x20, 0xc0, 0x80, 0x1f];
 
-export const MAX_DEPTH = 16;
+const MAX_DEPTH = 16;
 /**
  * The maximum size of a number that is converted to decimal, because the conversion takes quadratic time.
  * Longer integers are shown in hex, and longer object identifiers are rejected.

@@ -25,7 +25,7 @@ export const plainTarget = (derived: Point, e: bigint): Target => oriented({ K: 
 /**
  * The output key of Taproot without scripts (BIP-86). Throws `USAGE` for the one key in 2^127 that has none.
  */
-export function taprootTarget({ K, g, t }: Target): Target {
+function taprootTarget({ K, g, t }: Target): Target {
   const { curve } = K;
   const tweak = bytesToBigint(schnorr.utils.taggedHash('TapTweak', short(K)));
   if (tweak >= curve.q)

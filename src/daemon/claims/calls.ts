@@ -9,7 +9,7 @@ import type { ClaimsContext } from './copies.js';
  * How long votes are collected. The limit also matters for safety: a holder that has voted cannot lose its
  * state folder, be recovered and vote again within one call.
  */
-export const CALL_MILLIS = 5_000;
+const CALL_MILLIS = 5_000;
 
 type DistributiveOmit<T, K extends PropertyKey> = T extends unknown ? Omit<T, K> : never;
 export type Call = DistributiveOmit<ClaimMessage<'claim-call'>, 'call'>;

@@ -10,10 +10,10 @@ import { type Claim, claimSchema, nameOf, noncesOf, type Order } from './claim.j
 import { type Progress, progressSchema } from './progress.js';
 
 const DAY_MILLIS = 86_400_000;
-export const KEPT_DAYS = 400;
+const KEPT_DAYS = 400;
 
 /** The maximum number of kept ids that one party has introduced. */
-export const MAX_IDS = 1_000_000;
+const MAX_IDS = 1_000_000;
 
 const MAX_CACHED = 4_096;
 

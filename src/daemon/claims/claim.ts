@@ -11,8 +11,8 @@ import { paymentIdField } from '../../party/payment-fields.js';
 import { clientNameField, noteField, partyField } from '../../party/request-fields.js';
 
 export const keyHexField = z.string().regex(/^[0-9a-f]{32}$/);
-export const requestHexField = z.string().regex(/^[0-9a-f]{64}$/);
-export const hashField = z.string().regex(/^0x[0-9a-f]{64}$/);
+const requestHexField = z.string().regex(/^[0-9a-f]{64}$/);
+const hashField = z.string().regex(/^0x[0-9a-f]{64}$/);
 export const MAX_REASON = 1_000;
 export const MAX_EARLIER = 16;
 
@@ -51,7 +51,7 @@ export const orderSchema = paymentRefSchema.extend({
 export type Order = Readonly<z.output<typeof orderSchema>>;
 
 /** Ballots are ordered by number, and then by party. A party uses each of its ballots for one binding. */
-export const ballotSchema = z.strictObject({ number: z.int().min(1), party: partyField });
+const ballotSchema = z.strictObject({ number: z.int().min(1), party: partyField });
 export type Ballot = Readonly<z.output<typeof ballotSchema>>;
 
 const nonceBindingSchema = z.strictObject({
@@ -74,7 +74,7 @@ const nonceBindingSchema = z.strictObject({
 });
 export type NonceBinding = Readonly<z.output<typeof nonceBindingSchema>>;
 
-export const bindingSchema = z.union([
+const bindingSchema = z.union([
   nonceBindingSchema,
   z.strictObject({ closed: z.string().max(MAX_REASON), request: requestHexField.optional() }),
 ]);

@@ -15,7 +15,7 @@ import { LIMIT_SCHEMAS, MAX_FOLDERS } from './limit-messages.js';
 import { entryIn, type Report, type ReportedEntry, signedFormOf } from './report.js';
 
 export const REPORTS_FILE = 'spend-reports.json';
-export const MAX_REPORTS_BYTES = 256 * 1024 * 1024;
+const MAX_REPORTS_BYTES = 256 * 1024 * 1024;
 const VERSION = 1;
 
 export const reportsSchema = z.strictObject({

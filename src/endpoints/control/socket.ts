@@ -30,7 +30,7 @@ export const MAX_REQUEST_BYTES = 3 * 1024 * 1024;
  */
 export const MAX_PATH_BYTES = process.platform === 'linux' ? 107 : 103;
 
-export const OTHER_PATH_HINT = 'name another path in the settings';
+const OTHER_PATH_HINT = 'name another path in the settings';
 
 /** Whether the path is short enough for a socket. */
 const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_PATH_BYTES;

@@ -59,7 +59,7 @@ const PARAMS: Readonly<Record<string, z.ZodType>> = {
  * The schema of the body of `POST /v1/messages`. With that route, a client registers a message before it asks
  * for a signature of the message's digest.
  */
-export const announcement = itemParams.extend({ key: z.string().max(80).optional() });
+const announcement = itemParams.extend({ key: z.string().max(80).optional() });
 
 const jwks = z.strictObject({
   keys: z.array(

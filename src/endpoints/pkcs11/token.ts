@@ -32,7 +32,7 @@ import { CKR, Pkcs11Error } from './constants.js';
  * A search returns the objects of at most this many keys. A key beyond this limit can still be found by its
  * label or id.
  */
-export const MAX_KEYS = 1024;
+const MAX_KEYS = 1024;
 
 /** The maximum length of a key's name or id. */
 const MAX_LABEL_BYTES = 40;

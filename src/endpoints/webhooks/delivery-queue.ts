@@ -12,9 +12,9 @@ import type { PostResult } from './post.js';
 
 const FIRST_PAUSE_MILLIS = 1_000;
 /** The longest pause. It bounds how long a message waits after the end of an outage. */
-export const MAX_PAUSE_MILLIS = 60_000;
+const MAX_PAUSE_MILLIS = 60_000;
 /** A longer `Retry-After` is cut to this, so that one wrong header cannot stop the delivery for days. */
-export const MAX_RETRY_AFTER_MILLIS = 3_600_000;
+const MAX_RETRY_AFTER_MILLIS = 3_600_000;
 /** The statuses that are about the server and not about the message. */
 const UNAVAILABLE: readonly number[] = [408, 429, 502, 503, 504];
 

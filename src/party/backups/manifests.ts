@@ -46,7 +46,7 @@ import {
 export const revisionOf = ({ terms: attributes, sharings }: ListedKey): string =>
   JSON.stringify([attributes, sharings.map(({ sharing, confirmed }) => [printId(sharing.shid), confirmed])]);
 
-export class BackupManifestWriter {
+class BackupManifestWriter {
   /** The reason why a key's manifest is out of date, by key id in hex. */
   readonly problems = new Map<string, string>();
   /**

@@ -31,7 +31,7 @@ const MAX_BYTES = 16 * 1024;
 
 const refusal = (message: string, hint: string): MpcError => new MpcError('FILE', message, { hint });
 
-export const trusteesFileSchema = z.strictObject({
+const trusteesFileSchema = z.strictObject({
   policy: z.unknown(),
   keys: z.record(z.string(), z.string()),
 });

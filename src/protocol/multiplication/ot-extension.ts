@@ -40,7 +40,7 @@ const SUMS = 128;
 /** The number of positions at which four consecutive bits overlap a weight. */
 const WINDOWS = SUMS + 3;
 
-export const ROW_BYTES = BASE_TRANSFERS / 8;
+const ROW_BYTES = BASE_TRANSFERS / 8;
 /** Length of the bits β_j of one multiplication. */
 export const CHOICE_BYTES = TRANSFERS / 8;
 /** Length of the rows of one multiplication. */

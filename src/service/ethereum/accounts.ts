@@ -42,7 +42,7 @@ export interface AccountSelection {
   readonly paths: readonly string[];
 }
 
-export const MAX_ACCOUNTS = 1_000;
+const MAX_ACCOUNTS = 1_000;
 /**
  * The number of accounts that the last `*` in a path pattern expands to. For example, `7/*` gives `7/0` to
  * `7/19`.

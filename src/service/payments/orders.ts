@@ -65,10 +65,7 @@ function assetOf(parts: PaymentParts, { asset, chain }: OrderParams): Asset {
 }
 
 /** Returns the amount in the asset's smallest unit. Nothing is rounded. */
-export function unitsOfAmount(
-  amount: string,
-  { asset, decimals }: Pick<Asset, 'asset' | 'decimals'>,
-): bigint {
+function unitsOfAmount(amount: string, { asset, decimals }: Pick<Asset, 'asset' | 'decimals'>): bigint {
   const [, whole, fraction = ''] = /^(\d+)(?:\.(\d+))?$/.exec(amount) ?? [];
   if (whole === undefined)
     throw usage(

@@ -134,7 +134,7 @@ export const entrySchema = z.strictObject({
 });
 export type StoredHistoryEntry = z.output<typeof entrySchema>;
 
-export const lineSchema = z.strictObject({
+const lineSchema = z.strictObject({
   version: z.literal([LINE_VERSION, HISTORY_VERSION]),
   ...entrySchema.shape,
   /**

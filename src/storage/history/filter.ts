@@ -81,7 +81,7 @@ const NAME = /^[a-z][a-z0-9-]{0,39}$/;
  */
 export const isKeyId = (key: string): boolean => /^[0-9a-f]{1,32}$/.test(key);
 
-export const isEndState = (text: string): text is EndState => END_STATES.some((state) => state === text);
+const isEndState = (text: string): text is EndState => END_STATES.some((state) => state === text);
 
 function stateOf(written: string | undefined): EndState | undefined {
   const state = written?.toLowerCase();

@@ -231,7 +231,7 @@ const backupSchema = z.strictObject({
 export type BackupRecord = Readonly<z.output<typeof backupSchema>>;
 
 /** The schema of the manifests that version 0.1.0 wrote. */
-export const manifestSchema1 = z.strictObject({
+const manifestSchema1 = z.strictObject({
   curve: z.enum(CURVE_NAMES),
   publicKey: pointBytes,
   sharings: z.array(sharingSchema1),

@@ -21,7 +21,7 @@ import type { ListedKey, PublicStore } from '../../../storage/keystore/keystore.
 import { whyNoProposals } from './approvers.js';
 import type { ConsoleCall, ConsoleSection } from './section.js';
 
-export const KEYS_ON_PAGE = 20;
+const KEYS_ON_PAGE = 20;
 
 const querySchema = z.strictObject({
   page: z.coerce.number().int().min(1).default(1),
