@@ -226,6 +226,9 @@ const withoutLists = memoized((allowed: readonly string[], ...names: string[]): 
   allowed.filter((text) => !(text.startsWith('@') && names.includes(text.slice(1)))),
 );
 
+/** The words that a reason has if a value is refused only because of its hold. */
+export const ON_HOLD = 'is on hold in the list';
+
 /** Describes the hold on `value`, if the condition allows it only through list entries that are on hold. */
 function holdOn(
   value: string,
@@ -242,7 +245,7 @@ function holdOn(
   if (allows(withoutLists(allowed, ...running.map(([list]) => list)), value, lists, comparison))
     return undefined;
   const [list, until] = running[0]!;
-  return `is on hold in the list ${list} until ${holdEndText(until)}${now === undefined ? ', and the time is not known' : ''}`;
+  return `${ON_HOLD} ${list} until ${holdEndText(until)}${now === undefined ? ', and the time is not known' : ''}`;
 }
 
 /** Describes the values that a condition allows, in words that can follow "is not". */

@@ -5,15 +5,15 @@
  */
 
 import { ruleOperationOf } from '../config/operations.js';
-import { allows, asAddress, distinct, mustBeOne } from './comparisons.js';
+import { allows, asAddress, distinct, mustBeOne, ON_HOLD } from './comparisons.js';
 import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS, type ConditionName, REQUEST_ROWS } from './conditions.js';
 import type { Rule } from './policy.js';
 
 export interface ConditionFailure {
   readonly reason: string;
-  /** The field of the rule that is not met. */
-  readonly field: ConditionName | 'operation' | 'approvals';
+  /** The field of the rule that is not met. `notBefore` is the field of a recipient that is on hold. */
+  readonly field: ConditionName | 'operation' | 'approvals' | 'notBefore';
   /**
    * Set if the rule refuses a recipient, and would accept it if `address` were added to the policy's list
    * `list`.
@@ -88,16 +88,35 @@ const LIMIT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
 ] as const);
 
 /**
+ * The fields whose failure ends with time. A rule that fails only in these is the one that was written for
+ * the request, so together they weigh less than any other field.
+ */
+const TEMPORARY_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
+  'hours',
+  'notBefore',
+  'perDay',
+  'perMonth',
+  'feesPerDay',
+] as const);
+
+/**
  * Returns how much a failed field adds to a rule's distance from the request. A field in
  * {@link SUBJECT_FIELDS} adds `MAX_REASONS`, and most other fields add 1.
  *
  * `namesCalledContract` is true if the rule names the contract that the request calls. Such a rule was
- * probably written for this request, so a failure of `asset` or `allow` adds only 1.
+ * probably written for this request, so a failure of `asset` or `allow` adds only 1. The same holds for
+ * a rule that names the recipient (`namesRecipient`), so its limits together add less than 1.
  */
-function weightOf(field: ConditionFailure['field'], namesCalledContract: boolean): number {
+function weightOf(
+  field: ConditionFailure['field'],
+  namesCalledContract: boolean,
+  namesRecipient: boolean,
+): number {
   // An infinite distance keeps the rule out of the explanation that clients see (`notApproved` in rules.ts).
   // Clients must learn nothing about the rules for other keys.
   if (field === 'operation' || field === 'key') return Number.POSITIVE_INFINITY;
+  if (TEMPORARY_FIELDS.has(field)) return 1 / 32;
+  if (namesRecipient && LIMIT_FIELDS.has(field)) return 1 / 4;
   if (field === 'kind') return 2 * MAX_REASONS;
   if (field === 'allow') return namesCalledContract ? 1 : 5;
   return SUBJECT_FIELDS.has(field) && !(namesCalledContract && field === 'asset') ? MAX_REASONS : 1;
@@ -115,18 +134,24 @@ export interface RuleExplanation {
   readonly distance: number;
 }
 
-export function explain({ contract }: Rule, refusals: Iterable<ConditionFailure>): RuleExplanation {
+export function explain({ contract, to }: Rule, refusals: Iterable<ConditionFailure>): RuleExplanation {
   const failures = new Map<string, ConditionFailure>();
   const fields = new Set<ConditionFailure['field']>();
-  for (const failure of refusals) {
+  for (const refusal of refusals) {
+    const isHold = refusal.field === 'to' && refusal.reason.includes(ON_HOLD);
+    const failure: ConditionFailure = isHold ? { field: 'notBefore', reason: refusal.reason } : refusal;
     const { field, reason } = failure;
     if (LIMIT_FIELDS.has(field) && (fields.has('asset') || fields.has('chain'))) continue;
     fields.add(field);
     if (!failures.has(reason) && failures.set(reason, failure).size === MAX_REASONS) break;
   }
   const namesCalledContract = contract !== undefined && !fields.has('contract');
+  const namesRecipient = to !== undefined && !fields.has('to');
   return {
     failures: [...failures.values()],
-    distance: [...fields].reduce((sum, field) => sum + weightOf(field, namesCalledContract), 0),
+    distance: [...fields].reduce(
+      (sum, field) => sum + weightOf(field, namesCalledContract, namesRecipient),
+      0,
+    ),
   };
 }

@@ -45,9 +45,7 @@ test('a payee matches from the end of its hold, and the refusal names that time'
   assert.equal(judged(POLICY, ENDS).decision, 'approved');
   // The refusal has no `payee`, which would make its hint suggest adding the address again.
   const reason = `the recipient ${PAYEE.toLowerCase()} is on hold in the list payees until ${END_TEXT}`;
-  assert.deepEqual(judged(POLICY, ENDS - 1).nearest[0]!.failures, [
-    { field: 'to', reason, payee: undefined },
-  ]);
+  assert.deepEqual(judged(POLICY, ENDS - 1).nearest[0]!.failures, [{ field: 'notBefore', reason }]);
 });
 
 test('a hold never ends if the time is not known', () => {

@@ -41,8 +41,10 @@ function judged(
   request: RuleRequest = REQUEST,
 ): PolicyEvaluation {
   const rules = fields.map((rule) => ({ operation: 'sign', approvals: 0, ...rule }));
-  const policy = readApprovalPolicy(JSON.stringify({ ...policyFile(), rules }), 'approvals.json');
-  return evaluatePolicy(policy, request, given, { now: new Date(), spent: () => '0' });
+  const file = policyFile();
+  const lists = { ...file.lists, held: [{ address: STRANGER, notBefore: '2027-01-01T00:00:00Z' }] };
+  const policy = readApprovalPolicy(JSON.stringify({ ...file, lists, rules }), 'approvals.json');
+  return evaluatePolicy(policy, request, given, { now: new Date('2026-06-01T03:00:00Z'), spent: () => '0' });
 }
 
 const errorOf = (refusal: Refusal, party = 'bob'): MpcError =>
@@ -60,6 +62,26 @@ test('a denial names the closest rule, what failed, and what to do', () => {
   );
   const many = policyRefusal(judged([...'abcdefgh'].map((name) => ({ ...ETHER, name }))));
   assert.equal(errorOf(many).message.match(/ rule "/g)?.length, 3);
+});
+
+test('the closest rule is the one that was written for the request, wherever it is in the file', () => {
+  const suppliers = { ...ETHER, name: 'suppliers', amount: '5' };
+  const petty = { ...ETHER, name: 'petty', to: undefined };
+  for (const [fields, hint] of [
+    [{ perDay: '1' }, /^ask for less, or wait until/],
+    [{ perDay: '1', to: undefined }, /^ask for less, or wait until/],
+    [
+      { perDay: '1', perMonth: '1', hours: { from: '08:00', to: '18:00', zone: 'UTC' } },
+      /^ask again during the hours/,
+    ],
+    [{ amount: '1', perDay: '1' }, /^ask for a smaller amount/],
+    [{ to: '@held' }, /^ask again after the hold has ended$/],
+  ] as const) {
+    const meant = { ...ETHER, name: 'meant', to: STRANGER, amount: undefined, ...fields };
+    const error = errorOf(policyRefusal(judged([suppliers, petty, meant])));
+    assert.match(error.message, /closest rule "meant"/);
+    assert.match(error.hint!, hint);
+  }
 });
 
 test('a denial reveals nothing about other keys and clients', () => {

@@ -31,6 +31,7 @@ const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
   ...sameRemedyFor('ask as a party and client that the rule names', 'from', 'client'),
   ...sameRemedyFor('ask again during the hours of the rule', 'hours'),
   ...sameRemedyFor('check the recipient', 'to'),
+  ...sameRemedyFor('ask again after the hold has ended', 'notBefore'),
   ...sameRemedyFor('ask for a smaller amount', 'amount', 'value'),
   ...sameRemedyFor('lower the fee', 'fee'),
   ...sameRemedyFor(
@@ -203,7 +204,10 @@ function hintOf(
   const change = unlisted
     ? `to allow the recipient: ecdsa-mpc approvals add-payee ${unlisted.address} NAME --list ${unlisted.list}`
     : PROPOSE_HINT;
-  return [...new Set(failures.map(({ field }) => REMEDIES[field])), change].join('; ');
+  const remedies = new Set(failures.map(({ field }) => REMEDIES[field]));
+  // A hold gives time to notice a fraudulent payee, so the hint must not suggest a way around it.
+  if (!remedies.has(REMEDIES.notBefore)) remedies.add(change);
+  return [...remedies].join('; ');
 }
 
 /** Returns an approver's rejection as one line of text. */
