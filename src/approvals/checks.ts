@@ -305,7 +305,7 @@ function* assetProblems(rule: Rule, field: string, policy: ApprovalPolicy): Gene
     if (sum !== undefined)
       yield {
         what: `${field}.${sum} requires asset`,
-        hint: `add the ${sum.startsWith('fee') ? 'chain or the asset' : 'asset'} that the limit is counted in`,
+        hint: `add the ${sum.startsWith('fee') ? 'chain or the asset' : 'asset'} that the limit is counted in. Limits are on amounts, and not on the number of requests`,
       };
     return;
   }

@@ -75,14 +75,17 @@ function obstaclesToChange(policy: ApprovalPolicy, known: Surroundings, consoles
   return obstacles;
 }
 
+/** The start of the warning that no proposal can get enough approvals. */
+export const LOCKED_OUT =
+  'nobody can change the policy again, except the operators of all parties with `approvals install`';
+
 function* lockOutWarnings(policy: ApprovalPolicy, known: Surroundings): Generator<string> {
   // A policy without approvers has a warning of its own, and is usually about to get them.
   if (policy.people.size === 0) return;
   if (!policy.rules.some(({ operation }) => operation === 'approvals'))
     yield 'no rule allows policy changes: they need the operators of all parties';
   const obstacles = obstaclesToChange(policy, known);
-  if (obstacles.length > 0)
-    yield `nobody can change the policy again, except the operators of all parties together: ${obstacles.slice(0, MAX_REASONS).join('; ')}`;
+  if (obstacles.length > 0) yield `${LOCKED_OUT}: ${obstacles.slice(0, MAX_REASONS).join('; ')}`;
 }
 
 /**

@@ -89,7 +89,8 @@ test('only ten unknown names are listed', () => {
   assert.deepEqual([warnings.length, warnings[10]], [11, 'this file has 990 more unknown names']);
 });
 
-const LOCKED = /^nobody can change the policy again, except the operators of all parties together: "change" /;
+const LOCKED =
+  /^nobody can change the policy again, except the operators of all parties with `approvals install`: "change" /;
 
 test('warns if nobody can change the policy again', () => {
   const formerParty: Change = ({ consoles }) => Object.assign(consoles, { dave: 'http://localhost:1' });

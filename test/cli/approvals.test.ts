@@ -162,7 +162,10 @@ test('goes from the first policy file to a change that approvers approve, and su
   assert.deepEqual(Object.keys(JSON.parse(text).people), ['ann', 'bea']);
   assert.equal(JSON.parse(text).previous, first);
   const [atBob, aboutIt = ''] = await says('bob', 'show');
-  assert.deepEqual([atBob, withoutLimits(aboutIt)], [text, `\nhash ${second}\nalice: the same\n`]);
+  const passkeys = Object.entries({ ann, bea })
+    .map(([name, { passkey }]) => `passkeys of ${name}: ${enrolmentId(name, passkey).slice(0, 16)}\n`)
+    .join('');
+  assert.deepEqual([atBob, withoutLimits(aboutIt)], [text, `\nhash ${second}\nalice: the same\n${passkeys}`]);
   assert.match(aboutIt, /^limit "ether to known payees", 5 ETH per day: 0 ETH used, 5 ETH left$/m);
 
   await daemons.call('alice', 'add-client', { name: 'shop', keys: [], may: ['keygen'] });
@@ -204,12 +207,23 @@ test('goes from the first policy file to a change that approvers approve, and su
   const { status, stdout } = await proposed.ended;
   assert.equal(status, 0, stdout);
 
-  assert.deepEqual(await says('bob', 'suspend', 'ann'), ['approvals of ann no longer count\n', '']);
+  const [suspended, wayOut = ''] = await says('bob', 'suspend', 'ann');
+  assert.equal(suspended, 'approvals of ann no longer count\n');
+  const byHand =
+    /^warning: nobody can change .*\n.*do not lift.*\n.*remove-passkey .* --file next.json --self bob\n.*install next.json/m;
+  assert.match(wayOut, byHand);
+  const [stuck = '', whenProposed = ''] = await says('bob', 'add-payee', PAYEE, 'Acme', '--detach');
+  assert.match(whenProposed, byHand);
+  assert.match((await says('bob', 'explain', stuck.trim()))[1]!, byHand);
+  assert.match(
+    (await says('bob', 'add-payee', PAYEE, 'Acme', '--file', 'next.json'))[0]!,
+    /approvals install next.json\n$/,
+  );
   const shown = async () => withoutLimits((await says('alice', 'show'))[1]!).replace(/[0-9a-f]{64}/, 'HASH');
   await until(async () => /suspended/.test(await shown()), 'alice learns of the suspension');
   // Without ann, only one approver is left.
   const [lockOut] = /^warning: nobody can change .*\n/m.exec(await shown())!;
-  const head = `\nhash HASH\nbob: the same\n${lockOut}`;
+  const head = `\nhash HASH\nbob: the same\n${passkeys}${lockOut}`;
   assert.equal(await shown(), `${head}suspended: ann\n`);
   const again = await says('alice', 'suspend', 'ann', '--off');
   assert.match(
@@ -228,7 +242,7 @@ test('goes from the first policy file to a change that approvers approve, and su
   assert.deepEqual([people[0].ignored, people[1].ignored], [['bob'], []]);
   assert.match(
     (await says('bob', 'suspend', 'ann', '--off'))[0]!,
-    /^new approvals of ann count again at all parties\nwarning: no passkey of ann was removed.* (\w{16})\n.*remove-passkey ann \1 --self bob\n$/s,
+    /^new approvals of ann count again at all parties\nwarning: no passkey of ann was removed.* (\w{16})\n.*remove-passkey ann \1 --file next.json --self bob\n.*install next.json +# at every party\n$/s,
   );
   const { stdout: log } = await daemons.run('alice', 'audit', 'show');
   assert.match(log, / suspension person=ann by=alice suspended=false ignored=bob\n/);

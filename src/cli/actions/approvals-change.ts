@@ -18,7 +18,7 @@ import { asParty, requireSelf } from '../party-command.js';
 import { printJson, printLine, printResult } from '../ui.js';
 import { noteStrayWhiteSpace, readPolicyFile } from './approvals-check.js';
 import { fetchPolicyReport, inStateFolder, newDraft } from './approvals-drafts.js';
-import { surroundingsOf } from './approvals-surroundings.js';
+import { surroundingsOf, warnOfLockOut } from './approvals-surroundings.js';
 
 export async function write(file: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const report = await fetchPolicyReport(options, context);
@@ -99,6 +99,7 @@ export async function warnOfVoided(options: SharedOptions, context: CommandConte
 export async function propose(text: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   await warnOfVoided(options, context);
+  await warnOfLockOut(options, context);
   await asParty(self, options, async (emit) => {
     const result = await runOperation('approvals', { text }, { self, options, context, emit });
     if (result !== undefined) printResult(result, ['✓ The new approval policy is in force'], options);

@@ -31,7 +31,7 @@ import {
   newDraft,
 } from './approvals-drafts.js';
 import { reportedConsoles } from './approvals-settings.js';
-import { surroundingsOf } from './approvals-surroundings.js';
+import { lockOutOf, surroundingsOf } from './approvals-surroundings.js';
 
 export interface EditOptions extends SharedOptions {
   /** A draft file to edit instead of the active approval policy. */
@@ -79,6 +79,10 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
   if (options.json) return printJson({ event: 'approvals-draft', file: written, hash: after.hash, warnings });
   if (written === undefined) return printLine('nothing was changed');
   const shown = displayPath(written);
+  if (await lockOutOf(options, context))
+    return printLine(
+      `wrote the draft ${shown}; to activate it, run at every party: ecdsa-mpc approvals install ${shown}`,
+    );
   const next = hasApprovers ? `propose ${shown}` : `setup NAME…${options.file ? ` --file ${shown}` : ''}`;
   printLine(`wrote the draft ${shown}; to activate it: ecdsa-mpc approvals ${next}`);
 }

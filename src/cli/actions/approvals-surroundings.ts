@@ -1,7 +1,8 @@
 /** Finds out what this machine knows about the parties, keys and clients that an approval policy names. */
-import type { OwnNames, Surroundings } from '../../approvals/surroundings.js';
+import { LOCKED_OUT, type OwnNames, type Surroundings } from '../../approvals/surroundings.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
+import { terminalSafe } from '../../core/untrusted.js';
 import { SSH_AGENT } from '../../service/clients/clients-file.js';
 import type { KeyDescription } from '../../service/schemas.js';
 import { askDaemon } from '../daemon.js';
@@ -19,6 +20,40 @@ export async function surroundingsOf(options: SharedOptions, context: CommandCon
     suspended: new Set([...suspended, ...(report.unnamedSuspended ?? [])]),
     own: await ifAvailable(() => ownNames(options, context)),
   };
+}
+
+/** Returns the daemon's warning, if it has one, that no proposal can get enough approvals at present. */
+export async function lockOutOf(
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<string | undefined> {
+  const report = await ifAvailable(() => fetchPolicyReport(options, context));
+  return report?.warnings?.find((warning) => warning.startsWith(LOCKED_OUT));
+}
+
+/** Returns the commands that remove a lost passkey without a proposal. */
+export const removalByHand = (person: string, fingerprint: string, party: string): string[] => [
+  `  ecdsa-mpc approvals remove-passkey ${person} ${fingerprint} --file next.json --self ${party}`,
+  '  ecdsa-mpc approvals install next.json    # at every party',
+];
+
+/**
+ * Shows the safe way out of a lock-out, if there is one. The obvious way is to lift the suspension, but the
+ * stolen passkey could then approve again, and reject its own removal.
+ */
+export async function warnOfLockOut(
+  options: SharedOptions,
+  context: CommandContext,
+  person = 'NAME',
+): Promise<void> {
+  const lockOut = await lockOutOf(options, context);
+  if (lockOut === undefined) return;
+  const lines = [
+    `warning: ${lockOut}`,
+    'if a passkey is lost, do not lift the suspension before it is removed:',
+    ...removalByHand(person, 'FINGERPRINT', options.self!),
+  ];
+  for (const line of lines) process.stderr.write(`${terminalSafe(line)}\n`);
 }
 
 async function ownNames(options: SharedOptions, context: CommandContext): Promise<OwnNames> {

@@ -3,6 +3,7 @@
  * daemon's active approval policy.
  */
 
+import { shortFingerprint } from '../../approvals/enrolments.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { askDaemon, withLimits, withParam } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
@@ -11,6 +12,7 @@ import { limitLines } from '../limit-lines.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { warnOfOtherVersions } from '../other-versions.js';
 import { printFolded, printJson, printLine } from '../ui.js';
+import { lockOutOf, removalByHand, warnOfLockOut } from './approvals-surroundings.js';
 
 interface SuspendOptions extends SharedOptions {
   readonly off?: boolean;
@@ -30,6 +32,8 @@ export async function showFile(options: SharedOptions, context: CommandContext):
   tell(hash === undefined ? `${party} has no approval policy` : `hash ${hash}`);
   for (const { peer, hash: other } of peers)
     tell(`${peer}: ${other === undefined ? 'none, or not connected' : other === hash ? 'the same' : other}`);
+  for (const { name, passkeys } of people)
+    tell(`passkeys of ${name}: ${passkeys.map((each) => shortFingerprint(name, each)).join(', ')}`);
   for (const warning of found.warnings ?? []) tell(`warning: ${warning}`);
   const suspended = people.filter((person) => person.suspended).map(({ name }) => name);
   if (suspended.length > 0) tell(`suspended: ${suspended.join(', ')}`);
@@ -72,6 +76,7 @@ export async function suspendApprover(
   context: CommandContext,
 ): Promise<void> {
   const { off = false, ignore, json } = options;
+  const wasLockedOut = off && !json && (await lockOutOf(options, context)) !== undefined;
   const told = await withParam('passkeys', (param) =>
     askDaemon('suspend', { person, on: !off, ignore, ...(off ? param : {}) }, options, context),
   );
@@ -87,9 +92,9 @@ export async function suspendApprover(
     );
     printLine(`if one is lost, whoever has it can approve. Suspend ${person} again, and remove it:`);
     printLine(`  ecdsa-mpc approvals suspend ${person} --self ${party}`);
-    printLine(
-      `  ecdsa-mpc approvals remove-passkey ${person} ${suspectPasskeys.length > 1 ? 'FINGERPRINT' : suspectPasskeys[0]} --self ${party}`,
-    );
+    const fingerprint = suspectPasskeys.length > 1 ? 'FINGERPRINT' : suspectPasskeys[0]!;
+    if (wasLockedOut) removalByHand(person, fingerprint, party).forEach(printLine);
+    else printLine(`  ecdsa-mpc approvals remove-passkey ${person} ${fingerprint} --self ${party}`);
   }
   if (suspendedAt !== undefined)
     printLine(
@@ -99,6 +104,7 @@ export async function suspendApprover(
     printLine(
       `warning: not connected to ${unreached.join(', ')}, where ${off ? `${person} may still be suspended` : `the suspension holds once it has arrived`}`,
     );
+  if (!off) await warnOfLockOut(options, context, person);
   if (unreached !== undefined) await warnOfOtherVersions(options, context);
 }
 
@@ -122,6 +128,7 @@ export async function explainRequest(
   }
   for (const { person, at } of found.suspensions ?? [])
     printLine(`${person} is suspended at ${at.join(', ')}, where their approvals do not count`);
+  if (found.suspensions !== undefined) await warnOfLockOut(options, context);
   if (found.unreached !== undefined)
     printLine(`warning: not connected to ${found.unreached.join(', ')}, where approvers may be suspended`);
   if (found.otherAt.length > 0)

@@ -60,7 +60,8 @@ export function approvalsCommand(context: CommandContext): Command {
     .summary('print the active approval policy and the use of its limits')
     .description(
       "Print this party's active approval policy to standard output. Its hash, whether the other parties " +
-        'have the same policy, and how much the cluster has used of each limit go to standard error.',
+        'have the same policy, the fingerprints of the passkeys, and how much the cluster has used of each ' +
+        'limit go to standard error.',
     )
     .action(async (_options, self: Command) => (await actions()).showFile(self.optsWithGlobals(), context));
 
