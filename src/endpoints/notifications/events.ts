@@ -147,9 +147,14 @@ export function waitingEvent(source: NotificationSource, request: ApprovalReques
     voided: unlessEmpty(voided.map(({ person }) => person)),
     reason: [...new Set(voided.map((approval) => whyVoid(source, approval)))].join('; ') || undefined,
   };
-  return policyApprovals.decides(operation)
-    ? { ...details, approvers: policyApprovals.judge(request).people }
-    : { ...details, approvers: [], operator: self };
+  if (!policyApprovals.decides(operation)) return { ...details, approvers: [], operator: self };
+  const verdict = policyApprovals.verdictOn(request);
+  const approvers = verdict.judgement.people;
+  if (verdict.is !== 'wait' || verdict.until !== 'suspension lifted') return { ...details, approvers };
+  // The approvals of the others are still needed, but they cannot complete the request.
+  const { suspended } = source.context.statements;
+  const warning = `the request cannot get enough approvals while ${joined([...suspended])} ${suspended.size === 1 ? 'is' : 'are'} suspended`;
+  return { ...details, approvers, warnings: [warning, ...(details.warnings ?? [])] };
 }
 
 /** Returns the first warnings about a proposed policy, and what the change would void. */

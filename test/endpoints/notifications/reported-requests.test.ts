@@ -266,3 +266,13 @@ test('a freeze that leaves a quorum holds no request', async () => {
   approve(id);
   for (const party of PARTIES) await expect(party, id, 'waiting', 'done');
 });
+
+test('a request that needs a suspended approver says that the others cannot complete it', async () => {
+  const { alice, ask, expect } = await start({ policy: policyWith({ ...TWO_PEOPLE, including: 'cleo' }) });
+  assert.doesNotMatch(await expect('alice', await ask(), 'waiting'), /Warning/);
+  alice.context.statements.prohibitions.suspend('cleo', true, []);
+  assert.match(
+    await expect('alice', await ask(), 'waiting'),
+    /^Warning: `the request cannot get enough approvals while cleo is suspended`$/m,
+  );
+});
