@@ -50,7 +50,7 @@ export function historyCommand(context: CommandContext, program: Command): Comma
       once,
     )
     .option('--key <key>', 'only requests for this key name or id prefix', once)
-    .option('--person <name>', 'only requests that this approver approved or rejected', once)
+    .option('--person <name>', 'only requests that this approver approved, rejected or asked for', once)
     .option('--payee <address>', 'only payments to this address (case-insensitive)', once)
     .option('--payment <id>', 'only the requests of the payment with this id', once)
     .option('--idempotency-key <key>', 'only requests with this idempotency key', once);

@@ -12,13 +12,13 @@
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../approvals/policy.js';
-import { OUTDATED } from '../../approvals/proposal.js';
 import { startWarningsOf } from '../../approvals/start-warnings.js';
 import { encodeAs } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
 import { legible } from '../../core/untrusted.js';
 import type { EventSink } from '../../party/events.js';
+import { OUTDATED } from '../../storage/audit/proposal.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import { isTransient, unlessFileFails } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';

@@ -3,12 +3,12 @@
  * connects or is lost. A peer is "lost" when it has restarted or has been unreachable for too long.
  */
 
-import { isOutdatedProposal } from '../../approvals/proposal.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
+import { isOutdatedProposal } from '../../storage/audit/proposal.js';
 import { dependsOnRules, reasonOf, refusalError } from '../approvals/refusal.js';
 import { BusyError } from '../busy-error.js';
 import { type ControlBody, errorFromPeer, MAX_ATTEMPTS, MAX_REASON } from '../control-messages.js';

@@ -3,10 +3,10 @@
  * outcome.
  */
 
-import { isOutdatedProposal, OUTDATED } from '../../approvals/proposal.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import { toldOf } from '../../protocol/session/blame.js';
+import { isOutdatedProposal, OUTDATED } from '../../storage/audit/proposal.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { MAX_REASON } from '../control-messages.js';
 import type { EndReason, EndState, RequestState } from './states.js';

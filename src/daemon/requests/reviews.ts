@@ -6,12 +6,13 @@
  * Thousands of requests may be waiting, so they are reviewed in slices, with pauses in between. A late review
  * is harmless, because gate.ts computes the verdict once more just before this party commits to an operation.
  */
-import { OUTDATED } from '../../approvals/proposal.js';
+
 import { asMpcError, type MpcError } from '../../core/errors.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import { freezeOf } from '../../party/operations/unfreeze.js';
 import { NotHolderError } from '../../party/request-fields.js';
 import { toldOf } from '../../protocol/session/blame.js';
+import { OUTDATED } from '../../storage/audit/proposal.js';
 import { type Decision, rejectionDecision } from '../approvals/approval-request.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import { outdatedProposalError } from '../approvals/policy-file.js';

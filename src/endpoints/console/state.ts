@@ -5,7 +5,6 @@
 
 import { createHash } from 'node:crypto';
 import { limitsOf } from '../../approvals/limits.js';
-import { proposerIn } from '../../approvals/proposal.js';
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
 import { riskFlagWords } from '../../content/risk-flag-words.js';
@@ -18,6 +17,7 @@ import { type ListedRequest, listRequests } from '../../service/open-requests.js
 import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
 import { voidedByChange } from '../../service/voided-by-change.js';
+import { proposerIn } from '../../storage/audit/proposal.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
 import type { AwaitedApprovers } from './awaited.js';
 import { withBatchTitle } from './batch-title.js';

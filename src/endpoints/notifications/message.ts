@@ -1,6 +1,5 @@
 /** The fields of a notification, and its text. `formats.ts` wraps the text for each chat service. */
 
-import { isOutdatedProposal, proposerIn } from '../../approvals/proposal.js';
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import { chainName } from '../../content/ethereum/assets.js';
 import type { PartyName } from '../../core/errors.js';
@@ -9,6 +8,7 @@ import { isolated, legible } from '../../core/untrusted.js';
 import { quotesRequester, summaryWords } from '../../crypto/access/policy-words.js';
 import type { EndState } from '../../daemon/requests/states.js';
 import type { DecodedPayment } from '../../party/operation.js';
+import { isOutdatedProposal, proposerIn } from '../../storage/audit/proposal.js';
 
 /**
  * The fields that are posted to the chat service's webhook. No field may have a name that chat servers
@@ -31,7 +31,7 @@ export interface Notification {
   readonly onlyHere?: true | undefined;
   /** The approvers whose approvals of a waiting request do not count any more. */
   readonly voided?: readonly string[] | undefined;
-  /** The dangers of a proposed policy, and the approvals and proposals that it would void. */
+  /** A suspension that blocks the request. For a proposed policy also its dangers, and what it would void. */
   readonly warnings?: readonly string[] | undefined;
   /** The hash of an approval policy that was installed by hand. */
   readonly policy?: string | undefined;

@@ -177,9 +177,11 @@ export class HistoryLineBuilder {
    * only in the lines that follow the request's own.
    */
   #addOutcome(record: RecordOf<'payment'>): void {
-    const [draft, line] = [this.#open.get(record.request ?? ''), paymentLineOf(record)];
-    if (draft && line)
-      draft.messages = withOutcomes(draft, (name) => (name === line.outcomeOf ? [line] : []));
+    const line = paymentLineOf(record);
+    if (line === undefined) return;
+    const drafts = line.request === undefined ? this.#open.values() : [this.#open.get(line.request)];
+    for (const draft of drafts)
+      if (draft) draft.messages = withOutcomes(draft, (name) => (name === line.outcomeOf ? [line] : []));
   }
 
   /** Handles an approver's rejection of a request that is not open here. */

@@ -3,7 +3,8 @@
  *
  * A payment has several requests if it is sped up, cancelled, moved to another nonce, or taken over by
  * another party. It must still count once. So only one request gets its outcome: the one that the payment's
- * latest record names. In all others, its state is `elsewhere`.
+ * latest record names. In all others, its state is `elsewhere`. A payment that fails without a transaction
+ * has nothing to count, so if no record names a request, all its requests get that outcome.
  */
 import type { AuditRecord } from '../audit/record.js';
 import { HISTORY_VERSION, type HistoryPayment, type PaymentLine, type StoredHistoryEntry } from './entry.js';
@@ -48,13 +49,17 @@ export function withOutcomes(
     const { path, payment } = message;
     if (payment === undefined) return message;
     const lines = linesOf(nameOfPayment(key, path, payment.id));
-    const request = lines.find((line) => line.request !== undefined)?.request;
+    const request =
+      lines.find((line) => line.request !== undefined)?.request ?? (isUnsent(lines[0]) ? id : undefined);
     if (request === undefined) return message;
     const outcome =
       request === id ? lines[0]!.outcome : ({ state: 'elsewhere', countedIn: request } as const);
     return { ...message, payment: { ...withoutOutcome(payment), ...outcome } };
   });
 }
+
+const isUnsent = (line: NewPaymentLine | undefined): boolean =>
+  line?.outcome.state === 'failed' && line.outcome.transactionHash === undefined;
 
 const withoutOutcome = ({ id, by, note, payee, replaces }: HistoryPayment): HistoryPayment => ({
   id,

@@ -8,6 +8,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { asMpcError, throwIfAborted } from '../../core/errors.js';
+import { proposerIn } from '../audit/proposal.js';
 import { BlockFile } from '../files/blocks.js';
 import { displayPath } from '../files/files.js';
 import {
@@ -60,6 +61,12 @@ const fieldNeedle = (name: keyof HistoryLine | 'person', value: string): string 
  * name.
  */
 const flagNeedle = (name: 'replacesEarlier' | 'lacksFacts'): string => name.slice(name.search(/[A-Z]/));
+/** Returns one needle for each place in which {@link involves} looks. */
+const personNeedles = (person: string): string[] => [
+  fieldNeedle('person', `${person}"`),
+  fieldNeedle('by', `${person}"`),
+  fieldNeedle('note', `Proposed by ${person} `),
+];
 /** The needle for update lines and payment lines: the end of the field names `updateOf` and `outcomeOf`. */
 const UPDATES = [['Of":"']];
 const REPLACES = [[flagNeedle('replacesEarlier')]];
@@ -87,7 +94,7 @@ export async function* search(
       payee && [`"${payee}"`, ...(warned.has(NO_FACTS) ? [] : [flagNeedle('lacksFacts')])],
       filter.payment && [`"id":${JSON.stringify(filter.payment)}`],
       filter.idempotencyKey && [`Key":${JSON.stringify(filter.idempotencyKey)}`],
-      filter.person && [fieldNeedle('person', `${filter.person}"`)],
+      filter.person && personNeedles(filter.person),
       filter.state && [fieldNeedle('state', `${filter.state}"`)],
       key &&
         [keyId && fieldNeedle('key', keyId), name && fieldNeedle('keyName', `${name}"`)].filter(
@@ -146,6 +153,12 @@ async function lastNamed(name: string, source: HistorySearchOptions): Promise<Hi
 const isWithin = (time: string, { since = time, until = time }: ValidatedHistoryFilter): boolean =>
   since <= time && time <= until;
 
+/** Whether an approver has decided on a request, or has asked for it at a console. */
+const involves = (line: StoredHistoryEntry, approver: string): boolean =>
+  line.people?.some(({ person }) => person === approver) ||
+  line.messages?.some(({ payment }) => payment?.by === approver) ||
+  proposerIn(line) === approver;
+
 const matches = (line: StoredHistoryEntry, filter: ValidatedHistoryFilter): boolean =>
   isWithin(line.time, filter) &&
   line.id.startsWith(filter.id ?? '') &&
@@ -153,7 +166,7 @@ const matches = (line: StoredHistoryEntry, filter: ValidatedHistoryFilter): bool
   line.idempotencyKey === (filter.idempotencyKey ?? line.idempotencyKey) &&
   (filter.payment === undefined ||
     line.messages?.some(({ payment }) => payment?.id === filter.payment) === true) &&
-  (filter.person === undefined || line.people?.some(({ person }) => person === filter.person) === true);
+  (filter.person === undefined || involves(line, filter.person));
 
 /**
  * Yields the lines that contain the needles and lie in the period `times`, newest first. The result may

@@ -3,7 +3,6 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { OUTDATED } from '#src/approvals/proposal.js';
 import { systemClock } from '#src/core/clock.js';
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
@@ -16,6 +15,7 @@ import { MAX_HOURLY, MAX_OPEN, type ProposalPreview } from '#src/endpoints/conso
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
 import { printId } from '#src/protocol/key-share.js';
 import { Service } from '#src/service/service.js';
+import { OUTDATED } from '#src/storage/audit/proposal.js';
 import type { StoredHistoryEntry } from '#src/storage/history/entry.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import {

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { detailLines, listedLines } from '#src/cli/history-text.js';
+import { proposalNote } from '#src/storage/audit/proposal.js';
 import { type AuditEvent, type AuditEventOf, recordLine, startOf } from '#src/storage/audit/record.js';
 import { CSV_HEAD, csvRows, MERGED_CSV_HEAD } from '#src/storage/history/csv.js';
 import type { StoredHistoryEntry } from '#src/storage/history/entry.js';
@@ -136,6 +137,44 @@ test('the merged history counts a payment once, whichever requests and states th
     'failed,,1.25,0.001',
   ]);
   assert.deepEqual(await merged({ bob }, { payment: ID.toLowerCase() }), []);
+});
+
+test('a payment that fails unsent has that outcome, even if its record names no request', async () => {
+  const cancelled = becomes('failed', 1, { request: undefined, transactionHash: undefined });
+  for (const events of [
+    [...original, cancelled],
+    [...opens(1), cancelled, ...signs(1)],
+  ]) {
+    const folder = newFolder();
+    logAt(folder)(MAY, ...STARTED, ...events);
+    await writerIn(folder).write();
+    assert.deepEqual(cellsOf((await found(folder)).entries, COUNTED), ['failed,,1.25,']);
+    assert.deepEqual(cellsOf(await merged({ bob: events }), COUNTED, MERGED_CSV_HEAD), ['failed,,1.25,']);
+  }
+});
+
+test('a search for an approver finds what they have sent, replaced or proposed at a console', async () => {
+  const proposes = (number: number, person: string, client?: string): AuditEvent[] => [
+    asksToPay(number, { operation: 'unfreeze', from: 'alice', client }),
+    { ...factsOfPayment(number), note: proposalNote(person, 'alice') },
+    ...signs(number),
+  ];
+  const events = [
+    ...original,
+    ...speedUp,
+    ...proposes(3, 'ann'),
+    ...proposes(4, 'anna'),
+    ...proposes(5, 'ann', 'shop'),
+  ];
+  const folder = newFolder();
+  logAt(folder)(MAY, ...STARTED, ...events);
+  await writerIn(folder).write();
+  const filter = { person: 'ann' };
+  for (const entries of [(await found(folder, filter)).entries, await merged({ bob: events }, filter)])
+    assert.deepEqual(
+      entries.map(({ id }) => id),
+      [3, 2, 1].map((number) => requestId(number)),
+    );
 });
 
 test('a request is found by its exact idempotency key, in one history and in the merged one', async () => {

@@ -3,7 +3,6 @@
  * risky characters are replaced with escapes such as `\u{fc}` for `ü`.
  */
 
-import { isOutdatedProposal, proposerIn } from '../../../approvals/proposal.js';
 import { OPERATION_NAMES } from '../../../config/operations.js';
 import { normalizedAddress } from '../../../content/addresses.js';
 import { type Mark, marked, summaryMarks, withMarks } from '../../../content/marks.js';
@@ -18,6 +17,7 @@ import type { PublicContext } from '../../../daemon/context.js';
 import type { KeptRequest } from '../../../daemon/history/kept-requests.js';
 import { operationOf } from '../../../party/operations/table.js';
 import { transactionsOf } from '../../../service/ethereum/transaction-store.js';
+import { isOutdatedProposal, proposerIn } from '../../../storage/audit/proposal.js';
 import {
   actionText,
   namedValues,

@@ -9,7 +9,6 @@
 import { z } from 'zod';
 import * as edits from '../../../approvals/edits.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
-import { proposalNote } from '../../../approvals/proposal.js';
 import { declarationsIn } from '../../../config/abi-file.js';
 import { parseJson } from '../../../config/json-file.js';
 import type { DecodedMessage, DisplayField } from '../../../content/message-type.js';
@@ -20,6 +19,7 @@ import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
 import { voidedByChange } from '../../../service/voided-by-change.js';
+import { proposalNote } from '../../../storage/audit/proposal.js';
 import { hashOfContent } from '../../../storage/audit/request-id.js';
 import type { ConsoleCall } from './section.js';
 
