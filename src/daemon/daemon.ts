@@ -133,7 +133,7 @@ export class Daemon implements Disposable {
     for (const { watchers } of [context.policyApprovals, context.statements])
       watchers.add(() => this.reviews.reviewAll());
     context.statements.freezeWatchers.add(() =>
-      this.reviews.reviewAll(({ id }) => initiator.isHeldByFreeze(id)),
+      this.reviews.reviewAll(({ id }) => initiator.holdOf(id) !== undefined),
     );
     context.policyApprovals.watchers.add(() => context.limits.followMode());
     context.policyApprovals.watchers.add(() => this.recovery.policyChanged());

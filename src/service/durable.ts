@@ -196,13 +196,19 @@ export async function requestState(
 }
 
 export async function cancel(
-  parts: DurableRequestParts,
+  parts: DurableRequestParts & Pick<PublicParts, 'payments'>,
   { id, reason }: CommandParams<'cancel'>,
-  { client }: User,
+  user: User,
 ): Promise<CommandResult<'cancel'>> {
+  const { client } = user;
   const why =
     client === undefined ? reason : `the client ${client} has withdrawn it${reason ? `: ${reason}` : ''}`;
-  await cancelWithSuccessors(parts, id, why);
+  try {
+    await cancelWithSuccessors(parts, id, why);
+  } catch (error) {
+    const isSigned = parts.daemon.durable.entry(id)?.state === 'done';
+    if (!isSigned || !(await parts.payments?.cancelSigned(id, user))) throw error;
+  }
   return { event: 'cancelled', party: parts.context.self, id, state: 'cancelled' };
 }
 

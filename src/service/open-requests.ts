@@ -9,6 +9,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
+import type { Hold } from '../daemon/requests/chooser.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
 import type { ReceivedRequest, ValidRequest } from '../daemon/validate-request.js';
@@ -28,8 +29,8 @@ export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTa
   /** The parties that still wait for approvers, while other parties have already approved the request. */
   readonly approvalsWantedBy: readonly PartyName[];
   readonly commitState: CommitState;
-  /** For this party's own request: whether it is approved, and waits only for the end of a freeze. */
-  readonly isHeldByFreeze: boolean;
+  /** For this party's own request: what it waits for, although a quorum has approved it. */
+  readonly hold: Hold | undefined;
 }
 
 /** All open requests, the oldest first. */
@@ -94,10 +95,11 @@ export const awaitsApprovers = (
 /** Says why a request waits, if approvers can do nothing about it. */
 export const waitReasonOf = (
   context: PublicContext,
-  { request, state, isHeldByFreeze }: ListedRequest,
+  { request, state, hold }: ListedRequest,
 ): string | undefined => {
   const isApprovedForPeer = state === 'approved' && request.from !== context.self;
-  if (isHeldByFreeze || (isApprovedForPeer && wouldWaitForUnfreeze(context, request)))
+  if (hold === 'nonce') return 'a payment with a lower nonce must be signed first';
+  if (hold === 'freeze' || (isApprovedForPeer && wouldWaitForUnfreeze(context, request)))
     return 'the key is frozen';
   return context.policyApprovals.waitsForFigures(request)
     ? 'the parties report different spend totals for a limit'
@@ -130,7 +132,7 @@ function ofOwn(own: OwnRequest, initiator: Daemon['initiator']): ListedRequest {
     until: undefined,
     approvalsWantedBy: isApproved ? [] : own.approvalsWantedBy,
     commitState: own.commitState,
-    isHeldByFreeze: initiator.isHeldByFreeze(request.id),
+    hold: initiator.holdOf(request.id),
     keyTakenBy: state === 'approved' ? initiator.keyTakenBy(own) : undefined,
   };
 }
@@ -149,6 +151,6 @@ function ofPeer(open: PeerRequest, self: PartyName): ListedRequest {
     keyTakenBy: undefined,
     approvalsWantedBy,
     commitState: open.commitState,
-    isHeldByFreeze: false,
+    hold: undefined,
   };
 }

@@ -127,7 +127,8 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
       replacementCommand('cancel', 'cancel', context)
         .summary('cancel a payment, unless the chain makes it first')
         .description(
-          'End a waiting payment. For a sent payment, replace its transaction with one that pays nothing, ' +
+          'End a waiting payment. For a sent payment, keep all parties from sending its transaction, which also ' +
+            'works while the key is frozen. Then replace the transaction with one that pays nothing, ' +
             'which the rules must allow. The payment is cancelled only once it has failed. With --wait, the ' +
             'exit status is 0 only then.',
         ),

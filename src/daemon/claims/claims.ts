@@ -73,6 +73,8 @@ export class Claims implements Disposable {
   readonly calls: Calls;
   /** Whether this party is working on the payment with this name. */
   isLeading: (name: string) => boolean = () => false;
+  /** Called when an approver has rejected a peer's request for this payment. */
+  rejected: (payment: PaymentRef, reason: string) => void = () => {};
   readonly #context: ClaimsContext;
   /** The ballots that a majority has promised, and under which this party has not proposed anything yet. */
   readonly #unused = new Map<string, { readonly ballot: Ballot; readonly adopted: Binding | undefined }>();
@@ -213,7 +215,7 @@ export class Claims implements Disposable {
       this.#publish({ order, promised: claim.promised, isAbandoned: true });
   }
 
-  /** Gives a chosen claim another transaction with the same nonce, and tells the other holders. */
+  /** Replaces or stops the transaction of a chosen claim, and tells the other holders. */
   replace(claim: Claim, binding: NonceBinding): void {
     this.#publish({ ...claim, accepted: { ballot: claim.accepted!.ballot, binding } });
   }

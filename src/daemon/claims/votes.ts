@@ -51,7 +51,7 @@ export function accept(stored: Claim | undefined, asked: Claim): Claim | undefin
 export function merge(stored: Claim | undefined, copy: Claim): Claim {
   if (stored === undefined) return copy;
   if (stored.isChosen) {
-    const isReplaced = isSameValue(stored, copy) && revisionOf(copy) > revisionOf(stored);
+    const isReplaced = isSameValue(stored, copy) && ageOf(copy) > ageOf(stored);
     return isReplaced ? { ...stored, accepted: copy.accepted } : stored;
   }
   if (copy.isChosen && copy.accepted !== undefined) return copy;
@@ -73,7 +73,11 @@ export function merge(stored: Claim | undefined, copy: Claim): Claim {
   return { order: latest.order, promised, reserved: leading.reserved, accepted };
 }
 
-const revisionOf = (claim: Claim): number => boundOf(claim)?.revision ?? 0;
+/** Orders the forms of one binding: a stop comes after its transaction, and before any replacement. */
+function ageOf(claim: Claim): number {
+  const { revision = 0, isStopped = false } = boundOf(claim) ?? {};
+  return 2 * revision + Number(isStopped);
+}
 
 /** Returns the claims that have accepted something, the highest ballot first. */
 const byBallot = (claims: readonly Claim[]): Claim[] =>

@@ -42,7 +42,15 @@ const DISK_PENALTIES = { ok: 0, slow: 1_000, stalled: LAST_CHOICE_PENALTY } as c
  */
 const BUSY_ATTEMPTS = 12;
 
+/**
+ * What a request that a quorum has approved still waits for: the end of a freeze, or the payments with lower
+ * nonces.
+ */
+export type Hold = 'freeze' | 'nonce';
+
 export class Chooser {
+  /** Whether the request must not be signed yet, because it is a payment behind an unsigned one. */
+  isEarly: (request: ValidRequest) => boolean = () => false;
   readonly #context: InitiatorContext;
   readonly #quorumTrackerContext: QuorumTrackerContext;
   readonly #announcer: Announcer;
@@ -51,8 +59,7 @@ export class Chooser {
   readonly #changed: (own: OwnRequest) => void;
   /** For each peer, the number of consecutive requests that have failed because of it. */
   readonly #failures = new Map<PartyName, number>();
-  /** The requests that a quorum has approved, and that wait only for the end of a freeze. */
-  readonly #heldByFreeze = new WeakSet<OwnRequest>();
+  readonly #holds = new WeakMap<OwnRequest, Hold>();
 
   constructor(
     context: InitiatorContext,
@@ -85,8 +92,8 @@ export class Chooser {
     );
   }
 
-  isHeldByFreeze(own: OwnRequest): boolean {
-    return this.#heldByFreeze.has(own);
+  holdOf(own: OwnRequest): Hold | undefined {
+    return this.#holds.get(own);
   }
 
   succeeded({ peers }: OwnRequest): void {
@@ -210,8 +217,12 @@ export class Chooser {
     if (before !== undefined && (own.cutOff ?? before) === before && own.quorumTracker.isApproved(before))
       return;
     if (before !== undefined) own.choose(undefined);
-    this.#heldByFreeze.delete(own);
-    const chosen = this.#hasProposal(own) ? this.#choose(own, isLate) : undefined;
+    this.#holds.delete(own);
+    let chosen = this.#hasProposal(own) ? this.#choose(own, isLate) : undefined;
+    if (chosen !== undefined && own.commitState === 'uncommitted' && this.isEarly(chosen)) {
+      this.#holds.set(own, 'nonce');
+      chosen = undefined;
+    }
     if (chosen !== undefined) {
       own.choose(chosen);
       this.#reportQuorum(own, chosen);
@@ -323,7 +334,7 @@ export class Chooser {
     const chosen = frozen.includes(self)
       ? undefined
       : quorumTracker.approved((name) => isUp(name) && !frozen.includes(name));
-    if (chosen === undefined && quorumTracker.approved(() => true)) this.#heldByFreeze.add(own);
+    if (chosen === undefined && quorumTracker.approved(() => true)) this.#holds.set(own, 'freeze');
     return chosen;
   }
 

@@ -51,7 +51,7 @@ import {
   validateRequest,
 } from '../validate-request.js';
 import { Announcer } from './announcer.js';
-import { Chooser } from './chooser.js';
+import { Chooser, type Hold } from './chooser.js';
 import { CutOffAttempts } from './cut-off-attempts.js';
 import { callAtTime, expiryOf, tooLateTo } from './open-request.js';
 import { type InitiatorContext, OwnRequest, type RequestCaller, type RequestEnd } from './own-request.js';
@@ -132,10 +132,15 @@ export class Initiator {
     return this.#context.locks.takenBy(request.facts.key, request.id)?.id;
   }
 
-  /** Whether a quorum has approved the request `id`, which waits only for the end of a freeze. */
-  isHeldByFreeze(id: string): boolean {
+  /** Returns what the request `id` still waits for, if a quorum has approved it. */
+  holdOf(id: string): Hold | undefined {
     const own = this.#own.get(id);
-    return own !== undefined && this.#chooser.isHeldByFreeze(own);
+    return own && this.#chooser.holdOf(own);
+  }
+
+  /** Keeps approved requests from being signed while `isEarly` holds. A review lets them go on. */
+  holdWhile(isEarly: (request: ValidRequest) => boolean): void {
+    this.#chooser.isEarly = isEarly;
   }
 
   usage(): Record<string, ResourceUsage> {
@@ -331,7 +336,7 @@ export class Initiator {
       isApproved: own.quorumTracker.approvals.has(own.self),
       redecode: (valid) => this.#redecode(own, valid),
       finish: () => own.end(alreadyDone()),
-      proceed: this.#chooser.isHeldByFreeze(own) ? () => this.#chooser.consider(own) : undefined,
+      proceed: this.#chooser.holdOf(own) ? () => this.#chooser.consider(own) : undefined,
       reopen: () => {
         this.#revoke(own);
         this.#decideHere(own);
@@ -409,7 +414,7 @@ export class Initiator {
   #tryHeadStart(own: OwnRequest): void {
     const { quorumTracker, caller, self } = own;
     if (quorumTracker.isToAll || caller.isResumed || !quorumTracker.approvals.has(self)) return;
-    if (this.answers.areQuick(own)) this.#scheduler.tryHeadStart(own);
+    if (this.answers.areQuick(own) && !this.#chooser.isEarly(own.request)) this.#scheduler.tryHeadStart(own);
   }
 
   #decideHere(own: OwnRequest): void {

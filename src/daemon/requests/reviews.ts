@@ -55,7 +55,7 @@ export interface ReviewableRequest {
   readonly isApproved: boolean;
   readonly redecode: (request: ValidRequest) => void;
   readonly reopen: () => void;
-  /** Set for an approved request that waits for the end of a freeze. Lets it run if the freeze has ended. */
+  /** Set for an approved request that is held back, as by a freeze. Lets it run if the hold has ended. */
   readonly proceed?: (() => void) | undefined;
   /**
    * Ends the request as done. Used for a policy change or an `unfreeze` that is already in effect at this

@@ -72,12 +72,16 @@ export function checkUnused(nonce: bigint, next: bigint): void {
  * - `holder` belongs to another client, or
  * - the new transaction repeats the payment of a rival, and so is probably just a retry.
  *
- * A cancellation (a transfer of 0 to the account itself) is always allowed.
+ * It always throws if a payment with an id has the nonce, at any party (`isOfPayment`). If both paid the same
+ * amount to one recipient, each caller would take the one transfer for its own.
+ *
+ * A cancellation (a transfer of 0 to the account itself) needs no check.
  */
 export function checkReplacement(
   { owner, payment }: Pick<TransactionHead, 'owner' | 'payment'>,
-  isCancellation: boolean,
+  nonce: bigint,
   rivals: readonly TrackedTransaction[],
+  isOfPayment: boolean,
 ): void {
   // A refused or replaced transaction cannot be `holder`. Suppose that A and the later B have the same nonce,
   // and A is mined, which replaces B. A chain reorganisation then puts A back into the mempool. If B counted
@@ -85,16 +89,12 @@ export function checkReplacement(
   const hasLost = ({ state }: TransactionHead): boolean => state === 'refused' || state === 'replaced';
   const holders = rivals.filter((each) => holdsNonce(each) && !each.head.stopped && !hasLost(each.head));
   const holder = holders.at(-1);
-  if (holder === undefined || holder.head.payment === payment) return;
+  const isOther = holder !== undefined && holder.head.payment !== payment;
   const isRetry = rivals.some((each) => each.head.payment === payment);
-  if (!isCancellation && (isRetry || holder.head.owner !== owner))
-    throw new MpcError(
-      'USAGE',
-      `another payment has the nonce ${holder.head.nonce}, and this one would replace it`,
-      {
-        hint: 'wait until the chain has used that nonce, and look at that transaction before you pay with another nonce',
-      },
-    );
+  if (isOfPayment || (isOther && (isRetry || holder.head.owner !== owner)))
+    throw new MpcError('USAGE', `another payment has the nonce ${nonce}, and this one would replace it`, {
+      hint: 'wait until the chain has used that nonce, and look at that transaction before you pay with another nonce',
+    });
 }
 
 /**

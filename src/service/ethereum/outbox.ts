@@ -108,6 +108,8 @@ interface TransactionOutboxOptions extends Pick<TransactionHead, 'chain' | 'from
   readonly overtaken: (tracked: TrackedTransaction, use: NonceUse) => Promise<void>;
   /** Called every tick while transactions wait for a nonce that this outbox has nothing to send for. */
   readonly blocked: (head: TransactionHead, nonce: number) => void;
+  /** Called before the transaction of a payment is sent. Resolves to a reason if it must wait. */
+  readonly obstacleTo: (tracked: TrackedTransaction) => Promise<string | undefined>;
   /** Called when nothing is left to watch. */
   readonly emptied: () => void;
 }
@@ -404,6 +406,11 @@ export class TransactionOutbox {
     // Stop watching it, which frees its nonce for the next payment.
     if (signed === undefined) return this.#store.advance(tracked, 'sent', { final: true });
     if (!this.#maySend(tracked)) return;
+    if (tracked.head.paymentId !== undefined) {
+      const obstacle = await this.#options.obstacleTo(tracked);
+      if (obstacle !== undefined) return this.#reportDelay(tracked, obstacle);
+      if (!this.#maySend(tracked)) return;
+    }
     const isFirst = !tracked.head.offered;
     if (isFirst) {
       this.#store.change(tracked, { offered: true });

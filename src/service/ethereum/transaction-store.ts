@@ -381,7 +381,7 @@ export class TransactionStore {
 
   /**
    * Stops sending a transaction. If it was never sent to a node, it becomes `withdrawn`, either immediately
-   * or once it is signed.
+   * or once it is signed. That of a payment never does, because every holder of the key could have sent it.
    */
   stop(tracked: TrackedTransaction): void {
     const { head } = tracked;
@@ -390,7 +390,8 @@ export class TransactionStore {
     // meant to replace them, and the outbox would otherwise go back to sending them.
     const older = head.offered && !head.stopped ? rivals.slice(0, rivals.indexOf(tracked)) : [];
     for (const each of older.filter(isPending)) this.stop(each);
-    if (tracked.head.state === 'queued' && !tracked.head.offered) this.advance(tracked, 'withdrawn');
+    if (tracked.head.state === 'queued' && !tracked.head.offered && head.paymentId === undefined)
+      this.advance(tracked, 'withdrawn');
     else this.change(tracked, { stopped: true });
   }
 

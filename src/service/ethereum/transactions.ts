@@ -63,6 +63,8 @@ export interface TransactionsOptions {
   readonly isReserved: (account: KeyAccount, nonce: number) => boolean;
   /** Called while signed transactions wait for a nonce that the outbox has nothing to send for. */
   readonly blocked: (account: KeyAccount, nonce: number) => void;
+  /** Called before the transaction of a payment is sent. Resolves to a reason if it must wait. */
+  readonly obstacleTo: (tracked: TrackedTransaction) => Promise<string | undefined>;
 }
 
 /** What the outbox needs to know about the transaction of a payment. */
@@ -220,12 +222,15 @@ export class Transactions {
     );
   }
 
-  /** Hands the signed transaction of a payment to the outbox, unless it is there already. */
-  async send(transaction: PaymentTransaction, signed: string): Promise<void> {
+  /**
+   * Hands the signed transaction of a payment to the outbox, unless it is there already. `isNew` says that
+   * it has only just been signed.
+   */
+  async send(transaction: PaymentTransaction, signed: string, isNew: boolean): Promise<void> {
     const hash = await transactionHash(signed);
     const name = `payment-${hash}`;
     const known = this.#store.named(name);
-    if (known !== undefined && known.head.state !== 'withdrawn' && !known.head.stopped) return;
+    if (known !== undefined && !known.head.stopped) return;
     if (known !== undefined) this.#store.remove(known);
     const head: TransactionHead = {
       name,
@@ -239,7 +244,9 @@ export class Transactions {
       offered: false,
       ...transaction,
     };
-    this.#watch(this.#store.addSigned(head, signed));
+    const tracked = this.#store.addSigned(head, signed);
+    if (isNew) tracked.arrived = this.#service.context.clock.millis();
+    this.#watch(tracked);
   }
 
   /**
@@ -322,8 +329,10 @@ export class Transactions {
       throw new MpcError('UNREACHABLE', `the client has ${most} open transactions of this account`, {
         hint: 'ask again when some have ended, or cancel some',
       });
-    if (sends && params.nonce !== undefined)
-      checkReplacement(asked, isCancellation, this.#store.withNonce(account, params.nonce));
+    if (sends && params.nonce !== undefined && !isCancellation) {
+      const isOfPayment = this.#options.isReserved(asked, Number(params.nonce));
+      checkReplacement(asked, params.nonce, this.#store.withNonce(account, params.nonce), isOfPayment);
+    }
     if (fixed === undefined) await giveHeadStart(all, clock, signal);
     const [nonce, gas, fees] = await Promise.all([
       fixed ?? this.#freeNonce(nodeFor('nonce', node), asked),
@@ -436,7 +445,7 @@ export class Transactions {
 
   #outboxOf({ chain, from }: TransactionHead): TransactionOutbox {
     const account = accountOf({ chain, from });
-    const { nodeOf, warn, blocked } = this.#options;
+    const { nodeOf, warn, blocked, obstacleTo } = this.#options;
     const overtaken = (tracked: TrackedTransaction, use: NonceUse): Promise<void> =>
       this.#overtaken(tracked, use);
     const emptied = (): void => void this.#outboxes.delete(account);
@@ -450,6 +459,7 @@ export class Transactions {
         warn,
         overtaken,
         blocked,
+        obstacleTo,
         emptied,
       });
     this.#outboxes.set(account, outbox);

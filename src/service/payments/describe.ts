@@ -23,6 +23,9 @@ export const behindText = ({ nonce, payment }: NonNullable<Payment['behind']>): 
     ? `waits until the nonce ${nonce} is used: if it is free, the next payment takes it`
     : `waits behind the payment ${idText(payment)}, which has the nonce ${nonce}`;
 
+export const STOPPED_TEXT =
+  'is stopped: no party sends its transaction, but a node may have it. Cancel it on the chain, or speed it up to pay after all';
+
 export const atLeaderText = (leader: string): string => `waits until ${leader} has had it signed`;
 
 /** Returns the outbox's newest transaction of a payment. */
@@ -99,8 +102,20 @@ export async function describePayment(parts: PaymentParts, known: Known): Promis
   );
 }
 
+/** Returns the lower nonce that a job waits for, if it waits for nothing else. */
+export function heldBehind(parts: PaymentParts, job: Job): Payment['behind'] {
+  const { signing } = job.stored;
+  const request = signing && requestOf(parts, signing);
+  const isReady =
+    request === undefined
+      ? job.needsNobody
+      : job.signed !== undefined || parts.service.daemon.initiator.holdOf(request) === 'nonce';
+  return isReady ? job.behind : undefined;
+}
+
 function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRequestOf }: Known): Progress {
-  const { self, isUp } = parts.service.context;
+  const { context, daemon } = parts.service;
+  const { self, isUp } = context;
   const signing = job?.stored.signing;
   const request = signing === undefined ? peerRequestOf(order) : requestOf(parts, signing);
   const leader = claim?.promised.party ?? self;
@@ -108,13 +123,20 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
   const nonce = job?.stored.nonce ?? claim?.reserved;
   const behind = isOwn ? job.behind : unsignedBelow(parts, order, nonce);
   const atLeader = (): string => {
+    if (parts.claims.copies.holdersOf(order.key).length === 0)
+      return `may have gone on at the key's holders, of which ${self} is not one any more: repeat the payment there`;
     if (leader !== self && !isUp(leader))
       return `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`;
-    if (request !== undefined) return 'waits for approval';
+    const isApproved = request !== undefined && daemon.participant.find(request)?.isApproved;
+    if (request !== undefined && !(isApproved && behind)) return 'waits for approval';
     return behind === undefined ? atLeaderText(leader) : behindText(behind);
   };
-  const here = ({ reason, heldBehind, needsNobody }: Job): string =>
-    reason ?? (heldBehind ? behindText(heldBehind) : needsNobody ? 'is being signed' : 'waits for approval');
+  const here = (job: Job): string => {
+    const held = heldBehind(parts, job);
+    return (
+      job.reason ?? (held ? behindText(held) : job.needsNobody ? 'is being signed' : 'waits for approval')
+    );
+  };
   const isAtLeader = job === undefined || job.reason === atLeaderText(leader);
   return {
     state: 'waiting',
@@ -160,7 +182,8 @@ async function sent(
   const lower = tracked ? tracked.behind?.nonce : typeof next === 'number' && next < nonce ? next : undefined;
   const behind =
     lower === undefined ? undefined : { nonce: lower, payment: claims.holderOf(order, lower)?.order.id };
-  const reason = (tracked ? troubleOf(tracked, behind) : behind && behindText(behind)) ?? remark;
+  const trouble = tracked ? troubleOf(tracked, behind) : behind && behindText(behind);
+  const reason = binding.isStopped ? STOPPED_TEXT : (trouble ?? remark);
   return {
     state: 'sent',
     reason,
@@ -176,8 +199,8 @@ function troubleOf(
   { head, nodeError, delay }: TrackedTransaction,
   behind: Payment['behind'],
 ): string | undefined {
-  if (head.stopped || head.state === 'withdrawn')
-    return 'this party has stopped sending its transaction, which may still be mined: repeat the payment, or cancel it';
+  if (head.stopped)
+    return "this party has stopped sending its transaction, which may still be mined: ask one of the key's holders";
   if (behind !== undefined) return behindText(behind);
   if (nodeError !== undefined) return `the node refuses its transaction for now: ${nodeError}`;
   return head.state === 'queued' ? delay : undefined;

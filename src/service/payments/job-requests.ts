@@ -115,7 +115,9 @@ export class JobRequests {
     const isDue = (group: readonly Job[], doubtful: number): boolean =>
       group.some((job) => !job.needsNobody) || group.some(({ stored }) => stored.nonce! < doubtful);
     const before = firstDoubtful();
-    const unasked = led.filter(({ stored }) => stored.signing === undefined);
+    const unasked = led
+      .filter(({ stored }) => stored.signing === undefined)
+      .sort((a, b) => a.stored.nonce! - b.stored.nonce!);
     const due = groupsOf(unasked, callOf)
       .filter((jobs) => isDue(jobs, before))
       .flat();
@@ -264,8 +266,9 @@ export class JobRequests {
   }
 
   /**
-   * Takes a job out of its signing request, and cancels that. Its other jobs then get a new request. If it is
-   * too late to cancel, this job's transaction is signed, but never sent.
+   * Takes a job out of its signing request, and cancels that. Its other jobs need a new request anyway, so
+   * they also give up their nonces, and take the lowest free ones together. If it is too late to cancel, this
+   * job's transaction is signed, but never sent.
    */
   async leave(job: Job, reason: string): Promise<void> {
     const parts = this.#parts;
@@ -278,7 +281,8 @@ export class JobRequests {
       : [job];
     for (const each of request === undefined ? [] : leaving) {
       const predecessors = [...(each.stored.predecessors ?? []), request!].slice(-MAX_PREDECESSORS);
-      this.#store.change(each, { signing: undefined, predecessors });
+      const nonce = each === job ? job.stored.nonce : undefined;
+      this.#store.change(each, { signing: undefined, predecessors, nonce });
       [each.signed, each.behind] = [undefined, undefined];
     }
     if (isCancelled) this.#queue.wake();

@@ -35,6 +35,8 @@ export const jobSchema = z.strictObject({
   closing: z.string().optional(),
   /** Set if a caller has asked for that. The payment then fails even if a peer is working on it. */
   isCancelled: z.literal(true).optional(),
+  /** Set if nobody has submitted the payment here: this party only closes it, and does not report its end. */
+  isForPeer: z.literal(true).optional(),
 });
 export type StoredJob = Readonly<z.output<typeof jobSchema>>;
 
@@ -58,6 +60,8 @@ export class Job {
   seen: Ballot | undefined;
   /** Set once this party has taken the payment back from a peer that was working on it. */
   hasOusted = false;
+  /** Set if the latest round has found that every lower nonce has a signed transaction. */
+  isNext = false;
   /** Set once the first attempt to lead the payment has had an outcome, which the caller then gets. */
   isPlaced = false;
   /** Set if the id has turned out to belong to another order. */
@@ -77,10 +81,12 @@ export class Job {
     return this.needsNobody && signing !== undefined && closing === undefined && this.signed === undefined;
   }
 
-  /** The lower nonce that the job waits for, if it waits for nothing else. */
-  get heldBehind(): Payment['behind'] {
-    const isReady = this.signed !== undefined || (this.needsNobody && this.stored.signing === undefined);
-    return isReady ? this.behind : undefined;
+  /**
+   * Whether the job's request must not be signed yet, even if it is approved. A signed transaction could no
+   * longer be rejected or judged by new rules, and it would count against the limits again if it had to move.
+   */
+  get isEarly(): boolean {
+    return !this.isNext && !this.needsNobody;
   }
 }
 

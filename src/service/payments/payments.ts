@@ -8,6 +8,7 @@
  * - `queue.ts` takes them to a chosen binding, with `nonce-line.ts`.
  * - `job-requests.ts` has them signed, with `plan.ts`, `drafts.ts` and `signing.ts`.
  * - `tracker.ts` then follows them on the chain, with `mined.ts`. `replacements.ts` speeds them up.
+ * - `orphans.ts` looks after the payments of parties that are gone.
  * - `lookup.ts` brings a payment up to date for a caller.
  */
 import { toHex } from '../../core/bytes.js';
@@ -17,7 +18,7 @@ import { boundOf, nameOf, type Order } from '../../daemon/claims/claim.js';
 import type { KeyAccount } from '../../daemon/claims/claims.js';
 import { storedName } from '../../party/choose-key.js';
 import type { ClientsContext } from '../clients/session.js';
-import { accountOf } from '../ethereum/transaction-store.js';
+import { accountOf, isPending, transactionsOf } from '../ethereum/transaction-store.js';
 import { Transactions } from '../ethereum/transactions.js';
 import type { User } from '../parts.js';
 import type { PaymentCommand, PaymentParams, PaymentResult } from '../payment-schemas.js';
@@ -25,12 +26,14 @@ import { checksummed } from './describe.js';
 import { balancesOf } from './funds.js';
 import { type Job, Jobs } from './jobs.js';
 import { Lookup } from './lookup.js';
-import { type ChainNodes, idText, type PaymentParts } from './parts.js';
+import { Orphans } from './orphans.js';
+import { type ChainNodes, idText, type PaymentParts, waitsForText } from './parts.js';
 import { Payer } from './payer.js';
-import { Queue } from './queue.js';
+import { Queue, TAKEOVER_MILLIS } from './queue.js';
 import { type ReplacementKind, Replacements } from './replacements.js';
+import { requestOf } from './signing.js';
 import { type NewOrder, Submission } from './submission.js';
-import { type EndListener, Tracker } from './tracker.js';
+import { type EndListener, nameOfHead, Tracker } from './tracker.js';
 
 export type { ChainNodes };
 
@@ -78,6 +81,7 @@ export class Payments {
       nodeOf: (chain) => nodes.of(chain),
       isReserved: (account, nonce) => this.#isReserved(account, nonce),
       blocked: (account, nonce) => void this.#tracker.continueAt(account, nonce).catch(warn),
+      obstacleTo: (tracked) => this.#tracker.obstacleTo(tracked),
     });
     this.#parts = { service, claims, nodes, warn, transactions: this.transactions, answers: new Map() };
     this.#jobs = new Jobs(service.context);
@@ -85,8 +89,15 @@ export class Payments {
     this.#replacements = new Replacements(this.#parts, this.#tracker, this.#jobs.news);
     this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
     claims.isLeading = (name) => this.#jobs.get(name)?.stored.nonce !== undefined;
+    claims.rejected = (payment, reason) => this.#closeForPeer(nameOf(payment), reason);
+    service.daemon.initiator.holdWhile(({ content, facts }) => {
+      const { payment, path = [] } = (content.operation === 'sign' && content.items[0]) || {};
+      const name = payment && nameOf({ key: facts.key!, path: path.join('/'), id: payment.id });
+      return name !== undefined && this.#jobs.get(name)?.isEarly === true;
+    });
     service.usePayments({
       run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
+      cancelSigned: (request, user) => this.#cancelSigned(request, new Payer(service, user), user.signal),
     });
   }
 
@@ -108,6 +119,7 @@ export class Payments {
     }
     this.transactions.resume();
     this.#replacements.resume();
+    new Orphans(this.#parts, this.#tracker).resume();
     service.daemon.durable.onEnd(({ facts, key }) => {
       for (const [name, queue] of facts.isPayment ? this.#queues : [])
         if (name.startsWith(key!)) queue.wake();
@@ -225,6 +237,7 @@ export class Payments {
     const job =
       this.#jobs.get(nameOf(order)) ??
       this.#jobs.add({ order, owner: payer.owner, by: payer.by, since, call, gas: gas?.toString() });
+    if (job.stored.isForPeer) this.#jobs.change(job, { owner: payer.owner, isForPeer: undefined });
     // A caller that repeats a payment does not wait for an absent peer to come back.
     [job.pausedUntil, job.followedAt, job.quote] = [0, undefined, quote];
     this.#queueOf(order).add(job);
@@ -237,19 +250,13 @@ export class Payments {
     payer: Payer,
     { signal }: User,
   ): Promise<PaymentResult<'payment'>> {
-    const { claims, service } = this.#parts;
+    const { claims } = this.#parts;
     const name = await this.#lookup.find(params, payer);
     const answer = (payment: Payment): PaymentResult<'payment'> => ({ ...this.#head('payment'), payment });
     let payment = await this.#lookup.current(name);
     payer.checkMayChange(payment);
     if (kind === 'cancel' && payment.state === 'waiting') {
-      const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
-      const job = this.#jobOf({ order }, payer, '');
-      const who =
-        payer.by ??
-        (payer.client ? `the client ${payer.client.name}` : `the operator of ${service.context.self}`);
-      this.#jobs.change(job, { closing: job.stored.closing ?? `${who} has cancelled it`, isCancelled: true });
-      payment = await this.#lookup.until(name, ({ state }) => state !== 'waiting', ANSWER_MILLIS, signal);
+      payment = await this.#close(name, payer, signal);
       if (payment.state === 'waiting') return answer(payment);
     }
     if (kind === 'cancel' && payment.state === 'failed') return answer(payment);
@@ -265,7 +272,20 @@ export class Payments {
       });
     }
     claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
-    await this.#replacements.ask(claim!, kind, payer);
+    const missing = kind === 'cancel' ? await this.#replacements.stop(name) : [];
+    if (missing.length > 0)
+      throw new MpcError('UNREACHABLE', stoppedText([payment.id], missing), {
+        hint: 'cancel it again when they are back',
+        culprits: missing,
+      });
+    await this.#replacements.ask(claim!, kind, payer).catch((cause: unknown) => {
+      const { code, message } = asMpcError(cause);
+      if (kind !== 'cancel' || !boundOf(claims.store.get(name))?.isStopped || code === 'BUG') throw cause;
+      const text = `${stoppedText([payment.id], [])}, and it cannot be cancelled on the chain for now: ${message}`;
+      throw new MpcError(code, text, {
+        hint: 'cancel it again when that has changed; until then it holds up later payments',
+      });
+    });
     return answer(
       await this.#lookup.until(
         name,
@@ -274,6 +294,64 @@ export class Payments {
         signal,
       ),
     );
+  }
+
+  /** Makes a waiting payment fail, unless it turns out to be sent. Returns its new state. */
+  #close(name: string, payer: Payer, signal: AbortSignal): Promise<Payment> {
+    const { claims, service } = this.#parts;
+    const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
+    const job = this.#jobOf({ order }, payer, '');
+    const who =
+      payer.by ??
+      (payer.client ? `the client ${payer.client.name}` : `the operator of ${service.context.self}`);
+    this.#jobs.change(job, { closing: job.stored.closing ?? `${who} has cancelled it`, isCancelled: true });
+    return this.#lookup.until(name, ({ state }) => state !== 'waiting', ANSWER_MILLIS, signal);
+  }
+
+  /**
+   * Closes a payment whose request at a peer an approver has rejected. The peer does that itself if it is
+   * running. Otherwise a repeated call would ask the other approvers again.
+   */
+  #closeForPeer(name: string, closing: string): void {
+    const { claims, service } = this.#parts;
+    const { clock, isUp } = service.context;
+    const claim = claims.store.get(name);
+    if (claim === undefined || claim.isChosen || claims.copies.holdersOf(claim.order.key).length === 0)
+      return;
+    const { order, promised } = claim;
+    const job =
+      this.#jobs.get(name) ??
+      this.#jobs.add({ order, owner: '', since: clock.now().getTime(), call: '', isForPeer: true });
+    this.#jobs.change(job, { closing, isCancelled: true });
+    job.pausedUntil = isUp(promised.party) ? clock.millis() + TAKEOVER_MILLIS : 0;
+    [job.reason, job.followedAt] = [`is about to fail: ${closing}`, undefined];
+    this.#queueOf(order).add(job);
+  }
+
+  /** See {@link PaymentCommands.cancelSigned}. */
+  async #cancelSigned(request: string, payer: Payer, signal: AbortSignal): Promise<boolean> {
+    const parts = this.#parts;
+    const jobs = this.#jobs.all.filter(
+      ({ stored }) => stored.signing && requestOf(parts, stored.signing) === request,
+    );
+    const closed = await Promise.all(jobs.map(({ name }) => this.#close(name, payer, signal)));
+    const unmined = transactionsOf(parts.service.context).all.filter(
+      (each) => each.head.paymentId !== undefined && each.request === request && isPending(each),
+    );
+    const stops = unmined.map(({ head }) => this.#replacements.stop(nameOfHead(head)));
+    const missing = [...new Set((await Promise.all(stops)).flat())];
+    if (unmined.length > 0)
+      throw new MpcError(
+        'USAGE',
+        `the cancellation is too late: ${stoppedText(
+          unmined.map(({ head }) => head.paymentId!),
+          missing,
+        )}`,
+        {
+          hint: 'to keep a payment from being mined: ecdsa-mpc payments cancel ID',
+        },
+      );
+    return closed.length > 0 && closed.every(({ state }) => state === 'failed');
   }
 
   #queueOf(order: Order): Queue {
@@ -295,6 +373,13 @@ export class Payments {
     const job = this.#jobs.withNonce(account, nonce);
     return job !== undefined && !claims.store.get(job.name)?.isChosen;
   }
+}
+
+function stoppedText(ids: readonly string[], missing: readonly string[]): string {
+  const what = ids.length === 1 ? `the payment ${idText(ids[0]!)}` : `${ids.length} payments`;
+  const who = missing.length === 0 ? 'no party sends' : `this party no longer sends`;
+  const more = missing.length === 0 ? ' any more' : ` (the stop ${waitsForText(missing)})`;
+  return `${who} ${what}${more}, but a node may have ${ids.length === 1 ? 'it' : 'them'}`;
 }
 
 const queueNameOf = (account: KeyAccount): string => `${account.key} ${accountOf(account)}`;

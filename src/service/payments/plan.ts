@@ -36,7 +36,8 @@ export async function sortedByRules<D extends Draft>(
 
 /**
  * Each request takes as many of the next payments as the rules would not deny. So a denied request has only
- * one payment. A call is never divided to avoid approvers.
+ * one payment. A call is never divided to avoid approvers. The nonces of a request follow each other, so that
+ * no other payment can hold up a part of it once it is signed.
  */
 export async function planRequests<D extends Draft>(
   parts: PaymentParts,
@@ -47,7 +48,10 @@ export async function planRequests<D extends Draft>(
   const planned: PlannedRequest<D>[] = [];
   let ahead: readonly SpendCount[] = [];
   for (let start = 0, size = MAX_ITEMS; start < all.length; start += size) {
-    const [next, after] = [all.slice(start, start + MAX_ITEMS), { ...options, ahead }];
+    const next = all
+      .slice(start, start + MAX_ITEMS)
+      .filter(({ nonce }, at) => nonce === all[start]!.nonce + at);
+    const after = { ...options, ahead };
     const fits = async (count: number): Promise<boolean> =>
       (await draftWithCap(parts, next.slice(0, count), usual, after)).verdict?.is !== 'deny';
     size = await largestFitting(next.length, size, fits);

@@ -2,6 +2,7 @@
  * Takes the jobs of one account on one chain from their submission to a chosen binding. It works in rounds.
  * Each round looks at the stored state and does what is due, so a restart needs no special steps.
  *
+ * Approvers can decide on many payments at once, but each is signed only once every lower nonce is signed.
  * A signed transaction is claimed only once every lower nonce is on its way to the chain. Until then it has
  * not left this party. So its payment can still move to another nonce, if it loses its own or a gap opens.
  */
@@ -21,7 +22,7 @@ import { bindsOrder } from '../../daemon/claims/votes.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
 import { transactionCountOf } from '../ethereum/chain-queries.js';
 import { accountOf, transactionsOf } from '../ethereum/transaction-store.js';
-import { atLeaderText, behindText } from './describe.js';
+import { atLeaderText, behindText, heldBehind, peerRequests } from './describe.js';
 import { currentFees } from './drafts.js';
 import { JobRequests } from './job-requests.js';
 import type { Job, Jobs } from './jobs.js';
@@ -172,8 +173,8 @@ export class Queue {
     const { claims } = this.#parts;
     if (!claims.hasBallot(name) || stored.signing === undefined) return true;
     if (claims.holderOf(this.#account, stored.nonce!, name)?.accepted !== undefined) return true;
-    if (signed === undefined) return false;
-    return behind === undefined || claims.holderOf(this.#account, behind.nonce)?.accepted !== undefined;
+    if (behind === undefined) return signed !== undefined;
+    return claims.holderOf(this.#account, behind.nonce)?.accepted !== undefined;
   }
 
   /** Ends the jobs whose binding is chosen, and hands their transactions to the outbox. */
@@ -193,12 +194,14 @@ export class Queue {
         this.#disagree(job, claim.order);
         continue;
       }
-      if (binding !== undefined) await this.#tracker.send(claim, job.stored.owner, isOwn);
+      if (binding !== undefined && !job.stored.isForPeer)
+        await this.#tracker.send(claim, job.stored.owner, isOwn);
       // A forged claim has just been deleted.
       if (claims.store.get(job.name) === undefined) continue;
-      claims.store.setProgress(job.name, {
-        owner: claims.store.progressOf(job.name)?.owner ?? job.stored.owner,
-      });
+      if (!job.stored.isForPeer)
+        claims.store.setProgress(job.name, {
+          owner: claims.store.progressOf(job.name)?.owner ?? job.stored.owner,
+        });
       await this.#tracker.report(job.name);
       this.remove(job);
     }
@@ -253,9 +256,13 @@ export class Queue {
 
   async #close(jobs: readonly Job[]): Promise<void> {
     const wishes = new Map<Job, Binding>();
+    const peerRequestOf = peerRequests(this.#parts);
     for (const job of jobs) {
       const { signing, closing, predecessors } = job.stored;
-      const request = signing === undefined ? predecessors?.at(-1) : requestOf(this.#parts, signing);
+      const request =
+        signing === undefined
+          ? (peerRequestOf(job.order) ?? predecessors?.at(-1))
+          : requestOf(this.#parts, signing);
       wishes.set(job, { closed: legible(closing!, MAX_REASON - 10), request });
     }
     await this.#decide(wishes);
@@ -320,7 +327,15 @@ export class Queue {
       new Set(led.flatMap(({ signed, stored }) => (signed ? stored.nonce! : []))),
     );
     const behind = { nonce: next, payment: claims.holderOf(this.#account, next)?.order.id };
-    for (const job of led) job.behind = job.stored.nonce! > next ? behind : undefined;
+    for (const job of led) {
+      job.isNext = job.stored.nonce! <= next;
+      job.behind = job.isNext ? undefined : behind;
+    }
+    const { initiator, reviews } = this.#parts.service.daemon;
+    for (const { isNext, stored } of led) {
+      const request = isNext && stored.signing?.index === 0 && requestOf(this.#parts, stored.signing);
+      if (request && initiator.holdOf(request) === 'nonce') reviews.review(request);
+    }
     // An obstacle of an earlier round may be gone. If it is not, this round meets it again.
     for (const job of led) if (job.signed !== undefined) job.reason = undefined;
     const signed = led.filter((job) => job.signed !== undefined && job.stored.nonce! < next);
@@ -350,9 +365,11 @@ export class Queue {
     };
     {
       using _turn = await transactions.lockAccount(accountOf(this.#account));
+      // A job's earlier reservation counts again as soon as the job has a nonce. So find all nonces first.
+      const nonces = new Map<Job, number>();
       for (const job of wanted)
-        if (job.stored.nonce === undefined && !isContested(job))
-          this.#store.change(job, { nonce: await line.takeFree(node) });
+        if (job.stored.nonce === undefined && !isContested(job)) nonces.set(job, await line.takeFree(node));
+      for (const [job, nonce] of nonces) this.#store.change(job, { nonce });
     }
     for (const job of wanted.filter(isContested)) {
       if (job.stored.signing === undefined) this.#store.change(job, { nonce: undefined });
@@ -393,7 +410,7 @@ export class Queue {
 
   /**
    * Acts on `nonce`, for which the `waiting` jobs wait, once it has done so for a while. If nothing has the
-   * nonce, the job with the highest one moves there.
+   * nonce, the job with the highest one moves there, with the others of its request.
    */
   async #unblock(waiting: readonly Job[], nonce: number, line: NonceLine, node: ChainNode): Promise<void> {
     const { claims, service } = this.#parts;
@@ -416,6 +433,9 @@ export class Queue {
     const entry = request === undefined ? undefined : service.daemon.durable.entry(request);
     if (entry !== undefined && service.daemon.durable.stateOf(entry) === 'running') return;
     await this.#giveUpNonce(last, `it asks again with the nonce ${nonce}, which has become free`);
+    // A job without a request loses nothing by moving, too.
+    for (const job of waiting)
+      if (job.stored.signing === undefined) this.#store.change(job, { nonce: undefined });
     this.wake();
   }
 
@@ -465,7 +485,9 @@ export class Queue {
       (job) => job.reason !== undefined && job.followedAt === undefined && isOld(job),
     );
     const blocked =
-      this.#blocked && isLong(this.#blocked.since) ? this.jobs.find((job) => job.heldBehind) : undefined;
+      this.#blocked && isLong(this.#blocked.since)
+        ? this.jobs.find((job) => heldBehind(this.#parts, job))
+        : undefined;
     const [job, name] = [stalled ?? blocked, `payments ${accountOf(this.#account)}`];
     if (job === undefined) return void problems.delete(name);
     const { from, chain, id } = job.order;

@@ -9,10 +9,11 @@ import { type Fees, transactionHash } from '../../content/ethereum/unsigned.js';
 import { fromHex } from '../../core/bytes.js';
 import { pause } from '../../core/clock.js';
 import type { Condition } from '../../core/condition.js';
-import { MpcError } from '../../core/errors.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
 import { boundOf, type Claim, MAX_EARLIER, nameOf } from '../../daemon/claims/claim.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
-import { currentFees, draft, estimateGas } from './drafts.js';
+import { capOf, currentFees, draft, estimateGas } from './drafts.js';
+import { checkFunds, fundsFor } from './funds.js';
 import { idText, nodeOf, type PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';
 import { requestOf, requestSignatures, resultOf, signingSchema, signingsOf, withdraw } from './signing.js';
@@ -23,6 +24,8 @@ const RETRY_MILLIS = 5_000;
 export const replacementSchema = z.strictObject({
   kind: z.enum(['speed-up', 'cancel']),
   signing: signingSchema,
+  /** Set if the payment was stopped when this was asked for. A speed-up undoes only such a stop. */
+  followsStop: z.literal(true).optional(),
 });
 type Replacement = Readonly<z.output<typeof replacementSchema>>;
 export type ReplacementKind = Replacement['kind'];
@@ -71,7 +74,7 @@ export class Replacements {
     const waiting = this.#table.get(name);
     if (waiting?.kind === kind) return requestOf(parts, waiting.signing);
     const latest = claims.store.get(name) ?? claim;
-    const { nonce, transaction } = boundOf(latest)!;
+    const { nonce, transaction, isStopped } = boundOf(latest)!;
     const proven = await claims.prove(latest);
     if (proven === undefined)
       throw new MpcError(
@@ -94,10 +97,18 @@ export class Replacements {
       floor: raisedFees(proven.fees),
       committed: () => content.value,
     };
-    const { messages } = await draft(parts, [{ content, nonce, gas }], usual, options);
+    const { messages, fees } = await draft(parts, [{ content, nonce, gas }], usual, options);
+    // A node would refuse the speed-up, and the transaction that it replaces is not sent again.
+    if (kind === 'speed-up')
+      checkFunds(
+        parts,
+        (await fundsFor(parts, [order])).balances,
+        [{ order, maxFee: gas * capOf(fees) }],
+        [],
+      );
     await this.#withdraw(name, 'the payment is being cancelled');
     const signings = signingsOf(parts, payer.owner, messages);
-    const replacement = { kind, signing: signings[0]! };
+    const replacement = { kind, signing: signings[0]!, followsStop: isStopped };
     const tag = {
       id: order.id,
       replaces: fromHex(transaction.slice(2))!,
@@ -114,6 +125,13 @@ export class Replacements {
     claims.store.setProgress(name, { replacement: { kind, state: 'waiting', request } });
     this.#follow(name, replacement);
     return request;
+  }
+
+  /** Stops the sending of a payment, and withdraws this party's speed-up of it. See {@link Tracker.stop}. */
+  async stop(name: string): Promise<readonly PartyName[]> {
+    if (this.#table.get(name)?.kind === 'speed-up')
+      await this.#withdraw(name, 'the payment is being cancelled');
+    return await this.#tracker.stop(name);
   }
 
   async #withdraw(name: string, reason: string): Promise<void> {
@@ -133,7 +151,7 @@ export class Replacements {
     });
   }
 
-  async #finish(name: string, { kind, signing }: Replacement): Promise<void> {
+  async #finish(name: string, { kind, signing, followsStop }: Replacement): Promise<void> {
     const parts = this.#parts;
     const { service, claims } = parts;
     const request = requestOf(parts, signing);
@@ -141,7 +159,9 @@ export class Replacements {
     const latest = claims.store.get(name);
     // Another party may have cancelled the payment while the speed-up waited for approvers.
     const isCancelled =
-      kind === 'speed-up' && boundOf(latest) && (await claims.prove(latest!))?.isCancellation;
+      kind === 'speed-up' &&
+      boundOf(latest) &&
+      ((boundOf(latest)!.isStopped && !followsStop) || (await claims.prove(latest!))?.isCancellation);
     const result =
       request === undefined || isCancelled
         ? {
@@ -161,6 +181,7 @@ export class Replacements {
         claims.replace(claim, {
           ...binding,
           transaction: result.signed,
+          isStopped: undefined,
           request: request!,
           firstRequest: before.firstRequest ?? before.request,
           revision: binding.revision + 1,

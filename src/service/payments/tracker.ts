@@ -3,30 +3,41 @@
  * become of them, and reports each new state of those that were submitted at this party.
  */
 import { transactionHash } from '../../content/ethereum/unsigned.js';
-import { asMpcError } from '../../core/errors.js';
+import { asMpcError, type PartyName } from '../../core/errors.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
-import { boundOf, type Claim, chosenOf, nameOf } from '../../daemon/claims/claim.js';
+import { boundOf, type Claim, chosenOf, nameOf, type Order } from '../../daemon/claims/claim.js';
 import type { KeyAccount } from '../../daemon/claims/claims.js';
 import { paymentRecord } from '../../storage/audit/payment-record.js';
 import type { Receipt } from '../ethereum/chain-queries.js';
-import { accountOf, type TransactionHead, transactionsOf } from '../ethereum/transaction-store.js';
+import {
+  accountOf,
+  isPending,
+  type TrackedTransaction,
+  type TransactionHead,
+  transactionsOf,
+} from '../ethereum/transaction-store.js';
 import { describePayment, peerRequests, trackedOf } from './describe.js';
 import type { Jobs } from './jobs.js';
 import { readMined } from './mined.js';
-import { nodeOf, type PaymentParts } from './parts.js';
+import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
 
 /** The pause before a check is repeated that the node has not answered. */
 const RETRY_MILLIS = 15_000;
 
+/** For this long after it was signed, a transaction is sent without asking the holders about a stop. */
+const NEW_MILLIS = 2_000;
+
 export type EndListener = (payment: Payment, owner: string | undefined) => void;
 
-const nameOfHead = ({ key, path = '', paymentId }: TransactionHead): string =>
+export const nameOfHead = ({ key, path = '', paymentId }: TransactionHead): string =>
   nameOf({ key, path, id: paymentId! });
 
 export class Tracker {
   readonly listeners: EndListener[] = [];
   /** Called when a transaction has used the nonce of a payment. */
   nonceUsed: (name: string) => void = () => {};
+  /** Called when a check has found that no transaction has used the nonce of a payment. */
+  unmined: (order: Order) => void = () => {};
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
   /** The latest check of each payment that is being checked. Checks of one payment take turns. */
@@ -44,11 +55,13 @@ export class Tracker {
     const { service, claims, warn } = this.#parts;
     const store = transactionsOf(service.context);
     store.paymentChanged = ({ head, receipt }, before) => {
+      this.#stopIfClientRemoved(head);
       if (head.block !== before.block || head.replacedBy !== before.replacedBy || head.final !== before.final)
         this.#checkUntilAnswered(nameOfHead(head), head.final === true, receipt);
     };
     for (const { head } of store.all) {
       if (head.paymentId === undefined) continue;
+      this.#stopIfClientRemoved(head);
       const { mined, reported } = claims.store.progressOf(nameOfHead(head)) ?? {};
       const isCurrent =
         mined?.block === head.block && (!head.final || mined?.final) && reported === (mined?.state ?? 'sent');
@@ -56,29 +69,97 @@ export class Tracker {
     }
     claims.store.watchers.add((_, claim) => {
       this.#jobs.news.changed();
-      // A peer has replaced the transaction. This party must not go on sending the earlier one.
       const binding = claim.isChosen && boundOf(claim);
-      const tracked =
-        binding && binding.revision > 0 ? trackedOf(this.#parts, claim.order, binding.nonce) : undefined;
-      if (tracked && !tracked.head.stopped) this.send(claim, tracked.head.owner).catch(warn);
+      if (!binding || (binding.revision === 0 && !binding.isStopped)) return;
+      const tracked = trackedOf(this.#parts, claim.order, binding.nonce);
+      if (tracked === undefined) return;
+      // A peer may have stopped or replaced the transaction. This party must not go on sending it. A stopped
+      // transaction can be that of a removed client, who does not own its replacement.
+      if (binding.isStopped) this.#stopInOutbox(claim);
+      else this.send(claim, tracked.head.stopped ? '' : tracked.head.owner).catch(warn);
     });
   }
 
   /**
-   * Hands the transaction of a chosen claim to the outbox. Unless `isOwn` says that this party has had it
-   * signed, it is checked first.
+   * Hands the transaction of a chosen claim to the outbox. Unless `isOwn` says that this party has just had
+   * it signed, it is checked first.
    */
   async send(claim: Claim, owner: string, isOwn = false): Promise<void> {
     const { claims, transactions } = this.#parts;
     const { id: paymentId, chain, from, key, path } = claim.order;
-    const { nonce, transaction, request } = boundOf(claim)!;
+    const { nonce, transaction, request, isStopped } = boundOf(claim)!;
     const tracked = trackedOf(this.#parts, claim.order, nonce)?.head;
     const isKnown = isOwn || tracked?.hash === (await transactionHash(transaction));
+    if (isKnown && isStopped && tracked?.stopped) return;
     if (!isKnown && (await claims.prove(claim)) === undefined) return;
     await transactions.send(
       { owner, chain, from, key, path: path || undefined, nonce: String(nonce), request, paymentId },
       transaction,
+      isOwn,
     );
+    this.#stopInOutbox(claims.store.get(nameOf(claim.order)));
+  }
+
+  /**
+   * Keeps all holders from sending the transaction of a chosen claim. That needs no signature, so it works
+   * while the key is frozen. Resolves to the holders that a majority lacks. A cancellation is never stopped.
+   */
+  async stop(name: string): Promise<readonly PartyName[]> {
+    const { claims } = this.#parts;
+    for (let marked: string | undefined; ; ) {
+      const claim = claims.store.get(name);
+      const binding = claim?.isChosen && boundOf(claim);
+      if (!binding || binding.transaction === marked) return [];
+      const proven = await claims.prove(claim);
+      if (claims.store.get(name) !== claim) continue;
+      if (proven?.isCancellation !== false) return [];
+      claims.replace(claim, { ...binding, isStopped: true });
+      marked = binding.transaction;
+      // A holder answers this only after it has stored the stop. The answers may also show a later speed-up.
+      const { missing } = await claims.read([claim.order]);
+      if (missing.length > 0) return missing;
+    }
+  }
+
+  /**
+   * Says why the outbox must not send a payment's transaction at the moment. This party may have missed a
+   * stop or a replacement, of which any majority of the holders knows.
+   */
+  async obstacleTo(tracked: TrackedTransaction): Promise<string | undefined> {
+    const { head, arrived } = tracked;
+    const { claims, service } = this.#parts;
+    const isNew = service.context.clock.millis() < arrived + NEW_MILLIS;
+    const payment = { key: head.key, path: head.path ?? '', id: head.paymentId! };
+    const { missing = [] } = isNew ? {} : await claims.read([payment]);
+    const claim = claims.store.get(nameOfHead(head));
+    this.#stopInOutbox(claim);
+    if (missing.length > 0) return waitsForText(missing);
+    const binding = boundOf(claim);
+    if (!binding?.revision || (await transactionHash(binding.transaction)) === head.hash) return undefined;
+    if (isPending(tracked)) transactionsOf(service.context).stop(tracked);
+    await this.send(claim!, head.owner);
+    return 'its transaction is being replaced';
+  }
+
+  #stopInOutbox(claim: Claim | undefined): void {
+    const binding = boundOf(claim);
+    if (!binding?.isStopped) return;
+    const store = transactionsOf(this.#parts.service.context);
+    for (const each of store.withNonce(accountOf(claim!.order), BigInt(binding.nonce)))
+      if (each.head.paymentId === claim!.order.id && isPending(each) && !each.head.stopped) store.stop(each);
+  }
+
+  /** The outbox stops the transactions of a removed client. The other holders must not send them either. */
+  #stopIfClientRemoved(head: TransactionHead): void {
+    const { service, claims, warn } = this.#parts;
+    if (!head.stopped || !isPending({ head }) || head.owner === '' || service.clients.withId(head.owner))
+      return;
+    const stop = async (name: string): Promise<void> => {
+      const binding = boundOf(claims.store.get(name));
+      if (binding && !binding.isStopped && (await transactionHash(binding.transaction)) === head.hash)
+        await this.stop(name);
+    };
+    stop(nameOfHead(head)).catch(warn);
   }
 
   /** Sends a peer's transaction that others wait for. Its party may have failed before it could send it. */
@@ -86,7 +167,7 @@ export class Tracker {
     const { claims } = this.#parts;
     const found = claims.holderOf(account, nonce);
     const binding = boundOf(found);
-    if (found === undefined || binding?.nonce !== nonce) return;
+    if (found === undefined || binding?.nonce !== nonce || binding.isStopped) return;
     const name = nameOf(found.order);
     if (this.#jobs.get(name) !== undefined || trackedOf(this.#parts, found.order, nonce) !== undefined)
       return;
@@ -159,7 +240,8 @@ export class Tracker {
       if (read === 'unknown') return 'its nonce is used, and the node does not say by which transaction';
       const mined = typeof read === 'number' ? undefined : read;
       if (JSON.stringify(mined) !== JSON.stringify(before)) claims.store.setProgress(name, { mined });
-      if (mined !== undefined) this.nonceUsed(name);
+      if (mined === undefined) this.unmined(claim.order);
+      else this.nonceUsed(name);
     }
     await this.report(name);
     this.#jobs.news.changed();

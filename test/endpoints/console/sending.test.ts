@@ -50,6 +50,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}) {
       if (chain.isDown) throw new MpcError('UNREACHABLE', 'the node is down');
       return { payments: chain.payments, balances: [], requests: [] } as never;
     },
+    cancelSigned: async () => false,
   });
   const call = async <T>(route: string, person?: string, input: object = {}, params = {}): Promise<T> =>
     (await ROUTES.get(route)!({
@@ -119,9 +120,19 @@ test('only a signed-in approver in good standing can send, and only where the ru
   await assertStops(() => statements.prohibitions.suspend('ann', true), /^ann is suspended/);
 });
 
-test('a frozen key can neither send, speed up nor cancel', async () => {
-  const { alice, key, assertStops } = await start();
-  await assertStops(() => giveFreeze(alice, freezeAt(alice, 'bea', key)), /^the key treasury is frozen/);
+test('with a frozen key, an approver can only cancel', async () => {
+  const { alice, key, commands, sign, submit, actions } = await start();
+  const [send, speedUp, cancel] = actions;
+  const signed = [await sign(send), await sign(speedUp)];
+  giveFreeze(alice, freezeAt(alice, 'bea', key));
+  for (const [at, action] of [send, speedUp].entries())
+    for (const refused of [() => sign(action), () => submit(action, signed[at]!)])
+      await assert.rejects(refused, forbidden(/^the key treasury is frozen/));
+  await submit(cancel, await sign(cancel));
+  assert.deepEqual(
+    commands.map(({ name }) => name),
+    ['cancel-payment'],
+  );
 });
 
 test('a payment at another console cannot bypass `asks`', async () => {

@@ -5,7 +5,56 @@ const INTERLEAVED = { file: 'daemon/claims/votes', test: 'daemon/claims/votes', 
 const STANDING = { file: 'daemon/claims/standing', test: 'daemon/claims/standing' };
 const QUEUE = { file: 'service/payments/queue', test: 'service/payments/outages' };
 
+const STOPS = { file: 'service/payments/tracker', test: 'service/payments/stops' };
+
 export const mutants: readonly Mutant[] = [
+  {
+    name: 'a holder does not take a stop from its peers',
+    edits: [['2 * revision + Number(isStopped)', '2 * revision']],
+    ...STOPS,
+    file: 'daemon/claims/votes',
+    named: 'stops a sent payment at all parties',
+  },
+  {
+    name: 'a payment is sent again without a majority that would know of a stop',
+    edits: [['return waitsForText(missing)', 'return undefined']],
+    ...STOPS,
+    named: 'has missed a stop',
+  },
+  {
+    name: "a removed client's payment is stopped only at its own party",
+    edits: [['await this.stop(name)', ';']],
+    ...STOPS,
+    named: 'removed client',
+  },
+  {
+    name: 'a speed-up undoes a later stop',
+    edits: [['boundOf(latest).isStopped && !followsStop', 'false']],
+    ...STOPS,
+    file: 'service/payments/replacements',
+    named: 'approved after a stop',
+  },
+  {
+    name: 'an approved payment is signed behind an unsigned one',
+    file: 'service/payments/jobs',
+    edits: [['!this.isNext && !this.needsNobody', 'false']],
+    test: 'service/payments/payments',
+    named: 'signed only after those before it',
+  },
+  {
+    name: 'JSON-RPC replaces a payment of another party',
+    file: 'service/ethereum/nonces',
+    edits: [['isOfPayment || (', '(']],
+    test: 'service/payments/payments',
+    named: 'does not replace a payment of another party',
+  },
+  {
+    name: 'a rejected payment is asked for again while its party is down',
+    file: 'daemon/requests/decided-requests',
+    edits: [['payment.replaces === undefined', 'false']],
+    test: 'service/payments/outages',
+    named: 'rejected while its party is down',
+  },
   {
     name: 'a holder promises a lower ballot',
     edits: [['compareBallots(promised, stored.promised) <= 0', 'false']],

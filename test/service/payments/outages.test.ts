@@ -64,6 +64,31 @@ test('a transaction whose party has died before sending it is sent by the next p
   assert.equal(ledger.paid.length, 2);
 });
 
+test('the holders send a transaction that the node has forgotten, if its party is gone', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  for (const id of ['first', 'second']) await cluster.pay('alice', id, id === 'first' ? '0.1' : '0.2');
+  await cluster.passUntil(() => ledger.pool.length === 2, 'the transactions');
+  for (const self of PARTIES) await cluster.kill(self);
+  [ledger.pool, ledger.isAutomatic] = [[], true];
+  for (const self of ['bob', 'charlie']) await cluster.up(self);
+  await cluster.passUntil(() => ledger.paid.length === 2, 'the payments', 5_000);
+});
+
+test('a payment that is rejected while its party is down has failed, and is not asked for again', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const { request } = await cluster.pay('alice', 'large', '5');
+  await cluster.kill('alice');
+  const bob = cluster.daemons.at('bob');
+  bob.context.statements.decide(request!, decisionAt(bob, 'ann', request!, { decision: 'rejected' }));
+  assert.match((await cluster.reaches('charlie', 'large', 'failed')).reason!, /ann/);
+  assert.equal((await cluster.pay('bob', 'large', '5')).state, 'failed');
+  await cluster.up('alice');
+  await cluster.passUntil(() => cluster.ends.length > 0, 'the report', 5_000);
+  assert.deepEqual(cluster.ends, ['alice large failed']);
+});
+
 test('a waiting payment holds nobody up while its party is down, and moves when that is back', async () => {
   const cluster = await PayingDaemons.start(three);
   await cluster.pay('alice', 'large', '5');
@@ -98,14 +123,7 @@ test('a party that comes back withdraws its request for a payment that another h
   const cluster = await PayingDaemons.start(three);
   const { request } = await cluster.pay('charlie', 'large', '5');
   await cluster.kill('charlie');
-  const id = (await cluster.pay('alice', 'large', '5')).request!;
-  for (const [self, person] of [
-    ['alice', 'ann'],
-    ['bob', 'bea'],
-  ] as const) {
-    const daemon = cluster.daemons.at(self);
-    daemon.context.statements.decide(id, decisionAt(daemon, person, id));
-  }
+  cluster.approve((await cluster.pay('alice', 'large', '5')).request!);
   await cluster.reaches('alice', 'large', 'paid');
   await cluster.up('charlie');
   await cluster.pass(10_000);
@@ -140,6 +158,8 @@ test('two parties that have both had a payment signed do not take it from each o
     }
   };
   await cluster.pay('charlie', 'first', '5');
+  // Without the hold, both transactions are signed while they cannot be claimed. A race can do the same.
+  for (const self of ['alice', 'bob']) cluster.daemons.at(self).daemon.initiator.holdWhile(() => false);
   const isSigned = (self: string, request: string | undefined) => async () =>
     (await cluster.run(self, 'request-state', { id: request })).state === 'done';
   const atAlice = await cluster.pay('alice', 'second', '4');
@@ -287,6 +307,10 @@ test('a party that no longer holds the key withdraws its request, and leaves the
   await cluster.pass(10_000);
   assert.equal((await cluster.run('alice', 'request-state', { id: request })).state, 'cancelled');
   assert.deepEqual([(await cluster.get('bob', 'large')).state, cluster.ends], ['waiting', []]);
+  assert.match((await cluster.get('alice', 'large')).reason!, /of which alice is not one any more/);
+  t.mock.method(cluster.daemons.at('bob').daemon.claims.copies, 'holdersOf', () => ['bob', 'charlie']);
+  await cluster.pass(60_000);
+  assert.match(cluster.problemsAt('bob'), /"large" was at alice, which no longer holds the key/);
 });
 
 test('a forged claim blocks no nonce, and cannot displace a true one', async () => {

@@ -230,10 +230,7 @@ test('a denied or rejected payment has failed for good, and the one behind it mo
   await cluster.pass(65_000);
   const behind = await cluster.get('bob', 'small');
   assert.deepEqual([behind.state, behind.behind], ['waiting', { nonce: 0, payment: 'rejected' }]);
-  assert.match(
-    [...transactionsOf(daemons.at('bob').context).problems.values()].join(),
-    /"small" waits behind the payment "rejected"/,
-  );
+  assert.match(cluster.problemsAt('bob'), /"small" waits behind the payment "rejected"/);
   daemons
     .at('alice')
     .context.statements.decide(
@@ -274,6 +271,105 @@ test('a waiting transaction of JSON-RPC moves to the nonce of a payment that fai
     await cluster.passUntil(() => cluster.ledger.mined.length > 0, 'its block');
     assert.equal(await sent, cluster.ledger.mined[0]!.hash);
   }
+});
+
+test('JSON-RPC does not replace a payment of another party, except by a cancellation', async () => {
+  const cluster = await start();
+  cluster.ledger.isAutomatic = false;
+  const { from } = await cluster.pay('alice', 'invoice');
+  await cluster.reaches('alice', 'invoice', 'sent');
+  const { clients, context } = cluster.daemons.at('bob');
+  const bob = cluster.at('bob');
+  const session = new ClientSession(
+    bob.context,
+    clients.add({ name: 'tool', keys: ['treasury'], may: ['sign'] }),
+  );
+  const send = (to: string, value: bigint): Promise<string> =>
+    bob.payments.transactions.submit(
+      { session, signal: context.signal, arrived: 0, whenTold: () => {} },
+      { address: from, key: cluster.key, path: undefined, kinds: ['ethereum'], isEnabled: true },
+      {
+        chain: 1,
+        to,
+        value,
+        data: '0x',
+        nonce: 0n,
+        maxFeePerGas: 99n * GWEI,
+        maxPriorityFeePerGas: 9n * GWEI,
+      } as TransactionParams,
+      true,
+    );
+  await assert.rejects(send(ACME, ETHER), /another payment has the nonce 0/);
+  const cancelled = send(from, 0n);
+  await cluster.passUntil(() => cluster.ledger.pool[0]!.value === 0n, 'the cancellation');
+  await cancelled;
+});
+
+test('an approved payment is signed only after those before it, and can be rejected until then', async () => {
+  const cluster = await start();
+  const { daemons, ledger } = cluster;
+  const requests: string[] = [];
+  for (const [self, id] of [
+    ['bob', 'first'],
+    ['alice', 'second'],
+    ['alice', 'third'],
+  ] as const)
+    requests.push((await cluster.pay(self, id, `${requests.length + 2}`)).request!);
+  const [first, second, third] = requests as [string, string, string];
+  for (const id of [second, third]) cluster.approve(id);
+  await cluster.pass(5_000);
+  assert.deepEqual(recordsOf(daemons, 'alice', 'signing'), []);
+  for (const self of PARTIES)
+    assert.equal(
+      (await cluster.get(self, 'second')).reason,
+      'waits behind the payment "first", which has the nonce 0',
+    );
+  const bob = daemons.at('bob');
+  bob.context.statements.decide(third, decisionAt(bob, 'ann', third, { decision: 'rejected' }));
+  cluster.approve(first);
+  await cluster.reaches('alice', 'second', 'paid');
+  await cluster.reaches('alice', 'third', 'failed');
+  assert.equal(ledger.paid.length, 2);
+});
+
+test('the payments of a request move into a gap together, and count once against the limit', async () => {
+  const cluster = await start([{ ...RULES[1], approvals: 2, perDay: '7' }]);
+  const pay = async (prefix: string): Promise<string> => {
+    const payments = rows('1', '2', '3').map((row) => ({ ...row, id: prefix + row.id }));
+    return (await cluster.run('alice', 'pay', { payments })).payments[0]!.request!;
+  };
+  const [wrong, right] = [await pay('wrong '), await pay('right ')];
+  cluster.approve(right);
+  await cluster.pass(5_000);
+  await cluster.run('alice', 'cancel', { id: wrong });
+  await cluster.pass(20_000);
+  cluster.approve((await cluster.get('alice', 'right row-0')).request!);
+  await cluster.reaches('alice', 'right row-2', 'paid');
+  assert.equal(cluster.ledger.paid.length, 3);
+});
+
+test('the payments of a call get separate requests if another payment stands between their nonces', async () => {
+  const cluster = await start([{ ...RULES[1], approvals: 2 }]);
+  for (const id of ['gap', 'between']) await cluster.pay('alice', id, '9', { asset: 'USDC' });
+  await cluster.run('alice', 'cancel-payment', { id: 'gap' });
+  const { payments } = await cluster.run('alice', 'pay', { payments: rows('1', '2', '3') });
+  assert.deepEqual(
+    payments.map(({ nonce, request }) => [nonce, request === payments[2]!.request]),
+    [
+      [0, false],
+      [2, true],
+      [3, true],
+    ],
+  );
+});
+
+test('a speed-up that the balance does not cover is refused', async () => {
+  const cluster = await start();
+  cluster.ledger.isAutomatic = false;
+  cluster.ledger.funds.coin = ETHER + 21_000n * 22n * GWEI;
+  await cluster.pay('alice', 'all');
+  await cluster.reaches('alice', 'all', 'sent');
+  await assert.rejects(cluster.run('alice', 'speed-up-payment', { id: 'all' }), /this payment needs 1.0005/);
 });
 
 test('a waiting payment moves if another transaction uses its nonce, even one with the same content', async () => {
@@ -336,15 +432,9 @@ test('a call is divided where the rules would deny one request, and its parts co
     await assert.rejects(cluster.run('alice', 'pay', { payments: [...payments, ...more] }), { message });
 
   const submitted = (await cluster.run('alice', 'pay', { payments })).payments;
-  const alice = cluster.daemons.at('alice');
   const requests = new Set(submitted.flatMap(({ request }) => request ?? []));
   assert.equal(requests.size, 2);
-  for (const id of requests)
-    for (const [self, person] of [
-      [alice, 'ann'],
-      [cluster.daemons.at('bob'), 'bea'],
-    ] as const)
-      self.context.statements.decide(id, decisionAt(self, person, id));
+  for (const id of requests) cluster.approve(id);
   for (const { id } of payments) await cluster.reaches('alice', id, 'paid');
 });
 
@@ -440,7 +530,8 @@ test('a waiting payment is cancelled at any party, and the others of its request
   await cluster.run('alice', 'pay', { payments: rows('1', '2', '3') });
   const { payment } = await cluster.run('bob', 'cancel-payment', { id: 'row-0' });
   assert.deepEqual([payment.state, payment.reason], ['failed', 'the operator of bob has cancelled it']);
-  await cluster.pass(30_000);
+  assert.ok(payment.request !== undefined);
+  await cluster.pass(5_000);
   await approve(cluster);
   for (const id of ['row-1', 'row-2']) await cluster.reaches('charlie', id, 'paid');
   assert.deepEqual(cluster.ledger.paid.map(([, units]) => units).sort(), [2_000_000n, 3_000_000n]);

@@ -7,12 +7,14 @@ import { printId } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import type { ClientsContext } from '#src/service/clients/session.js';
+import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import type { User } from '#src/service/parts.js';
 import type { OrderParams } from '#src/service/payment-schemas.js';
 import { Payments } from '#src/service/payments/payments.js';
 import { COMMANDS, type CommandName, type CommandResult } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { policyFile } from '../approvals/approvals.js';
+import { decisionAt } from '../approvals/people.js';
 import { Ledger, TOKEN } from '../network/ledger.js';
 import { TestClock } from './clock.js';
 import { type DaemonSettings, type Daemons, type DaemonsWithKey, nobody, settled } from './daemons.js';
@@ -120,6 +122,22 @@ export class PayingDaemons {
 
   at(self: PartyName): { readonly context: ClientsContext; readonly payments: Payments } {
     return this.#running.get(self)!;
+  }
+
+  /** Has ann approve the request at alice, and bea at bob. */
+  approve(id: string): void {
+    for (const [self, person] of [
+      ['alice', 'ann'],
+      ['bob', 'bea'],
+    ] as const) {
+      const daemon = this.daemons.at(self);
+      daemon.context.statements.decide(id, decisionAt(daemon, person, id));
+    }
+  }
+
+  /** Returns what `status` says about the accounts at this party. */
+  problemsAt(self: PartyName): string {
+    return [...transactionsOf(this.daemons.at(self).context).problems.values()].join();
   }
 
   /** Returns the result as a caller receives it. Time passes while the call waits. */

@@ -183,7 +183,7 @@ function keyChoice(keys: PaymentsView['keys'], shown: AccountView): DomContent {
 }
 
 function paymentList(
-  { key, payments, next, problem, noSend }: AccountView,
+  { key, payments, next, problem, noSend, mayCancel }: AccountView,
   { query }: PageContext,
 ): DomContent {
   const link = (text: string, after?: string): DomContent =>
@@ -194,7 +194,7 @@ function paymentList(
       ? notice('bad', sentences(problem))
       : payments.length === 0
         ? empty('No payments yet.')
-        : card(rows(payments.map((payment) => item(payment, noSend === undefined)))),
+        : card(rows(payments.map((payment) => item(payment, mayCancel, noSend === undefined)))),
     buttons(query.has('after') ? link('Latest') : undefined, next && link('Older', next)),
   );
 }
@@ -226,7 +226,7 @@ function replacementNotice({ replacement }: ShownPayment): DomContent {
   );
 }
 
-function item(payment: ShownPayment, mayAct: boolean): HTMLElement {
+function item(payment: ShownPayment, mayCancel: boolean, maySend: boolean): HTMLElement {
   const { id, state, reason, hash, fee, feeAsset = '', block, request, note, by, client, party } = payment;
   const asker = by ?? (client === undefined ? 'the operator' : `the client ${client}`);
   const action = (text: string, name: string, look?: string): DomContent =>
@@ -254,9 +254,9 @@ function item(payment: ShownPayment, mayAct: boolean): HTMLElement {
       block === undefined ? undefined : fact('block', `${block}${payment.final ? '' : ', not final yet'}`),
       request && fact('request', requestLink(request, 'Open the request')),
     ),
-    mayAct && payment.actions.length > 0
+    mayCancel && payment.actions.length > 0
       ? buttons(
-          payment.actions.includes('speed-up') ? action('Speed up', 'speed-up') : undefined,
+          maySend && payment.actions.includes('speed-up') ? action('Speed up', 'speed-up') : undefined,
           action('Cancel', 'cancel', 'danger'),
         )
       : undefined,

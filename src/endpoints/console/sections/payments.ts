@@ -43,8 +43,9 @@ export interface AccountView {
   readonly key: string;
   readonly name: string;
   readonly address: string;
-  /** Why the session's user cannot send, speed up or cancel. Undefined if they can. */
+  /** Why the session's user cannot send or speed up. Undefined if they can. */
   readonly noSend: Problem | undefined;
+  readonly mayCancel: boolean;
   readonly payees: readonly Payee[];
   /** One page of payments, the latest first. `next` leads to the older ones. */
   readonly payments: readonly (Payment & {
@@ -74,9 +75,9 @@ function problemOf(error: unknown): Problem {
   return { message, hint };
 }
 
-function whyNoSend(call: ConsoleCall, key: string): Problem | undefined {
+function whyNoSend(call: ConsoleCall, key: string, kind?: Change): Problem | undefined {
   try {
-    senderOf(call, key);
+    senderOf(call, key, kind);
     return undefined;
   } catch (error) {
     return problemOf(error);
@@ -134,6 +135,7 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, after?: str
     name,
     address,
     noSend: whyNoSend(call, key),
+    mayCancel: whyNoSend(call, key, 'cancel') === undefined,
     payees: policy === undefined ? [] : payeesOf(policy),
     payments: payments.map((payment) => ({
       ...withLabel(payment, policy),

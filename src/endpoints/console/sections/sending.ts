@@ -52,10 +52,14 @@ export function hasSend({ context }: Service, { keyId, terms }: Pick<ListedKey, 
   return consoleSend.some((entry) => entry === terms.name || entry === printId(keyId));
 }
 
-/** Returns the session's approver. Throws `FORBIDDEN` unless they may send from this key at this console. */
+/**
+ * Returns the session's approver. Throws `FORBIDDEN` unless they may send from this key at this console. A
+ * freeze does not prevent a cancellation, because that is how a payment is kept from going on afterwards.
+ */
 export function senderOf(
   { service, person }: Pick<ConsoleCall, 'service' | 'person'>,
   keyId: string,
+  kind: PaymentAction['kind'] = 'send',
 ): Sender {
   const { self, store, policyApprovals, statements } = service.context;
   const stored = chooseKey(store, keyId);
@@ -82,7 +86,7 @@ export function senderOf(
       `${person} operates ${known.asks.join(', ')}, and must not approve their own payments`,
       `send at the console of ${known.asks[0]}`,
     );
-  if (freezesOf(store).isFrozen(id))
+  if (kind !== 'cancel' && freezesOf(store).isFrozen(id))
     throw forbidden(`the key ${name} is frozen`, 'the Keys page shows who has frozen it');
   return { person, policy };
 }
@@ -138,7 +142,7 @@ export async function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-
 export function paymentChallenge(call: ConsoleCall): NonceChallenge {
   const { context } = call.service;
   const action = parse(actionSchema, call.input);
-  const sender = senderOf(call, action.key);
+  const sender = senderOf(call, action.key, action.kind);
   const nonce = newNonce(context, sender.person);
   const challenge = Buffer.from(challengeOf(context.self, sender, nonce, action)).toString('base64url');
   return { challenge, rpId: sender.policy.rpId, nonce };
@@ -148,7 +152,7 @@ export function paymentChallenge(call: ConsoleCall): NonceChallenge {
 export async function perform(call: ConsoleCall): Promise<Payment> {
   const { service } = call;
   const { action, signed } = parse(signedActionSchema, call.input);
-  const sender = senderOf(call, action.key);
+  const sender = senderOf(call, action.key, action.kind);
   const refused = (why: string): MpcError =>
     forbidden(`the confirmation was not accepted: ${why}`, 'try again');
   if (!useNonce(service.context, signed.nonce, sender.person))

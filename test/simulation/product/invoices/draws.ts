@@ -37,6 +37,8 @@ export const INVOICE_DRAWS = {
   'raise-fees': duration,
   /** The blocks that are not final are undone. With `isLost`, the node forgets all unmined transactions. */
   'undo-blocks': (dice: Dice) => ({ isLost: dice.oneIn(2) }),
+  /** The node forgets all unmined transactions. */
+  'forget-pool': () => ({}),
   /** A transaction that no daemon knows uses the account's next nonce. */
   'take-nonce': () => ({}),
   'cut-node': (dice: Dice) => ({ ...duration(dice), how: dice.pick(['down', 'loses answers'] as const) }),
@@ -50,4 +52,5 @@ export const INVOICE_AREAS = [
   ['reshare', 'refresh', 'kill', 'partition', 'repeat-invoice', 'look-up-invoice'],
   ['raise-fees', 'speed-up-invoice', 'cancel-invoice', 'undo-blocks', 'take-nonce', 'cut-node', 'kill'],
   ['reject', 'cancel', 'change-policy', 'freeze', 'cancel-invoice', 'repeat-invoice', 'crash'],
+  ['raise-fees', 'forget-pool', 'cut-node', 'freeze', 'cancel-invoice', 'kill', 'lose-and-reshare'],
 ] as const;

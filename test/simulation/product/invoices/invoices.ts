@@ -5,6 +5,7 @@ import { decimal } from '#src/content/amount.js';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
 import { hasEnded, type Payment } from '#src/core/payment.js';
 import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
+import { STOPPED_TEXT } from '#src/service/payments/describe.js';
 import { Payments } from '#src/service/payments/payments.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { GWEI } from '../../../support/network/ledger.js';
@@ -104,6 +105,9 @@ export class Invoices {
         if (isLost) ledger.pool = [];
         network.changed();
       },
+      'forget-pool': async () => {
+        ledger.pool = [];
+      },
       'take-nonce': async () => {
         const [first] = ledger.offered;
         if (first !== undefined) ledger.mineForeign(first.from, PAYEES[1], 0n);
@@ -118,21 +122,36 @@ export class Invoices {
   }
 
   /**
-   * The final phase. As the manual says, callers repeat each payment that has not ended, at any holder. If
-   * one waits for a free nonce, they make another payment. At last, every holder is asked about every id.
+   * The final phase. The parties first get some minutes by themselves. Then, as the manual says, callers
+   * repeat each payment that has not ended, at any holder, and cancel a stopped one again. If one waits for a
+   * free nonce, they make another payment. At last, every holder is asked about every id.
    */
   async settle(finishRequests: () => Promise<void>): Promise<void> {
     const cluster = this.#cluster;
     const { trace, world } = cluster;
     const holders = holdersOf(sharingOf(trace, 'treasury')!.policy).map((name) => cluster.at(name));
     const ids = [...new Set(this.#orders.map(({ id }) => id))];
+    await world.sleep(4 * MINUTE);
+    for (const id of ids) {
+      const site = world.dice.pick(holders);
+      const { state, block, reason } = (await this.#ask(site, 'payment', id)) ?? {};
+      if (state)
+        cluster.note({
+          type: 'left alone',
+          party: site.name,
+          id,
+          state,
+          isMined: block !== undefined,
+          reason,
+        });
+    }
     for (let round = 0, open = ids; round < 4 && open.length > 0; round += 1) {
       const answers = open.map(async (id) => {
         const site = world.dice.pick(holders);
         const known = await this.#ask(site, 'payment', id);
         const order = this.#orders.find((each) => each.id === id && (!known || weiOf(known) === each.wei))!;
         if (known !== undefined && hasEnded(known.state)) return [];
-        await this.#pay(site, [order]);
+        await (isStopped(known) ? this.#ask(site, 'cancel-payment', id) : this.#pay(site, [order]));
         return [id];
       });
       open = (await Promise.all(answers)).flat();
@@ -203,9 +222,17 @@ export class Invoices {
     id: string,
   ): Promise<Payment | undefined> {
     if (!this.#isOpen(site)) return undefined;
-    const call = site.command(command, { key: this.#cluster.idOf('treasury'), id });
-    if (!(await succeeds(this.#cluster, site.name, call))) return undefined;
+    const [cluster, party] = [this.#cluster, site.name];
+    if (command === 'speed-up-payment') cluster.note({ type: 'invoice sped up', party, id });
+    const call = site.command(command, { key: cluster.idOf('treasury'), id });
+    if (!(await succeeds(cluster, party, call))) {
+      const { message } = asMpcError(await call.catch((cause: unknown) => cause));
+      if (message.startsWith('no party sends')) cluster.note({ type: 'invoice stopped', party, id });
+      return undefined;
+    }
     const { payment } = await call;
+    if (command === 'cancel-payment' && payment.state === 'sent' && payment.block === undefined)
+      cluster.note({ type: 'invoice stopped', party, id });
     this.#told(site.name, payment);
     return payment;
   }
@@ -258,6 +285,8 @@ export class Invoices {
     }
   }
 }
+
+const isStopped = (payment: Payment | undefined): boolean => payment?.reason === STOPPED_TEXT;
 
 function weiOf({ amount }: Payment): bigint {
   const [whole, fraction = ''] = amount.split('.');

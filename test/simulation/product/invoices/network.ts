@@ -73,6 +73,12 @@ export class Network {
   #replyTo(party: string, method: string, params: readonly unknown[]): Reply {
     const how = [...this.cuts].find((each) => each.party === party)?.how;
     if (how === 'down') return { code: 'ECONNREFUSED' };
+    if (method === 'eth_sendRawTransaction')
+      this.#cluster.note({
+        type: 'offered',
+        party,
+        wei: String(Transaction.fromHex(params[0] as string).raw.value),
+      });
     let answer: object;
     try {
       answer = { result: this.ledger.answer(method, params) };

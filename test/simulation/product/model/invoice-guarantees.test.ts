@@ -29,6 +29,22 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     !wrong && invoiced({ party: 'bob' }),
     transferred(),
   ],
+  'G5 stopped payment': (wrong) => [
+    make('invoice stopped', { id: 'one' })(),
+    !wrong && make('invoice sped up', { id: 'one' })(),
+    make('offered', { wei: '1' })(),
+  ],
+  'G3 signed in order': (wrong) => [
+    make('requested', {
+      ...{ id: 'request', operation: 'sign' },
+      message: { number: 0, kind: 'ethereum', amount: 30, transaction: { payment: 0, nonce: 1 } },
+    })(),
+    !wrong && transferred({ wei: '0' }),
+    make('signing', { id: 'request', quorum: [], rule: undefined, approvers: [] })(),
+  ],
+  'G8 sent payment is mined': (wrong) => [
+    make('left alone', { id: 'one', state: 'sent', isMined: !wrong })(),
+  ],
   'G8 payment ends': (wrong) => [make('closed books', { id: 'one', state: wrong ? 'waiting' : 'failed' })()],
   'G8 payment without obstacle': (wrong) => [
     make('step', { action: wrong ? 'kill' : 'cancel-invoice' })(),
@@ -38,7 +54,7 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
 
 function failedChecks(entries: readonly (Observation | false)[]): string[] {
   const trace = new Trace({ parties: ['alice', 'bob'], dishonest: [], approval: 'policy' });
-  for (const entry of [invoiced(), ...entries]) if (entry) trace.add(entry, 0);
+  for (const [at, entry] of [invoiced(), ...entries].entries()) if (entry) trace.add(entry, 60_000 * at);
   return Object.entries(INVOICE_CHECKS).flatMap(([check, find]) => [...find(trace)].map(() => check));
 }
 

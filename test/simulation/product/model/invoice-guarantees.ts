@@ -1,6 +1,14 @@
-/** Checks that an id pays at most once and its state is true (G6), and that payments end (G8). */
+/**
+ * Checks that an id pays at most once and its state is true (G6), that a payment can be stopped (G3, G5), and
+ * that payments end (G8).
+ */
 import type { Check } from './guarantees.js';
-import type { Fact, Trace } from './trace.js';
+import type { Fact, Message, Trace } from './trace.js';
+
+const IN_FLIGHT_MILLIS = 10_000;
+
+/** The smallest amount, in tenths of an ether, that needs approvers under every plan's rules. */
+const APPROVED_AMOUNT = 30;
 
 /** Returns the transfers that are on the chain at the trace position `end`. */
 const onChain = (trace: Trace, end = Infinity): Fact<'transferred'>[] =>
@@ -14,7 +22,7 @@ const idOf = (trace: Trace, { wei }: Fact<'transferred'>): string | undefined =>
 /** The actions that give no reason for a payment to fail. */
 const HARMLESS = [
   ...['invoice', 'repeat-invoice', 'look-up-invoice', 'speed-up-invoice', 'raise-fees', 'undo-blocks'],
-  ...['cut-node', 'kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay', 'refresh'],
+  ...['forget-pool', 'cut-node', 'kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay', 'refresh'],
 ];
 
 export const INVOICE_CHECKS = {
@@ -49,6 +57,43 @@ export const INVOICE_CHECKS = {
           `${refusals[0]!.id} is paid, although each call was refused: ${refusals[0]!.reason}`,
         ];
     }
+  },
+
+  /** A party may already be sending the transaction when it is stopped, and its disk may then be slow. */
+  *'G5 stopped payment'(trace) {
+    for (const offer of trace.all('offered')) {
+      const id = trace.last('invoiced', { wei: offer.wei })?.id ?? '';
+      const [stop] = trace.all('invoice stopped', { id });
+      if (stop && offer.time > stop.time + IN_FLIGHT_MILLIS && !trace.last('invoice sped up', { id }))
+        yield [offer, `${offer.party} sends ${id}, which was stopped`];
+    }
+  },
+
+  /**
+   * Once it is signed, a payment escapes rejections and new rules. So it must not wait for approvers then.
+   */
+  *'G3 signed in order'(trace) {
+    const transactionsOf = ({ id }: Fact<'signing'>): readonly Message[] => {
+      const message = trace.last('requested', { id })?.message;
+      return (message?.parts ?? [message]).filter((each): each is Message => each?.transaction !== undefined);
+    };
+    for (const signing of trace.cast.approval === 'policy' && trace.last('invoiced')
+      ? trace.all('signing')
+      : []) {
+      const all = transactionsOf(signing);
+      if (all.length === 0 || all.some(({ amount }) => amount < APPROVED_AMOUNT)) continue;
+      const before = Math.min(...all.map(({ transaction }) => transaction!.nonce)) - 1;
+      const signed = trace.all('signing', {}, signing.n).flatMap(transactionsOf);
+      const isUsed = before < trace.all('transferred', {}, signing.n).length;
+      if (!isUsed && !signed.some(({ transaction }) => transaction!.nonce === before))
+        yield [signing, `an approved payment is signed while the nonce ${before} has no transaction`];
+    }
+  },
+
+  *'G8 sent payment is mined'(trace) {
+    for (const fact of trace.all('left alone', { state: 'sent', isMined: false }))
+      if (fact.reason === undefined)
+        yield [fact, `nobody sends ${fact.id}, and ${fact.party} does not say so`];
   },
 
   /** An id is unknown if all its calls were refused. */

@@ -10,6 +10,14 @@ export interface InvoiceObservations {
   'invoice refused': { id: string; wei: string; reason: string };
   /** The party shows a caller this state of the payment, or reports it to a webhook. */
   told: { id: string; wei: string; state: string; hash?: string | undefined; reason?: string | undefined };
+  /** A caller has cancelled a sent payment, and is told that no party sends its transaction any more. */
+  'invoice stopped': { id: string };
+  /** A caller asks for a speed-up, which also undoes a stop. */
+  'invoice sped up': { id: string };
+  /** The party sends a transaction to its node. */
+  offered: { wei: string };
+  /** The state at a holder minutes after all failures have stopped, before callers repeat their payments. */
+  'left alone': { id: string; state: string; isMined: boolean; reason?: string | undefined };
   /** The transaction is in a block. */
   transferred: { hash: string; wei: string };
   /** A reorganisation has removed the transaction from its block. */

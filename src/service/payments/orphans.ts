@@ -1,0 +1,135 @@
+/**
+ * Looks after payments that no party may be working on. Only the party that has got a payment sends its
+ * transaction, and that party can be lost or leave. So once a minute, every holder checks the next nonce of
+ * each account that has unmined payments. If that nonce stays unused, the holder sends the transaction, too.
+ * `status` names the payments that need a person: stopped ones, and waiting ones whose party has left.
+ */
+import { asMpcError } from '../../core/errors.js';
+import { boundOf, type Claim, type Order } from '../../daemon/claims/claim.js';
+import { bindsOrder } from '../../daemon/claims/votes.js';
+import { transactionCountOf } from '../ethereum/chain-queries.js';
+import { accountOf, transactionsOf } from '../ethereum/transaction-store.js';
+import { STOPPED_TEXT } from './describe.js';
+import { idText, type PaymentParts } from './parts.js';
+import type { Tracker } from './tracker.js';
+
+const PERIOD_MILLIS = 60_000;
+
+/** At its start, a daemon finds the accounts to check in this many of the latest claims. */
+const RESUMED_CLAIMS = 1_000;
+
+interface WatchedAccount {
+  /** One of its orders, which names the key, the chain and the address. */
+  readonly order: Order;
+  /** Its next nonce at the previous check. */
+  next?: number;
+  /** Set if a claim has changed since the check began. */
+  hasChanged: boolean;
+}
+
+export class Orphans {
+  readonly #parts: PaymentParts;
+  readonly #tracker: Tracker;
+  readonly #accounts = new Map<string, WatchedAccount>();
+  /** The names of the payments whose binding is not chosen. */
+  readonly #waiting = new Set<string>();
+  #isScheduled = false;
+
+  constructor(parts: PaymentParts, tracker: Tracker) {
+    this.#parts = parts;
+    this.#tracker = tracker;
+  }
+
+  resume(): void {
+    const { service, claims, warn } = this.#parts;
+    claims.store.watchers.add((name, claim) => this.#note(name, claim));
+    this.#tracker.unmined = (order) => this.#watch(order);
+    // The claims are read after the start, so that a failed read cannot prevent it.
+    service.context.clock.after(0, () => {
+      try {
+        for (const name of claims.store.names().slice(-RESUMED_CLAIMS))
+          if (!claims.store.progressOf(name)?.mined?.final) this.#note(name, claims.store.get(name));
+      } catch (cause) {
+        warn(cause);
+      }
+    });
+  }
+
+  #note(name: string, claim: Claim | undefined): void {
+    if (claim === undefined) return;
+    if (!claim.isChosen) this.#waiting.add(name);
+    if (boundOf(claim) !== undefined) this.#watch(claim.order);
+    this.#schedule();
+  }
+
+  #watch(order: Order): void {
+    const name = `${order.key} ${accountOf(order)}`;
+    const account = this.#accounts.get(name) ?? { order, hasChanged: true };
+    account.hasChanged = true;
+    this.#accounts.set(name, account);
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    const { clock, signal } = this.#parts.service.context;
+    if (this.#isScheduled || this.#accounts.size + this.#waiting.size === 0) return;
+    this.#isScheduled = true;
+    clock.after(PERIOD_MILLIS, () => {
+      if (signal.aborted) return;
+      void this.#check()
+        .catch(this.#parts.warn)
+        .then(() => {
+          this.#isScheduled = false;
+          this.#schedule();
+        });
+    });
+  }
+
+  async #check(): Promise<void> {
+    this.#checkWaiting();
+    for (const [name, account] of this.#accounts)
+      await this.#checkAccount(name, account).catch((cause: unknown) => {
+        // A node that is down is asked again in the next check.
+        if (['BUG', 'FILE'].includes(asMpcError(cause).code)) this.#parts.warn(cause);
+      });
+  }
+
+  #checkWaiting(): void {
+    const { store, copies } = this.#parts.claims;
+    let orphan: Claim | undefined;
+    for (const name of this.#waiting) {
+      const claim = store.get(name);
+      const holders = claim && !claim.isChosen && bindsOrder(claim) ? copies.holdersOf(claim.order.key) : [];
+      if (holders.length === 0) this.#waiting.delete(name);
+      else if (!holders.includes(claim!.promised.party)) orphan ??= claim;
+    }
+    const text = `was at ${orphan?.promised.party}, which no longer holds the key: repeat it here, or cancel it`;
+    this.#show('orphaned payments', orphan, text);
+  }
+
+  async #checkAccount(name: string, account: WatchedAccount): Promise<void> {
+    const { claims, nodes } = this.#parts;
+    const { order } = account;
+    const node = claims.copies.holdersOf(order.key).length > 0 ? nodes.of(order.chain) : undefined;
+    account.hasChanged = false;
+    const next = node && Number(await transactionCountOf(await node.turnToPoll(), order.from, 'latest'));
+    const boundAt = (nonce: number): Claim | undefined => {
+      const claim = claims.holderOf(order, nonce);
+      return boundOf(claim)?.nonce === nonce ? claim : undefined;
+    };
+    const first = next === undefined ? undefined : boundAt(next);
+    this.#show(`stopped payment ${name}`, boundOf(first)?.isStopped && first, STOPPED_TEXT);
+    if (first === undefined) return void (account.hasChanged || this.#accounts.delete(name));
+    if (account.next === next)
+      for (let nonce = next!; boundAt(nonce) && !boundOf(boundAt(nonce))!.isStopped; nonce += 1)
+        await this.#tracker.continueAt(order, nonce);
+    account.next = next!;
+  }
+
+  #show(name: string, claim: Claim | undefined, text: string): void {
+    const { problems } = transactionsOf(this.#parts.service.context);
+    if (claim === undefined) return void problems.delete(name);
+    const { from, chain, id } = claim.order;
+    problems.set(name, `${from} on chain ${chain}: the payment ${idText(id)} ${text}`);
+  }
+}
