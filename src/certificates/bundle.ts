@@ -8,7 +8,8 @@
  * - the cluster file, with a *pin* for every party: the fingerprint of its public key, or of its certificate
  *
  * A bundle is not secret. The cluster file is the same in all bundles, so the parties can compare its SHA-256
- * to verify that nothing was replaced in transit.
+ * to verify that nothing was replaced in transit. That hash must cover the CA, too. A pinned certificate does,
+ * by its signature. A pinned key does not, so a cluster file with such pins has the CA's fingerprint.
  */
 import { createHash, type X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
@@ -88,7 +89,7 @@ export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType =
       ? { ...party, fingerprint: undefined, public_key: keyFingerprint(certificate.publicKey) }
       : { ...party, fingerprint: fingerprintOf(certificate), public_key: undefined };
   });
-  const text = textOf({ ...file, parties });
+  const text = textOf({ ...file, parties, ca_fingerprint: pin === 'key' ? fingerprintOf(ca) : undefined });
   const clusterHash = sha256(text);
   if (missing.length > 0) return { bundles: [], missing, clusterHash };
   const files = partiesOf(cluster).map((party) => {
@@ -189,6 +190,11 @@ export function installBundle(
   if (unpinned !== undefined)
     throw new MpcError('CONFIG', `${shown} has no fingerprint of ${unpinned.name}`, { hint: RECREATE_HINT });
   const authority = certificateIn(bundle.ca, `the CA's certificate in ${shown}`, RECREATE_HINT);
+  const { ca_fingerprint: pinnedCa } = clusterJsonOf(bundle.cluster);
+  if (pinnedCa !== undefined && pinnedCa !== fingerprintOf(authority))
+    throw new MpcError('CERTIFICATE', `${shown} has another CA than its cluster file names`, {
+      hint: `it may have been changed in transit: ${RECREATE_HINT}`,
+    });
   const { certPath, address } = clusterParty(cluster, bundle.party);
   const issued =
     bundle.certificate === null
@@ -286,7 +292,7 @@ function pathsIn(cluster: ClusterConfig, party: PartyName): readonly string[] {
   return [cluster.caCertPath, certPath, keyPath];
 }
 
-const PIN_FIELDS: readonly string[] = ['fingerprint', 'public_key'];
+const PIN_FIELDS: readonly string[] = ['fingerprint', 'public_key', 'ca_fingerprint'];
 
 /** Returns the content of a cluster file without the pins, for comparison. */
 const withoutPins = (text: string): string =>

@@ -27,17 +27,20 @@ export function policyChange(before: ClusterConfig, after: ClusterConfig): strin
   return from === to ? undefined : `the signing policy (threshold) of new keys, from "${from}" to "${to}"`;
 }
 
-/** Describes each change from `before` to `after`, except for the first pin of a party. */
+/** Describes each change from `before` to `after`, except for the first pin of a party or the CA. */
 export function clusterChanges(before: ClusterFile, after: ClusterFile): string[] {
   const partyIn = ({ config }: ClusterFile, name: string): ClusterParty | undefined =>
     config.parties.find((party) => party.name === name);
   const names = new Set([before, after].flatMap(({ config }) => config.parties.map(({ name }) => name)));
   // Compare all other fields without knowing them, so that a field of a later version is covered too.
   const [from, to] = [otherFieldsOf(before), otherFieldsOf(after)];
+  const fields = Object.keys({ ...from, ...to }).filter(
+    (field) => field !== 'ca_fingerprint' || field in from,
+  );
   return [
     policyChange(before.config, after.config),
     ...[...names].flatMap((name) => partyChanges(name, partyIn(before, name), partyIn(after, name))),
-    ...Object.keys({ ...from, ...to }).map((field) => change(field, from[field], to[field])),
+    ...fields.map((field) => change(field, from[field], to[field])),
   ].filter((text) => text !== undefined);
 }
 

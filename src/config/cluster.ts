@@ -191,6 +191,9 @@ const partySchema = z.strictObject({
  */
 export const clusterSchema = z.strictObject({
   ca_cert: pathField.describe('certificate of the CA that issued the certificates of all parties, PEM'),
+  ca_fingerprint: fingerprintField('ecdsa-mpc certs check').describe(
+    "SHA-256 of the CA's certificate. `certs sign` writes it, so that a bundle's `Cluster` hash covers the CA",
+  ),
   parties: z
     .array(partySchema)
     .min(2)

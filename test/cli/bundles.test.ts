@@ -176,7 +176,11 @@ test('certificates can be pinned for older versions, and one round of bundles pi
   for (const party of PARTIES) await installAt(party);
   assert.doesNotMatch(readFileSync(at('bob', 'cluster.json'), 'utf8'), /public_key/);
   // The peers would refuse the renewed certificate, so it is not installed by itself.
-  await says('alice', 'certs', 'sign', 'bob.csr', '--days', '800');
+  assert.doesNotMatch(readFileSync(at('bob', 'cluster.json'), 'utf8'), /ca_fingerprint/);
+  assert.match(
+    await says('alice', 'certs', 'sign', 'bob.csr', '--days', '800'),
+    /\nbob has a new certificate: install the bundles/,
+  );
   await refuses('bob', ['certs', 'install', at('alice', 'certs', 'bob-cert.pem')], /install the bundles/);
   assert.match(
     await installAt('alice'),
@@ -261,7 +265,6 @@ test('refuses a bundle with which the party could not run, and changes nothing',
   await install({ party: 'alice' }, /is bob's, not alice's/);
   await install({ party: 'carol' }, /"carol" is not a party of/);
   await install({ cluster: '{}' }, /ca_cert is missing/);
-  await install({ ca: bundle.certificate }, /is from a different CA/);
   await install({ certificate: '' }, /holds 0 certificates/);
   const unpinned = JSON.parse(bundle.cluster);
   unpinned.parties[1].public_key = '0'.repeat(64);
@@ -273,7 +276,9 @@ test('refuses a bundle with which the party could not run, and changes nothing',
   cpSync(at('alice', 'cluster.json'), at('other', 'cluster.json'));
   await says('other', 'certs', 'ca');
   const ca = readFileSync(at('other', 'certs', 'rootCA.pem'), 'utf8');
-  await install({ ca }, /rootCA\.pem is from a different CA than other\.bundle/);
+  await install({ ca }, /other\.bundle has another CA than its cluster file names/);
+  const cluster = JSON.stringify({ ...JSON.parse(bundle.cluster), ca_fingerprint: undefined });
+  await install({ ca, cluster }, /rootCA\.pem is from a different CA than other\.bundle/);
   // Also refuse another CA if the bundle names a path where no CA certificate exists yet.
   const elsewhere = bundle.cluster.replace('certs/rootCA.pem', 'certs/other.pem');
   await install(
@@ -282,6 +287,38 @@ test('refuses a bundle with which the party could not run, and changes nothing',
   );
   await refuses('alice', ['certs', 'sign', 'bob.csr', 'bob.csr'], /is a second CSR of bob/);
   await refuses('alice', ['certs', 'sign', 'bob.csr', 'certs/alice.csr', '--out=x'], /--out is for a single/);
+});
+
+test('after a new CA, the new hash admits neither an old bundle nor the old CA', async () => {
+  const home = 'next';
+  mkdirSync(at(home));
+  writeFileSync(at(home, 'passphrase'), PASSPHRASE, { mode: 0o600 });
+  const parties = '--parties=alice=127.0.0.1:8001,bob=127.0.0.1:8002';
+  await says(home, 'init', '--self=bob', parties, '--passphrase-file=passphrase');
+  await says(home, 'certs', 'request', '--self=alice');
+  const newCa = async (): Promise<string> => {
+    await says(home, 'certs', 'ca');
+    const hash = clusterLine(await says(home, 'certs', 'sign', 'certs/alice.csr', 'certs/bob.csr'));
+    for (const name of ['rootCA', 'rootCA-key', 'alice-cert', 'bob-cert'])
+      rmSync(at(home, 'certs', `${name}.pem`));
+    return hash;
+  };
+  const bundle = () => JSON.parse(readFileSync(at(home, 'bob.bundle'), 'utf8'));
+  await newCa();
+  const old = bundle();
+  writeFileSync(at(home, 'cluster.json'), old.cluster);
+  const hash = await newCa();
+  for (const [cluster, message] of [
+    [old.cluster, /not the one given/],
+    [bundle().cluster, /has another CA than its cluster file names/],
+  ]) {
+    writeFileSync(at(home, 'old.bundle'), JSON.stringify({ ...old, cluster }));
+    await refuses(home, ['certs', 'install', 'old.bundle', '--cluster', hash], message);
+  }
+  assert.match(
+    await says(home, 'certs', 'install', 'bob.bundle', '--cluster', hash),
+    /^changed ca_fingerprint, from /,
+  );
 });
 
 test('leaves a certificate from another CA out of the bundle', async () => {

@@ -24,7 +24,7 @@ import {
 } from '../../certificates/install.js';
 import { isRestored, unmarkRestored } from '../../certificates/restored.js';
 import { type CertificateFile, makeAuthorityAlone, makeCertificates } from '../../certificates/trial-ca.js';
-import { type ClusterConfig, loadCluster } from '../../config/cluster.js';
+import { type ClusterConfig, clusterParty, loadCluster } from '../../config/cluster.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { policyWords } from '../../crypto/access/policy-words.js';
@@ -160,7 +160,7 @@ export async function sign(
         `${fingerprintLine('Public key', each.publicKey)}, which \`init\` or \`certs request\` has shown to ${each.party}`,
       );
   }
-  if (bundles.length > 0) for (const each of signed) printNextStep(each, pin);
+  if (bundles.length > 0) for (const each of signed) printNextStep(cluster, each, pin);
   for (const bundle of bundles) printLine(`made ${displayPath(bundle)}`);
   if (bundles.length > 0) printLine(`${fingerprintLine('Cluster', clusterHash)}, which every party compares`);
   else if (missing.length > 0)
@@ -170,13 +170,14 @@ export async function sign(
 }
 
 /** Says where a certificate that replaces another one must be installed, and in which order. */
-function printNextStep(signed: SignedCertificate, pin: PinType | undefined): void {
+function printNextStep(cluster: ClusterConfig, signed: SignedCertificate, pin: PinType | undefined): void {
   const { party, certificate } = signed;
   const isSameKey = keepsKey(signed);
   if (isSameKey === undefined) return;
   const order = `install the bundles at one peer, then at ${party}, then at the rest`;
   if (!isSameKey) printLine(`${party} has a new key: ${order}`);
-  else if (pin === 'certificate') printLine(`${party} has a new certificate: ${order}`);
+  else if (pin === 'certificate' || clusterParty(cluster, party).fingerprint !== undefined)
+    printLine(`${party} has a new certificate: ${order}`);
   else printLine(`${party} keeps its key: install ${displayPath(certificate)} at ${party}`);
 }
 

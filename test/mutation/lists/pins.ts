@@ -38,6 +38,20 @@ export const mutants: readonly Mutant[] = [
     named: 'signs several CSRs together, and each party installs its bundle',
   },
   {
+    name: "a bundle's hash does not cover the CA",
+    file: 'certificates/bundle',
+    edits: [["pin === 'key' ? fingerprintOf(ca) : undefined", 'undefined']],
+    test: 'cli/bundles',
+    named: 'after a new CA, the new hash admits',
+  },
+  {
+    name: 'a bundle may bring another CA than its hash covers',
+    file: 'certificates/bundle',
+    edits: [['pinnedCa !== undefined', 'false']],
+    test: 'cli/bundles',
+    named: 'after a new CA, the new hash admits',
+  },
+  {
     name: 'a late hello from the earlier name replaces a connection',
     file: 'network/handshake',
     edits: [['isBusy = link.up', 'isBusy = false']],
