@@ -17,6 +17,7 @@
 import { equalBytes, randomBytes, toHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { withHint } from '../core/with-hint.js';
+import { SilenceError } from '../protocol/session/network.js';
 import type { PresentedCertificate } from './certificate.js';
 import type { Connection } from './connection.js';
 import type { Frame } from './frame.js';
@@ -191,8 +192,10 @@ export class Link {
     if (this.#peerIncarnation !== undefined && !equalBytes(this.#peerIncarnation, hello.incarnation)) {
       this.#retire(this.#peerIncarnation);
       this.#lose(
-        `${this.peer} was restarted, or lost sight of this party for too long`,
-        'start the operation again on all parties',
+        this.#leftError(
+          'was restarted, or lost sight of this party for too long',
+          'start the operation again on all parties',
+        ),
       );
     }
     this.#peerIncarnation = hello.incarnation;
@@ -380,7 +383,7 @@ export class Link {
     if (this.#peerIncarnation !== undefined) this.#retire(this.#peerIncarnation);
     connection.destroy('the peer has left');
     this.#logger.info({ peer: this.peer }, 'peer left');
-    this.#lose(`${this.peer} has ended`, `read what ${this.peer} printed last`);
+    this.#lose(this.#leftError('has ended', `read what ${this.peer} printed last`));
     this.note('the peer has ended');
   }
 
@@ -412,10 +415,12 @@ export class Link {
    */
   #giveUp(message: string): void {
     this.#incarnation = randomBytes(INCARNATION_BYTES);
-    this.#lose(
-      message,
-      `check that ${this.peer} is running and reachable, then start the operation again on all parties`,
-    );
+    const hint = `check that ${this.peer} is running and reachable, then start the operation again on all parties`;
+    this.#lose(new SilenceError(this.peer, message, hint));
+  }
+
+  #leftError(what: string, hint: string): MpcError {
+    return new MpcError('PEER_LEFT', `${this.peer} ${what}`, { hint, culprits: [this.peer] });
   }
 
   /** Whether the messages that are queued for the peer exceed the memory limit. */
@@ -438,10 +443,9 @@ export class Link {
   }
 
   /** Forgets the peer's incarnation, drops all unacknowledged messages, and reports the loss. */
-  #lose(message: string, hint: string): void {
-    const error = new MpcError('PEER_LEFT', message, { hint, culprits: [this.peer] });
+  #lose(error: MpcError): void {
     const wasUp = this.up;
-    this.#release()?.destroy(message);
+    this.#release()?.destroy(error.message);
     clearTimeout(this.#goneTimer);
     this.#peerIncarnation = undefined;
     this.#received = 0;

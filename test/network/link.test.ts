@@ -14,6 +14,7 @@ import { DEFAULT_LIMITS, MAX_MESSAGE_BYTES } from '#src/network/limits.js';
 import { Link } from '#src/network/link.js';
 import { decodeRefusal } from '#src/network/refusal.js';
 import { TlsTransport } from '#src/network/tls-transport.js';
+import { SilenceError } from '#src/protocol/session/network.js';
 import { daysFromNow } from '../support/network/certs.js';
 import { TcpProxy } from '../support/network/proxy.js';
 import { settled } from '../support/settled.js';
@@ -298,7 +299,8 @@ test(
         node.lost.map(({ peer, error }) => [peer, error.code]),
         [[peer, 'PEER_LEFT']],
       );
-      assert.match(node.lost[0]?.error.message ?? '', /not been heard from for 0.6 s/);
+      assert.ok(node.lost[0]?.error instanceof SilenceError);
+      assert.match(node.lost[0].error.message, /not been heard from for 0.6 s/);
       await assert.rejects(node.send(peer, 'while away'), { code: 'PEER_LEFT' });
     }
     proxy.refusing = false;

@@ -5,7 +5,7 @@
  */
 import type { Random } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
-import type { Network, NetworkHandler } from '#src/protocol/session/network.js';
+import { type Network, type NetworkHandler, SilenceError } from '#src/protocol/session/network.js';
 import { accepts, type Bundle } from './certificates.js';
 import type { Message, Sessions } from './sessions.js';
 
@@ -311,15 +311,17 @@ export class Wires {
       if (!this.#listeners.has(self)) continue;
       side.gone = this.#world.after(GONE_MILLIS + this.#world.dice.below(3000), () => {
         side.incarnation = {};
-        this.#lose(side, 'has not been heard from');
+        this.#lose(side, 'has not been heard from', true);
         side.known = undefined;
       });
     }
   }
 
-  #lose(side: Side, why: string): void {
+  #lose(side: Side, why: string, isSilent = false): void {
     const { self, peer } = side;
-    const error = new MpcError('PEER_LEFT', `${peer} ${why}`, { culprits: [peer] });
+    const error = isSilent
+      ? new SilenceError(peer, `${peer} ${why}`)
+      : new MpcError('PEER_LEFT', `${peer} ${why}`, { culprits: [peer] });
     side.lost = error;
     side.queue = [];
     this.#world.log(self, `loses ${peer}, which ${why}`);

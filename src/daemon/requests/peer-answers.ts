@@ -7,6 +7,7 @@ import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
+import { SilenceError } from '../../protocol/session/network.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
 import { isOutdatedProposal } from '../../storage/audit/proposal.js';
 import { dependsOnRules, reasonOf, refusalError } from '../approvals/refusal.js';
@@ -25,6 +26,9 @@ import {
   reasonForPeers,
 } from './request-errors.js';
 import { type EndReason, type EndState, isEnd, NO_RECORD, stateAfter } from './states.js';
+
+/** The time that the attempts with a lost peer get to end, before that peer is replaced. */
+const ABORT_MILLIS = 250;
 
 export class PeerAnswers {
   readonly #context: InitiatorContext;
@@ -109,10 +113,18 @@ export class PeerAnswers {
     );
     for (const own of asked) this.#chooser.consider(own);
     if (asked.length === 0 || this.#reconnectTimers.has(peer)) return;
-    const timer = this.#context.clock.after(ABSENT_MILLIS, () => {
+    // A peer that has said goodbye may be restarting. A silent one has already had its time to reconnect.
+    this.#replaceAfter(error instanceof SilenceError ? ABORT_MILLIS : ABSENT_MILLIS, peer);
+  }
+
+  #replaceAfter(millis: number, peer: PartyName): void {
+    const timer = this.#context.clock.after(millis, () => {
       this.#reconnectTimers.delete(peer);
-      if (!this.#context.isUp(peer))
-        for (const own of this.#own.values()) this.#chooser.replaceAbsentPeer(own, peer);
+      if (this.#context.isUp(peer)) return;
+      for (const own of this.#own.values()) this.#chooser.replaceAbsentPeer(own, peer);
+      // A request keeps its quorum until its aborted attempt has ended.
+      if ([...this.#own.values()].some((own) => own.isApproved && own.peers.includes(peer)))
+        this.#replaceAfter(ABORT_MILLIS, peer);
     });
     this.#reconnectTimers.set(peer, timer);
   }

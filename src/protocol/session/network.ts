@@ -1,5 +1,5 @@
 /** The network interface that sessions need. `src/network` implements it over TLS, the tests in memory. */
-import type { MpcError, PartyName } from '../../core/errors.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
 
 /** Authenticated, reliable, ordered delivery of byte strings between the parties of the cluster. */
 export interface Network {
@@ -20,4 +20,11 @@ export interface NetworkHandler {
   message(from: PartyName, bytes: Uint8Array): void;
   /** `peer` has restarted or is gone for good, so its sessions cannot continue. The error is `PEER_LEFT`. */
   lost(peer: PartyName, error: MpcError): void;
+}
+
+/** The loss of a peer that has been silent for so long that its time to reconnect is over. */
+export class SilenceError extends MpcError {
+  constructor(peer: PartyName, message: string, hint?: string) {
+    super('PEER_LEFT', message, { hint, culprits: [peer] });
+  }
 }

@@ -8,9 +8,11 @@ import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import type { RunContext } from '#src/party/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
+import { SilenceError } from '#src/protocol/session/network.js';
 import type { Status } from '#src/service/schemas.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
+  always,
   assertAgreement,
   type Daemons,
   DaemonsWithKey,
@@ -22,6 +24,7 @@ import {
   undecided,
 } from '../../support/daemons/daemons.js';
 import { handleLine } from '../../support/daemons/params.js';
+import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
@@ -72,6 +75,40 @@ test('when a party is lost and does not reconnect, another party is asked', asyn
   clock.pass(14_999);
   assert.equal(askedAt(daemons, 'charlie'), 0);
   clock.pass(1);
+  assert.deepEqual(await signed, ['alice', 'charlie']);
+});
+
+test('a party that is lost by silence gets no further time, even if its attempt ends late', async (context) => {
+  const clock = new TestClock();
+  const daemons = await withBob(always, clock);
+  const silence = new SilenceError('bob', 'bob has not been heard from');
+  let abort: (() => void) | undefined;
+  const run = context.mock.method(
+    sign,
+    'run',
+    ({ keys, session: { signal } }: RunContext) =>
+      new Promise<never>((_resolve, reject) => {
+        if (keys.self === 'alice') abort = () => reject(silence);
+        else signal.addEventListener('abort', () => reject(signal.reason));
+      }),
+  );
+  const signed = signers(daemons);
+  await until(() => run.mock.callCount() === 2, 'the attempt');
+  run.mock.restore();
+  daemons.kill('bob');
+  await settled();
+  const { daemon } = daemons.at('alice');
+  // The in-memory network has reported a goodbye, whose timer this clears.
+  daemon.linkUp('bob');
+  daemon.lost('bob', silence);
+  clock.pass(250);
+  abort!();
+  for (let millis = 0; millis < 2_000; millis += 500) {
+    await settled();
+    clock.pass(500);
+  }
+  await settled();
+  assert.equal(askedAt(daemons, 'charlie'), 1);
   assert.deepEqual(await signed, ['alice', 'charlie']);
 });
 
