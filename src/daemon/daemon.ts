@@ -103,6 +103,7 @@ export class Daemon implements Disposable {
     this.attributes = new AttributeDifferences(context);
     this.initiator = new Initiator(context, (peer) => this.epochs.differsInAny(peer), {
       used: (kind, count) => this.#refiller.used(kind, count),
+      ranDry: (kind) => this.#refiller.ranDry(kind),
       deferred: (own) => this.reviews.review(own.request.id),
     });
     this.durable = new DurableRequests(context, this);

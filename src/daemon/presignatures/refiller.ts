@@ -152,6 +152,27 @@ export class PoolRefiller implements Disposable {
     if (pipelineDepth.areFar(kind.quorum)) this.refillIfDue();
   }
 
+  /** Records that a session of this party has found the pool empty. */
+  ranDry(kind: PresignatureTarget): void {
+    this.#context.pool.setRunDry(kind, true);
+    if (this.#awaitsSetup(kind)) this.refillIfDue();
+  }
+
+  /**
+   * Whether a session needs the first pairwise setup of its quorum. A refill then creates the setup, because
+   * a session ends when its callers give up. Impatient callers would throw the work away again and again.
+   */
+  #awaitsSetup(kind: PresignatureTarget): boolean {
+    const { pool, cluster } = this.#context;
+    if (cluster.multiplication !== 'ot' || !pool.hasRunDry(kind) || pool.coming(kind) > 0) return false;
+    try {
+      return !signersOf(kind, this.#context).hasSetup;
+    } catch {
+      // The key is not usable any more, which the session reports.
+      return false;
+    }
+  }
+
   /** Returns how many presignatures the pool will still lack after the running refills have finished. */
   #missing(kind: PresignatureTarget): number {
     const { pool, settings } = this.#context;
@@ -173,8 +194,9 @@ export class PoolRefiller implements Disposable {
   /**
    * Whether a pool should be refilled now. Refilling takes CPU time away from signing. So normally no
    * operation may be running, and the pool must be quiet or more than three quarters empty. A refill can
-   * start earlier in two cases:
+   * start earlier in three cases:
    *
+   * - A request waits for the pairwise setup (`#awaitsSetup`).
    * - A request has found the pool empty (`hasRunDry`), and the pool has room for a full batch. Signing is
    *   then waiting for presignatures anyway.
    * - The network delay is high (`areFar`), and the pool is at least half empty. A refill then takes long,
@@ -188,7 +210,7 @@ export class PoolRefiller implements Disposable {
       this.#missing(kind),
     ];
     const isSmall = missing < Math.min(MAX_BATCH_SIZE, size / 2);
-    if (pool.hasRunDry(kind) && missing >= MAX_BATCH_SIZE) return true;
+    if (this.#awaitsSetup(kind) || (pool.hasRunDry(kind) && missing >= MAX_BATCH_SIZE)) return true;
     if (
       pipelineDepth.areFar(kind.quorum) &&
       2 * level <= size &&
@@ -300,7 +322,8 @@ export class PoolRefiller implements Disposable {
     const id = random(32);
     const { keyId: key, quorum } = kind;
     const batch = { id: toHex(id), quorum, stop: new AbortController() };
-    const count = Math.min(MAX_BATCH_SIZE, this.#missing(kind));
+    // Do not make a session wait for a whole batch on top of the setup.
+    const count = this.#awaitsSetup(kind) ? 1 : Math.min(MAX_BATCH_SIZE, this.#missing(kind));
     this.#own.add(batch);
     pool.setRunDry(kind, false);
     const peers = quorum.filter((name) => name !== self);

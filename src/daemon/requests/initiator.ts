@@ -89,7 +89,7 @@ export class Initiator {
   constructor(
     context: InitiatorContext,
     isStale: (peer: PartyName) => boolean,
-    { used, deferred }: Pick<SchedulerListeners, 'used' | 'deferred'>,
+    { used, ranDry, deferred }: Pick<SchedulerListeners, 'used' | 'ranDry' | 'deferred'>,
   ) {
     this.#context = context;
     this.#announcer = new Announcer(context);
@@ -99,6 +99,7 @@ export class Initiator {
       waits: (own) => this.#chooser.consider(own),
       wasSlow: (own) => this.answers.wereSlow(own),
       used,
+      ranDry,
       deferred: (own, error) => {
         this.#chooser.replaceBusyPeer(own, error);
         deferred(own, error);

@@ -87,6 +87,8 @@ export interface SchedulerListeners {
    * that they need.
    */
   readonly used: (kind: PresignatureTarget, count: number) => void;
+  /** Called when a session finds its pool empty. The session waits for a refill that begins in this call. */
+  readonly ranDry: (kind: PresignatureTarget) => void;
 }
 
 export class Scheduler {
@@ -318,7 +320,7 @@ export class Scheduler {
         : this.#isGathering();
     if (areComing()) await this.#gather(areComing);
     const isPoolEmpty = kind !== undefined && ready() === 0;
-    if (isPoolEmpty && mode === 'prepared') pool.setRunDry(kind, true);
+    if (isPoolEmpty && mode === 'prepared') this.#listeners.ranDry(kind);
     // If the pool is empty and the parties are far apart, wait for a refill of the pool, if one is running.
     // If the pool is empty after that, the session must create its own presignatures. Only
     // `maxParallelSessions` sessions may do that at a time, so the session waits for its `turn`.

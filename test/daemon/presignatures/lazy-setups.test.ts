@@ -2,7 +2,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
-import type { PartyName } from '#src/core/errors.js';
+import { MpcError, type PartyName } from '#src/core/errors.js';
 import { operationOf } from '#src/party/operations/table.js';
 import { SetupTurns } from '#src/party/setup-turns.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
@@ -84,6 +84,25 @@ test('a pool that is in demand gets its setup with the refill', async (context) 
   assert.deepEqual(setupsAt(holders.daemons, 'charlie', holders.sharing), ['alice,charlie']);
   await holders.assertSigns(kind.quorum);
   assert.equal(made(), 1);
+});
+
+test('a setup goes on when the caller that needs it gives up', async (context) => {
+  const holders = await key.start({ presignatures: 2 });
+  const { daemons, sharing } = holders;
+  await refresh(holders);
+  const made = countSetups(context, daemons, 'alice');
+  const caller = new AbortController();
+  let begun = 0;
+  holders.rule = (from, _to, frame) => {
+    if (from !== 'alice' || frame.kind !== 'round' || `${frame.step}/${frame.round}` !== 'setup/seed commit')
+      return undefined;
+    begun += 1;
+    caller.abort(new MpcError('TIMEOUT', 'the caller has given up'));
+    return undefined;
+  };
+  await failure(ask(daemons, 'alice', sharing, { signal: caller.signal }));
+  await holders.assertSigns(['alice', 'bob']);
+  assert.deepEqual([begun, made()], [1, 1]);
 });
 
 test('when a cosigner dies, 16 requests at both other parties create one setup', async (context) => {

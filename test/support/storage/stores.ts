@@ -240,6 +240,7 @@ export class Homes {
       path: this.folderOf('cluster.json'),
       parties: this.parties.map((name) => ({ name })),
       security: 112,
+      multiplication: this.#kind.by === 'ot' ? 'ot' : undefined,
       curve: this.#kind.curve.name,
       policy: this.#kind.policy,
     } as unknown as ClusterConfig;
