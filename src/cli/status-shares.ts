@@ -28,6 +28,7 @@ export function shareLines(status: Status): ShareStatusLine[] {
     ...(status.outboxProblems ?? []).map((text): ShareStatusLine => ['Outbox', text]),
     ...(status.notifications?.problem ? [['Webhook', status.notifications.problem] as const] : []),
     ...(status.webhookProblems ?? []).map((text): ShareStatusLine => ['Webhook', text]),
+    ...(status.keySetProblems ?? []).map((text): ShareStatusLine => ['Key set', text]),
     ...recovery.map((text): ShareStatusLine => ['Recovery', text]),
     ...(refresh === undefined ? [] : [refreshText(refresh), ...refresh.problems]).map(
       (text): ShareStatusLine => ['Refresh', text],

@@ -54,6 +54,7 @@ import {
   ServerCertificates,
 } from './expiries.js';
 import { Nodes } from './http/ethereum/nodes.js';
+import { keySetProblems } from './http/jwks.js';
 import type { Metrics, MetricsSnapshot } from './metrics.js';
 import { Notifications } from './notifications/notifications.js';
 import type { ChatWebhook } from './notifications/receiver.js';
@@ -244,7 +245,7 @@ class DaemonServer implements ServiceControl {
     for await (const endpoint of openEndpoints(settings, endpointContext)) this.#endpoints.push(endpoint);
     this.#party.prepareSetups(1);
     becomeService(this);
-    for (const reason of settings.warnings ?? []) logger.warn({ reason }, 'settings');
+    for (const reason of this.#settingsWarnings()) logger.warn({ reason }, 'settings');
     context.policyApprovals.warnings.log();
     const mismatch = settings.console && consoleMismatch(settings, self, context.policyApprovals.file.policy);
     if (mismatch) logger.warn({ reason: mismatch.message, detail: mismatch.hint }, 'console');
@@ -330,7 +331,7 @@ class DaemonServer implements ServiceControl {
       },
       reload: async () => {
         await this.#reloadInTurn();
-        const warnings = [...(this.#host.settings.warnings ?? []), ...(this.#certificateProblems() ?? [])];
+        const warnings = [...this.#settingsWarnings(), ...(this.#certificateProblems() ?? [])];
         return warnings.length > 0 ? warnings : undefined;
       },
       nodes: () => this.#nodes.health(),
@@ -378,7 +379,12 @@ class DaemonServer implements ServiceControl {
     this.#nodes.use(nodesOf(settings));
     for (const apply of changes) apply?.();
     this.#schedule?.start();
-    for (const reason of settings.warnings ?? []) this.#options.logger.warn({ reason }, 'settings');
+    for (const reason of this.#settingsWarnings()) this.#options.logger.warn({ reason }, 'settings');
+  }
+
+  #settingsWarnings(): readonly string[] {
+    const { settings, context } = this.#host;
+    return [...(settings.warnings ?? []), ...keySetProblems(context.store, settings.api?.publicJwks)];
   }
 
   #emitReloaded(error?: MpcError): void {
@@ -399,9 +405,11 @@ class DaemonServer implements ServiceControl {
       schedule: this.#schedule,
     });
     const webhookProblems = this.#webhooks?.problems ?? [];
+    const missingKeys = keySetProblems(context.store, settings.api?.publicJwks);
     return {
       ...status,
       webhookProblems: webhookProblems.length > 0 ? webhookProblems : undefined,
+      keySetProblems: missingKeys.length > 0 ? missingKeys : undefined,
       notifications: settings.notifications && { problem: this.#notifications?.problem },
       certificateProblems: this.#certificateProblems(),
     };

@@ -108,6 +108,7 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
       certificateProblems: undefined,
       diskProblems: undefined,
       webhookProblems: undefined,
+      keySetProblems: undefined,
     };
   },
   requests: ({ context, daemon }, { from, limits }) => ({

@@ -175,6 +175,8 @@ export const status = z.strictObject({
    * only with `limits`, and never to clients.
    */
   webhookProblems: z.array(z.string()).optional(),
+  /** The names in `api.publicJwks` that have no key. */
+  keySetProblems: z.array(z.string()).optional(),
   /**
    * The state of chat notifications. Missing if no chat webhook is configured, and never shown to clients.
    * While a notification is undelivered, `problem` says so.

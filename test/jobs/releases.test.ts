@@ -406,7 +406,9 @@ test('after a reload, one key set serves two keys, like the exported file', asyn
   const settings = JSON.parse(readFileSync(file, 'utf8'));
   settings.api.publicJwks = [{ name: 'tokens', keys: ['tokens', 'gone', 'coins', 'tokens'] }];
   daemons.configure('alice', settings);
-  await daemons.call('alice', 'reload', {});
+  const { warnings } = await daemons.call('alice', 'reload', {});
+  assert.match(String(warnings), /^the key set tokens lacks gone, [^,]*$/);
+  assert.deepEqual((await daemons.call('alice', 'status', {})).keySetProblems, warnings);
   const ca = readFileSync(join(daemons.cwd, 'certs/rootCA.pem'));
   const [response] = await once(get(`https://localhost:${port}/v1/keys/tokens/jwks`, { ca }), 'response');
   const both = ['keys', 'export-public', 'tokens', 'coins', 'tokens'];

@@ -30,12 +30,24 @@ export function publishedJwks(
   published: ApiAddress['publicJwks'],
   name: string,
 ): Jwks | undefined {
-  const names = (published ?? [])
-    .map((set) => (typeof set === 'string' ? { name: set, keys: [set] } : set))
-    .flatMap((set) => (set.name === name ? set.keys : []));
+  const names = setsOf(published).flatMap((set) => (set.name === name ? set.keys : []));
   const keys = [...new Set(names)].flatMap((key) => storedJwk(store, key) ?? []);
   return keys.length === 0 ? undefined : { keys };
 }
+
+const setsOf = (published: ApiAddress['publicJwks']) =>
+  (published ?? []).map((set) => (typeof set === 'string' ? { name: set, keys: [set] } : set));
+
+/** Returns a warning for each name that {@link publishedJwks} leaves out, as it does after a renaming. */
+export const keySetProblems = (store: PublicStore, published: ApiAddress['publicJwks']): string[] =>
+  setsOf(published).flatMap(({ name, keys }) =>
+    keys
+      .filter((key) => storedJwk(store, key) === undefined)
+      .map(
+        (key) =>
+          `the key set ${name} lacks ${key}, since no key that can sign JWTs has that name; correct api.publicJwks`,
+      ),
+  );
 
 /** A key has no JWK until all holders have confirmed their shares. */
 function storedJwk(store: PublicStore, name: string): Jwk | undefined {
