@@ -186,6 +186,9 @@ test('a host certificate gives a server only the names for which its CA is trust
   const trust = `@cert-authority *.example.com ${authority.line}`;
   for (const lines of [[trust], [trust, ...linesOf('www.example.com')]])
     await check(lines, ['web.example.com', 'www.example.com'], ['bank.example.org'], login);
+  const atPort = [trust, ...linesOf('[web.example.com]:2222')];
+  await check(atPort, ['web.example.com'], ['www.example.com'], login);
+  await check([...atPort, `[web.example.com]:2223 ${other.line}`], [], ['web.example.com'], login);
   const both = ['staging', 'web.example.com'];
   await check([trust, ...linesOf('staging')], [both], both, login);
 });

@@ -157,14 +157,19 @@ function portsOf(host: string, lines: string): readonly (string | undefined)[] {
   return lines.split(' ').some((line) => matchesPatternList(host, line)) ? [undefined, ...ports] : ports;
 }
 
-/** Whether `host` has the key `fingerprint` at every port for which `known_hosts` lists `host`. */
-const isAtEveryPort = memoized((hosts: KnownHosts, fingerprint: string, host: string): boolean => {
-  const own = new Set(portsOf(host, hosts.get(fingerprint) ?? ''));
-  return [...hosts].every(
-    ([entryKey, lines]) =>
-      entryKey.startsWith('@revoked') || portsOf(host, lines).every((port) => own.has(port)),
-  );
-});
+/**
+ * Whether `host` has the key `fingerprint` at every port for which `known_hosts` lists `host`. `certified` is
+ * `host` if the key's certificate names that host, and otherwise empty. It counts as one more line of the key.
+ */
+const isAtEveryPort = memoized(
+  (hosts: KnownHosts, fingerprint: string, host: string, certified: string): boolean => {
+    const own = new Set(portsOf(host, `${hosts.get(fingerprint) ?? ''} ${certified}`));
+    return [...hosts].every(
+      ([entryKey, lines]) =>
+        entryKey.startsWith('@revoked') || portsOf(host, lines).every((port) => own.has(port)),
+    );
+  },
+);
 
 /**
  * If one host key has more hosts in the form `[HOST]:PORT` than this, approval rules must include the port.
@@ -181,8 +186,15 @@ const hasFewPorts = memoized((hosts: KnownHosts, fingerprint: string): boolean =
  * Returns the `HOST` of each `[HOST]:PORT` in `names`, so that approval rules can omit the port. A host is
  * left out if it has a different key at another port, because `HOST` alone could then mean either server.
  */
-export const withoutPorts = (names: ServerNames, fingerprint: string, hosts: KnownHosts): ServerNames =>
+export const withoutPorts = (
+  names: ServerNames,
+  fingerprint: string,
+  hosts: KnownHosts,
+  certified: ServerNames,
+): ServerNames =>
   [...new Set(names.map((name) => partsOf(name).host))].filter(
     (host) =>
-      !names.includes(host) && hasFewPorts(hosts, fingerprint) && isAtEveryPort(hosts, fingerprint, host),
+      !names.includes(host) &&
+      hasFewPorts(hosts, fingerprint) &&
+      isAtEveryPort(hosts, fingerprint, host, certified.includes(host) ? host : ''),
   );

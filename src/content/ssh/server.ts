@@ -59,7 +59,7 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: KnownHosts =
   return {
     host: first === undefined ? fingerprint : isShared ? servers.join(' ') : first,
     servers: servers.map((names) =>
-      [...names, ...withoutPorts(names, fingerprint, hosts), ...fingerprintAlias].join(),
+      [...names, ...withoutPorts(names, fingerprint, hosts, certified), ...fingerprintAlias].join(),
     ),
     words: first === undefined ? `${wordsOf(texts)}, ${fingerprint}` : wordsOf(texts),
     fields: [
