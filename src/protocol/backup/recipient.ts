@@ -318,8 +318,10 @@ export function privateKeyFromPem(pem: Uint8Array): RecipientPrivateKey {
     key = validatedKey(openPem(pem));
   } catch {
     // The error has no cause attached, because OpenSSL's error could quote the private key.
-    throw new MpcError('FILE', 'not a private key in PEM, or its passphrase is missing or wrong', {
-      hint: 'give the file that begins with -----BEGIN PRIVATE KEY-----',
+    throw new MpcError('FILE', 'not a private key in PEM, or one that is encrypted with a passphrase', {
+      hint:
+        'give the file that begins with -----BEGIN PRIVATE KEY-----; ' +
+        'decrypt an encrypted key with `openssl pkey -in KEY -out COPY`, and delete the copy after use',
     });
   }
   const recipient = recipientOfKey(createPublicKey(key));

@@ -78,7 +78,7 @@ for (const scheme of SCHEMES) {
       passphrase: 'open sesame',
     } as const) as string;
     const pem = new TextEncoder().encode(encrypted);
-    assert.throws(() => privateKeyFromPem(pem), fileError(/passphrase/));
+    assert.throws(() => privateKeyFromPem(pem), { code: 'FILE', hint: /decrypt .* `openssl pkey/ });
   });
 }
 
