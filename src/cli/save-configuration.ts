@@ -46,12 +46,9 @@ export function saveConfiguration(store: Keystore, options: SharedOptions): void
     manifests.configuration.use(
       configurationText(store.party, files, policy, savedProhibitions(store, journal)),
     );
-    if (settings.backup !== undefined)
-      recoveryStateOf(store).setSource(
-        settings.backup.folder ?? defaultBackupFolder(cluster, store.party),
-        false,
-      );
-    Array.from(manifests.saveConfiguration());
+    const folder = settings.backup && (settings.backup.folder ?? defaultBackupFolder(cluster, store.party));
+    if (folder !== undefined) recoveryStateOf(store).setSource(folder, false);
+    Array.from(manifests.saveConfiguration(folder));
     if (manifests.configurationProblem !== undefined) warn(manifests.configurationProblem);
   } catch (error) {
     if (!(error instanceof MpcError)) throw error;

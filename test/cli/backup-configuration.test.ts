@@ -5,7 +5,7 @@ import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
 import { createPrivateKey } from 'node:crypto';
 import * as fs from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { after, test } from 'node:test';
 import { findConfiguration } from '#src/cli/actions/backup-configuration.js';
 import { runDrill, verifyFolders } from '#src/cli/actions/backup-drill.js';
@@ -150,6 +150,8 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
     ['policy', 9 * 86_400_000, files.recoveryKey],
   );
   assert.deepEqual(contentOf(copy), before);
+  // The first run may have been interrupted before it printed the list.
+  assert.match((await recover(cwd, copy)).stdout, /Set these again.*nodes add/s);
 
   // The new folder is written from the state folder, and so shows that the prohibitions are there.
   const setup = await run(cwd, `backup setup ${safe}/pub.pem --passphrase-file ${safe}/passphrase`);
@@ -224,17 +226,32 @@ test('a stray key is moved away for the configuration, and can be recovered afte
   assert.match(again.stdout, /Recovered 1 of 2 keys .* 1 there already/);
 });
 
-test('a relayed suspension is shown, unless it is overruled or lifted', async () => {
+test("a relayed suspension and a peer's freeze are shown, unless they are overruled or lifted", async () => {
   const configuration = JSON.parse(read(live.alice!, NAME));
   const relayed = (subject: string, isOverruled = false) => ({
     ...emptyEntry('suspension', subject, 'bob'),
     relayed: [{ author: 'dave', number: 5, isOverruled }],
   });
   const lifted = { ...emptyEntry('suspension', 'cleo', 'dave'), lifted: 5 };
-  configuration.prohibitions.statements = [relayed('ann'), relayed('ben', true), relayed('cleo'), lifted];
+  const freezes = [0, 1].map((n) => ({
+    ...emptyEntry('operator-freeze', `key ${n}`, 'bob'),
+    number: 1,
+    lifted: n,
+  }));
+  configuration.prohibitions.statements = [
+    relayed('ann'),
+    relayed('ben', true),
+    relayed('cleo'),
+    lifted,
+    ...freezes,
+  ];
+  configuration.prohibitions.freezes.operator = [];
   const text = JSON.stringify(configuration);
   const saved = found(folderOf({ [NAME]: text, ...(await inventedKey(text)) }));
-  assert.deepEqual(saved.state === 'valid' && saved.facts.suspended, ['ann']);
+  assert.deepEqual(saved.state === 'valid' && [saved.facts.suspended, saved.facts.frozen], [
+    ['ann'],
+    ['key 0'],
+  ]);
 });
 
 test('a deleted or unfinished key need not vouch, and is then not recovered', async () => {
@@ -249,14 +266,36 @@ test('the file counts at every step of its replacement, and no manifest vouches 
   const manifests = manifestsOf(alice.keystore);
   const text = read(live.alice!, NAME);
   manifests.configuration.use(text.replace('"9d"', '"8d"'));
-  const states = Array.from(manifests.saveConfiguration(), () => found(live.alice!).state);
+  const states = Array.from(manifests.saveConfiguration(live.alice), () => found(live.alice!).state);
   assert.deepEqual(states, ['valid', 'valid']);
   assert.match(read(live.alice!, NAME), /"8d"/);
 
   fs.writeFileSync(join(live.alice!, NAME), text.replace('"policy"', '"auto"'));
   manifests.configuration.use(text);
-  const later = Array.from(manifests.saveConfiguration(), () => found(live.alice!).state);
+  const later = Array.from(manifests.saveConfiguration(live.alice), () => found(live.alice!).state);
   assert.deepEqual([later, read(live.alice!, NAME)], [['damaged', 'valid'], text]);
+});
+
+test('an extra copy keeps its configuration once it lacks the current share of a key', async () => {
+  const manifests = manifestsOf(alice.keystore);
+  const text = read(live.alice!, NAME);
+  const { file, ...backup } = alice.keystore.key(keyId)!.backups[0]!;
+  // The party can no longer sign the manifest of the second key, as after a refresh.
+  const extra = copyOf('alice', await inventedKey(text));
+  const complete = copyOf('alice');
+  for (const folder of [extra, complete])
+    alice.keystore.recordBackup(keyId, { ...backup, file: join(folder, basename(file)) });
+  for (const next of [text.replace('"9d"', '"8d"'), text]) {
+    manifests.configuration.use(next);
+    Array.from(manifests.saveConfiguration(live.alice));
+    const folders = [live.alice!, complete, extra];
+    assert.deepEqual(
+      folders.map((folder) => [found(folder).state, read(folder, NAME)]),
+      [next, next, text].map((each) => ['valid', each]),
+    );
+    assert.equal(manifests.configurationProblem, undefined);
+  }
+  for (const folder of [extra, complete]) fs.rmSync(join(folder, basename(file)));
 });
 
 test('the writer verifies a manifest again only if its text has changed', (t) => {

@@ -19,7 +19,7 @@ import {
   readConfigurationText,
   sha256Of,
 } from '../../party/backups/configuration-copies.js';
-import type { BackupManifest } from '../../party/backups/manifest-file.js';
+import { isRetired } from '../../party/backups/manifest-file.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import { printId } from '../../protocol/key-share.js';
@@ -86,13 +86,6 @@ function checkFile(file: string, party: PartyName, found: BackupFolder): FoundCo
   }
 }
 
-/**
- * Whether the manifest says that the key is deleted or was never finished. The party erases the share of such
- * a key, and can then not sign a manifest for a later configuration.
- */
-export const isRetired = (manifest: BackupManifest | undefined): boolean =>
-  Boolean(manifest?.pending ?? manifest?.attributes?.deletedAt);
-
 const RETIRED = 'its key was deleted or never finished; to recover it anyway, name its backup file';
 
 const named = (keys: readonly KeyBackups[]): string =>
@@ -144,12 +137,16 @@ function factsOf(configuration: Configuration): ConfigurationFacts {
   const suspensions = prohibitions.statements.filter(
     (each) => each.of === 'suspension' && (isProhibitionInForce(each) || isRelayed(each)),
   );
+  const freezes = prohibitions.statements.filter(
+    (each) => each.of === 'operator-freeze' && isProhibitionInForce(each),
+  );
+  const frozen = [...operator, ...standing.map(({ freeze }) => freeze)].map(({ key }) => key);
   return {
     approval: typeof settings.approval === 'string' ? settings.approval : 'manual',
     policyHash: approvalPolicy === null ? undefined : policyHashOf(approvalPolicy),
     clusterHash: sha256Of(cluster),
     recoveryKey: recoveryKey === null ? undefined : fingerprint(recipientFromText(recoveryKey)),
-    frozen: [...new Set([...operator.map(({ key }) => key), ...standing.map(({ freeze }) => freeze.key)])],
+    frozen: [...new Set([...frozen, ...freezes.map(({ subject }) => subject)])],
     suspended: [...new Set(suspensions.map(({ subject }) => subject))],
   };
 }

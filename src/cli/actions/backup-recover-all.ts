@@ -13,7 +13,7 @@ import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
-import type { BackupManifest } from '../../party/backups/manifest-file.js';
+import { type BackupManifest, isRetired } from '../../party/backups/manifest-file.js';
 import { newerBackupOf, noteLaterKeys } from '../../party/backups/replaced-key.js';
 import {
   type BackupFile,
@@ -45,7 +45,6 @@ import { programVersion } from '../version.js';
 import {
   type ConfigurationFacts,
   findConfiguration,
-  isRetired,
   type UnusableConfiguration,
   whyUnusable,
 } from './backup-configuration.js';

@@ -16,7 +16,9 @@ import { terminalSafe } from '../../core/untrusted.js';
 import type { Configuration } from '../../daemon/keys/configuration-file.js';
 import { restoreProhibitions } from '../../daemon/keys/configuration-prohibitions.js';
 import { readConfigurationText } from '../../party/backups/configuration-copies.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { KeyLog } from '../../party/key-log.js';
+import { printId } from '../../protocol/key-share.js';
 import { displayPath, exists, makeFolder, PUBLIC, SECRET, writeNewFile } from '../../storage/files/files.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { Answers } from '../answers.js';
@@ -108,27 +110,38 @@ export class FileRestorer {
       restoreProhibitions(store, journal, prohibitions, log);
     }
     if (approvalPolicy !== null && !exists(policy)) this.#write(policy, approvalPolicy, SECRET);
-    if (!exists(settings)) this.#restoreSettings();
+    const isNew = !exists(settings);
+    if (isNew) this.#restoreSettings();
+    // An earlier run may have written the settings, and been interrupted before it printed the list.
+    const isUnfinished = store
+      .list()
+      .every(({ keyId }) => recoveryStateOf(store).isRecovering(printId(keyId)));
+    if (isNew || isUnfinished) this.#listMissingSettings();
   }
 
   #restoreSettings(): void {
-    const { settings, omitted, recoveryKey } = this.#configuration;
+    const { settings, recoveryKey } = this.#configuration;
     const folder = dirname(this.#paths.settings);
     makeFolder(folder);
-    const backup: { folder?: string; to: string } | undefined =
+    const backup =
       recoveryKey === null
         ? undefined
         : { ...Object(settings.backup), to: copyRecoveryKey(recoveryKey, folder).to };
     this.#write(this.#paths.settings, `${JSON.stringify({ ...settings, backup }, null, 2)}\n`, SECRET);
+  }
+
+  #listMissingSettings(): void {
+    const { settings, omitted, recoveryKey } = this.#configuration;
+    const { folder }: { folder?: string } = Object(settings.backup);
     for (const [name, value] of Object.entries(omitted))
       this.#missing.push(
         value === null
           ? (HOW_TO_SET.get(name) ?? `the setting ${name}`)
           : `the setting "${name}": ${JSON.stringify(value)}, and the files that it names`,
       );
-    if (backup === undefined) this.#missing.push('automatic backups: ecdsa-mpc backup setup PUBLIC-KEY');
-    else if (backup.folder !== undefined && !exists(resolve(folder, backup.folder)))
-      this.#missing.push(`the backup folder ${backup.folder}: mount or create it`);
+    if (recoveryKey === null) this.#missing.push('automatic backups: ecdsa-mpc backup setup PUBLIC-KEY');
+    else if (folder !== undefined && !exists(resolve(dirname(this.#paths.settings), folder)))
+      this.#missing.push(`the backup folder ${folder}: mount or create it`);
     this.#missing.push('API clients, if there were any, with new secrets: ecdsa-mpc clients add');
   }
 

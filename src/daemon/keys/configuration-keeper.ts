@@ -105,7 +105,7 @@ export class ConfigurationKeeper {
     if (!(await this.#checkFolder()) || signal.aborted) return;
     if (backups.auto !== undefined) recoveryStateOf(store).setSource(backups.auto.folder, false);
     let [count, since] = [0, clock.millis()];
-    for (const _ of manifests.saveConfiguration()) {
+    for (const _ of manifests.saveConfiguration(backups.auto?.folder)) {
       if (++count < AT_ONCE.manifests && clock.millis() - since < AT_ONCE.millis) continue;
       await pause(clock, 1, signal);
       [count, since] = [0, clock.millis()];

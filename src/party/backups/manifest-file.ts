@@ -92,6 +92,13 @@ export const isManifestName = (name: string): boolean => /\.manifest$/i.test(nam
 export const hasLeft = ({ party, sharing }: BackupManifest): boolean => !sharing.parties.includes(party);
 
 /**
+ * Whether the manifest says that the key is deleted or was never finished. The party erases the share of such
+ * a key, and can then not sign a manifest for a later configuration.
+ */
+export const isRetired = (manifest: BackupManifest | undefined): boolean =>
+  Boolean(manifest?.pending ?? manifest?.attributes?.deletedAt);
+
+/**
  * Whether the manifest proves that its sharing is genuine. That needs a confirmation, and also
  * `sharing.history`, which sharings from version 0.1.0 lack.
  *

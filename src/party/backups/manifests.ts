@@ -20,9 +20,11 @@ import {
   exists,
   isPlainFile,
   isTransient,
+  listFolder,
   PUBLIC,
   putInPlace,
   readBytes,
+  unlessFileFails,
 } from '../../storage/files/files.js';
 import { effectiveRevisionOf, nameOf } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
@@ -34,6 +36,8 @@ import {
   type BackupManifest,
   confirmedEpoch,
   hasLeft,
+  isManifestName,
+  isRetired,
   manifestName,
   manifestText,
   readManifest,
@@ -45,6 +49,9 @@ import {
  */
 export const revisionOf = ({ terms: attributes, sharings }: ListedKey): string =>
   JSON.stringify([attributes, sharings.map(({ sharing, confirmed }) => [printId(sharing.shid), confirmed])]);
+
+const currentBackupsOf = (key: ListedKey): ListedKey['backups'] =>
+  key.backups.filter(({ shid }) => equalBytes(shid, inForce(key).sharing.shid));
 
 class BackupManifestWriter {
   /** The reason why a key's manifest is out of date, by key id in hex. */
@@ -76,13 +83,14 @@ class BackupManifestWriter {
    * Brings the configuration file of each folder up to date, in the steps that configuration-copies.ts
    * describes. Yields after each key, so that a daemon can do other work in between. The caller must not
    * change the configuration meanwhile.
+   *
+   * Any other folder than the `configured` one is an extra copy, which gets no new backups. It keeps its file
+   * once one of its keys cannot vouch for a new one, because the new file would not count.
    */
-  *saveConfiguration(): Generator<void> {
+  *saveConfiguration(configured: string | undefined): Generator<void> {
     const { configuration } = this;
-    const current = this.#store
-      .list()
-      .flatMap((key) => key.backups.filter(({ shid }) => equalBytes(shid, inForce(key).sharing.shid)));
-    const folders = this.#foldersOf(current);
+    const current = this.#store.list().flatMap(currentBackupsOf);
+    const folders = this.#foldersOf(current).filter((each) => each === configured || this.#canAllVouch(each));
     const outdated = (): string[] => folders.filter((folder) => configuration.isOutdatedIn(folder));
     if (configuration.isPending || outdated().length > 0) {
       this.#lagging.clear();
@@ -93,6 +101,17 @@ class BackupManifestWriter {
     const problems = toReplace.flatMap((folder) => this.#replaceConfiguration(folder) ?? []);
     this.configurationProblem = problems[0];
     if (problems.length < toReplace.length) yield* this.#updateAll();
+  }
+
+  /** Whether the folder has a backup of the current share of every key that a recovery would take from it. */
+  #canAllVouch(folder: string): boolean {
+    const canVouch = (name: string): boolean => {
+      const manifest = validManifest(join(folder, name), (file) => this.#read(file));
+      if (manifest?.party !== this.#store.party || hasLeft(manifest) || isRetired(manifest)) return true;
+      const [key] = this.#store.list([manifest.sharing.keyId]);
+      return key !== undefined && this.#foldersOf(currentBackupsOf(key)).includes(folder);
+    };
+    return unlessFileFails(() => listFolder(folder).filter(isManifestName).every(canVouch)) ?? false;
   }
 
   *#updateAll(): Generator<void> {

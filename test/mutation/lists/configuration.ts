@@ -54,6 +54,13 @@ export const mutants: readonly Mutant[] = [
     named: 'the file counts at every step of its replacement',
   },
   {
+    name: 'an extra copy gets a configuration that does not count',
+    file: 'party/backups/manifests',
+    edits: [['|| this.#canAllVouch(each)', '|| true']],
+    test,
+    named: 'an extra copy keeps its configuration',
+  },
+  {
     name: 'the URLs of nodes are copied into the backup folder',
     file: 'config/saved-settings',
     edits: [['nodes === undefined', 'true']],
