@@ -83,8 +83,8 @@ export class ClusterLimits implements Disposable {
   readonly #withStatements = new Set<PartyName>();
   /** Called when the figures of another party have changed, or when they count differently. */
   changed: () => void = () => {};
-  /** Whether this party applies rules, as it has told its peers. */
-  #appliesRules = false;
+  /** Whether this party has told its peers that it applies rules. That is not so yet when it starts. */
+  #isAnnounced = false;
   /** A cache of `awaitedWitnesses`, which reads the list of all keys. */
   #awaited: readonly PartyName[] | undefined;
   #saveTimer: Disposable | undefined;
@@ -112,7 +112,10 @@ export class ClusterLimits implements Disposable {
       firstQuestion: Number(bytesToBigint(context.random(6))) + 1,
       connectedPeers: () => partiesOf(context.cluster).filter((name) => name !== self && context.isUp(name)),
       isIgnored: (peer) => this.ignored.includes(peer),
-      own: () => ({ folder: this.#folderOf(self), report: this.#appliesRules ? this.keeper.own : undefined }),
+      own: () =>
+        this.#isAnnounced
+          ? { folder: this.spending.stored.identity.id, report: this.keeper.own }
+          : { folder: undefined, report: undefined },
       time: () => boundsOf(clock).latest,
       send: (peer, message) => context.post(peer, 'limits', message),
       heard: (peer, report) => {
@@ -123,7 +126,7 @@ export class ClusterLimits implements Disposable {
       },
     });
     this.spending.changed = () => {
-      if (this.#appliesRules) this.exchange.reportChanged();
+      if (this.#isAnnounced) this.exchange.reportChanged();
     };
   }
 
@@ -136,13 +139,13 @@ export class ClusterLimits implements Disposable {
     return this.keeper.stored.ignored;
   }
 
-  /** Throws `USAGE` unless `party` is a peer, has a report, or is ignored. */
+  /** Throws `USAGE` unless `party` is a peer, has made or passed on a report, or is ignored. */
   checkOther(party: PartyName): void {
     const { self, cluster } = this.#context;
     const known = [
       ...partiesOf(cluster),
       ...this.ignored,
-      ...this.keeper.stored.all.map((each) => each.party),
+      ...this.keeper.stored.all.flatMap((each) => [each.party, ...each.via]),
     ];
     const others = [...new Set(known)].filter((name) => name !== self).toSorted();
     if (!others.includes(party))
@@ -197,11 +200,11 @@ export class ClusterLimits implements Disposable {
 
   /** Tells the peers if this party has begun or ceased to apply rules. */
   followMode(): void {
-    const appliesRules = this.#context.policyInForce() !== undefined;
+    const appliesRules = this.#appliesRules;
     // The folder's id must be on the disk before a peer counts anything under it.
     if (appliesRules && this.spending.stored.number === 0) unlessFileFails(() => this.spending.renumber());
-    if (appliesRules === this.#appliesRules) return;
-    this.#appliesRules = appliesRules;
+    if (appliesRules === this.#isAnnounced) return;
+    this.#isAnnounced = appliesRules;
     this.exchange.announce();
   }
 
@@ -335,10 +338,14 @@ export class ClusterLimits implements Disposable {
     if (this.#saveTimer !== undefined) this.#save();
   }
 
+  get #appliesRules(): boolean {
+    return this.#context.policyInForce() !== undefined;
+  }
+
   #reports(): Report[] {
     // A peer's own latest report is not among the stored ones if one with a higher number is.
     const all = new Set([...this.keeper.stored.all, ...this.exchange.reports]);
-    return [...all].filter(({ party }) => !this.ignored.includes(party));
+    return [...all].filter((report) => !this.keeper.stored.isIgnored(report));
   }
 
   #folderOf(party: PartyName): string | undefined {
@@ -346,7 +353,9 @@ export class ClusterLimits implements Disposable {
       return this.#appliesRules ? this.spending.stored.identity.id : undefined;
     const announced = this.exchange.folderOf(party);
     if (announced !== undefined) return announced ?? undefined;
-    return this.keeper.stored.all.findLast((report) => report.party === party)?.folder;
+    // The report of a lost folder may have been relayed after that of its successor arrived.
+    const reports = this.keeper.stored.verified.filter((report) => report.party === party);
+    return reports.sort((a, b) => a.since - b.since).at(-1)?.folder;
   }
 
   #isWitness(party: PartyName, folder: string | undefined): boolean {

@@ -178,10 +178,11 @@ export class ClusterTotals {
       return withoutRequest(figures, atHand.digest, source === stored ? atHand.signers : undefined);
     };
     const folders: FolderFigures[] = [
-      { party: self, folder: stored.identity.id, figures: figuresIn(stored) },
+      { party: self, folder: stored.identity.id, via: [], figures: figuresIn(stored) },
       ...reports().map((report) => ({
         party: report.party,
         folder: report.folder,
+        via: report.via,
         figures: figuresIn(report),
       })),
     ];

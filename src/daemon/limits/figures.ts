@@ -24,6 +24,8 @@ export interface FolderFigures {
   readonly party: PartyName;
   readonly folder: string;
   readonly figures: ReadonlyMap<string, Figure>;
+  /** The parties that have passed the figures on, if they are unverified (see `Report`). */
+  readonly via: readonly PartyName[];
 }
 
 /** Adds up entries and named parts by quorum. The caller has selected those that count for the limit. */
@@ -49,7 +51,7 @@ export function without(figure: Figure, digest: string): Figure {
 }
 
 /** A figure, with the state folder that reports it. */
-interface Claim extends Figure, Pick<FolderFigures, 'party' | 'folder'> {}
+interface Claim extends Figure, Pick<FolderFigures, 'party' | 'folder' | 'via'> {}
 
 /**
  * Whether `party` can have signed under this label. A quorum has at least two parties, and nobody could
@@ -63,10 +65,10 @@ function isSignerIn(label: string, party: PartyName): boolean {
 /** Groups the figures by quorum. A party's figure for a quorum without that party is left out. */
 function claimsOf(folders: readonly FolderFigures[]): Map<string, Claim[]> {
   const claims = new Map<string, Claim[]>();
-  for (const { party, folder, figures } of folders)
+  for (const { party, folder, via, figures } of folders)
     for (const [label, { units, parts }] of figures)
       if (isSignerIn(label, party))
-        claims.set(label, [...(claims.get(label) ?? []), { party, folder, units, parts }]);
+        claims.set(label, [...(claims.get(label) ?? []), { party, folder, via, units, parts }]);
   return claims;
 }
 
@@ -130,6 +132,8 @@ export interface QuorumFigure {
   /** The largest figure, and the party that reports it. */
   readonly units: bigint;
   readonly party: PartyName;
+  /** Set if the largest figure is unverified. It lists all parties that could have invented the figure. */
+  readonly sources?: readonly PartyName[];
   /** Set if another member has a lower figure. */
   readonly contradiction?: { readonly party: PartyName; readonly units: bigint } | undefined;
 }
@@ -137,7 +141,8 @@ export interface QuorumFigure {
 const byUnits = (a: Figure, b: Figure): number => Number(b.units > a.units) - Number(b.units < a.units);
 
 /**
- * Returns the figure of a quorum that is beyond dispute. `claims` are sorted, largest first.
+ * Returns the figure of a quorum that is beyond dispute. `claims` are the verified figures, largest
+ * first.
  *
  * - A party believes itself.
  * - Otherwise the lowest figure of a member counts, among the members that are witnesses.
@@ -150,7 +155,8 @@ function undisputedOf(
   { self, folder, isWitness }: Witnesses,
 ): Claim {
   const of = (party: PartyName): Claim =>
-    claims.find((claim) => claim.party === party) ?? { ...NOTHING, party, folder: '' };
+    claims.find((claim) => claim.party === party) ?? { ...NOTHING, party, folder: '', via: [] };
+  if (claims.length === 0) return of(self);
   if (label === NO_QUORUM) {
     const [largest] = claims as [Claim];
     if (largest.party === self) return largest;
@@ -165,8 +171,9 @@ function undisputedOf(
 }
 
 /**
- * Returns the share of each quorum, and the total that remains if every contradicted figure is wrong. A
- * dishonest party can report too much, so a request is denied only if it exceeds a limit even by that total.
+ * Returns the share of each quorum, and the total that remains if every contradicted or unverified figure is
+ * wrong. A dishonest party can report too much, so a request is denied only if it exceeds a limit even by
+ * that total.
  */
 export function breakdownOf(
   folders: readonly FolderFigures[],
@@ -174,12 +181,16 @@ export function breakdownOf(
 ): { readonly quorums: readonly QuorumFigure[]; readonly undisputed: bigint } {
   const chosen: Figure[][] = [];
   const quorums = Array.from(claimsOf(folders), ([label, claims]): QuorumFigure => {
-    const [{ party, units }] = claims.sort(byUnits) as [Claim];
-    const sure = undisputedOf(label, claims, witnesses);
-    const contradiction = sure.units < units ? { party: sure.party, units: sure.units } : undefined;
+    claims.sort((a, b) => byUnits(a, b) || a.via.length - b.via.length);
+    const [{ party, units, via }] = claims as [Claim];
+    const verified = claims.filter((claim) => claim.via.length === 0);
+    const sure = undisputedOf(label, verified, witnesses);
     // Equal figures can name different messages. That is no dispute, because no operator could resolve it.
-    chosen.push(contradiction === undefined ? claims : [sure]);
-    return { signers: [...membersOf(label).keys()], units, party, contradiction };
+    chosen.push(sure.units < units ? [sure] : claims);
+    const signers = [...membersOf(label).keys()];
+    if (via.length > 0) return { signers, units, party: via.at(-1)!, sources: [...new Set([party, ...via])] };
+    const contradiction = sure.units < units ? { party: sure.party, units: sure.units } : undefined;
+    return { signers, units, party, contradiction };
   });
   return { quorums: quorums.filter(({ units }) => units > 0n), undisputed: sumOf(chosen) };
 }

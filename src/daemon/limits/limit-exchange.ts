@@ -307,7 +307,7 @@ export class LimitExchange {
     const removed = new Set(remove);
     const kept = base === null ? [] : [...known!.lines.keys()].filter((line) => !removed.has(line));
     const lines = parseLines([...kept, ...add], known?.lines, this.#options.time());
-    return lines && { party, folder, since, number, run, signature, lines };
+    return lines && { party, folder, since, number, run, signature, lines, via: [] };
   }
 
   #send(peers: Iterable<PartyName>): void {

@@ -2,10 +2,13 @@
 import { z } from 'zod';
 import { folderIdField } from '../../approvals/spending-file.js';
 import { timeField } from '../../core/time-fields.js';
-import { partySignature } from '../../storage/audit/fields.js';
+import { party, partySignature } from '../../storage/audit/fields.js';
 
 /** The maximum number of state folders of one party whose reports are kept. */
 export const MAX_FOLDERS = 8;
+
+/** The maximum number of parties through which an unverified report is passed on. */
+export const MAX_RELAYERS = 8;
 
 /** Entries travel as lines of JSON (see report.ts). No report of the permitted size has this many. */
 const lines = z.array(z.string().max(4_096)).max(32_768);
@@ -17,7 +20,13 @@ const reportHead = {
   signature: partySignature,
 };
 
-const reportSchema = z.strictObject({ ...reportHead, folder: folderIdField, lines });
+const reportSchema = z.strictObject({
+  ...reportHead,
+  folder: folderIdField,
+  lines,
+  /** The parties through which the sender has got the report, if it could not verify it. Not signed. */
+  via: z.array(party).max(MAX_RELAYERS),
+});
 export type SignedReport = z.output<typeof reportSchema>;
 
 const sessionSchema = z.strictObject({
@@ -53,7 +62,8 @@ export const LIMIT_SCHEMAS = {
     answered: z.int(),
   }),
   /**
-   * Sent on each new connection: the reports that the sender has. The receiver relays those that are newer.
+   * Sent on each new connection: the verified reports that the sender has. The receiver relays those that are
+   * newer.
    */
   'reports-held': z.strictObject({
     held: z

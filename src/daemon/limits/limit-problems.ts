@@ -91,9 +91,11 @@ export class LimitProblems {
 
 function disputesIn([{ rule, sum, period }, { quorums }]: readonly [TotalKey, LimitUse]): string[] {
   const amount = (units: bigint): string => decimal(units, MAX_DECIMALS);
-  return quorums.flatMap(({ signers, party, units, contradiction }) => {
-    if (contradiction === undefined) return [];
+  return quorums.flatMap(({ signers, party, units, sources, contradiction }) => {
     const who = signers.length === 0 ? 'it' : signers.join(' and ');
+    if (sources !== undefined)
+      return `requests wait because a figure for the ${sum} per ${period} of "${rule}" cannot be verified: ${party} reports that ${who} signed ${amount(units)}, which is second-hand. That is normal after a machine or certificate was replaced, or a party removed. If one of ${sources.join(', ')} reports too much: ${IGNORE} PARTY`;
+    if (contradiction === undefined) return [];
     return `requests wait because the figures differ for the ${sum} per ${period} of "${rule}": ${party} reports that ${who} signed ${amount(units)}, and ${contradiction.party} reports ${amount(contradiction.units)}. Compare their audit logs; a recovered party reports too little. If one reports too much: ${IGNORE} PARTY`;
   });
 }

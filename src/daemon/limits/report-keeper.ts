@@ -4,6 +4,7 @@
  * prove that the folder is an old copy.
  */
 import { storedGroupSchema } from '../../approvals/replacements.js';
+import { liesInFuture } from '../../approvals/spend-entries.js';
 import { Spending } from '../../approvals/spending.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import { type Random, toHex } from '../../core/bytes.js';
@@ -17,9 +18,9 @@ import type { Journal } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { ControlBody } from '../control-messages.js';
 import type { Recording } from '../recorder.js';
-import type { HeldReports, LIMIT_SCHEMAS, SignedReport } from './limit-messages.js';
+import { type HeldReports, type LIMIT_SCHEMAS, MAX_RELAYERS, type SignedReport } from './limit-messages.js';
 import { digestOf, parseLines, type Report, reportOf, signedFormOf } from './report.js';
-import { StoredReports } from './stored-reports.js';
+import { isLive, StoredReports } from './stored-reports.js';
 
 export interface ReportContext extends Pick<Recording, 'audit'> {
   readonly self: PartyName;
@@ -76,25 +77,28 @@ export class ReportKeeper {
       folder: this.spending.stored.identity.id,
       number: this.spending.numberAtStart,
     };
-    const others = this.stored.all.map(({ party, folder, number }) => ({ party, folder, number }));
+    const others = this.stored.verified.map(({ party, folder, number }) => ({ party, folder, number }));
     post(peer, 'reports-held', { held: [own, ...others] });
   }
 
   /**
    * Relays the reports that `peer` lacks. A peer gets them once for each connection, as they can be large.
+   * The peer may have to take this party's word for a report, so only its author gets an ignored one.
    */
   serve(peer: PartyName, { held }: HeldReports): void {
     if (this.#served.has(peer)) return;
     this.#served.add(peer);
     const numbers = new Map(held.map(({ party, folder, number }) => [`${party} ${folder}`, number]));
-    for (const report of this.stored.all)
+    for (const report of this.stored.all) {
+      if (report.party !== peer && this.stored.isIgnored(report)) continue;
       if (report.number > (numbers.get(`${report.party} ${report.folder}`) ?? -1))
         this.#context.post(peer, 'report', signedFormOf(report));
+    }
   }
 
   /**
-   * Handles a report that `peer` has relayed. Only a current certificate counts, because a thief may have the
-   * key of a replaced one. Throws `FILE` if the folder is an old copy, and that cannot be recorded.
+   * Handles a report that `peer` has relayed. Only a current certificate verifies it, because a thief may
+   * have the key of a replaced one. Throws `FILE` if the folder is an old copy, and that cannot be recorded.
    */
   relayed(peer: PartyName, signed: SignedReport): 'ignored' | 'stored' | 'old copy' {
     const { self, identity, clock, store } = this.#context;
@@ -104,11 +108,22 @@ export class ReportKeeper {
     const isNew = isOwnFolder
       ? signed.number > this.spending.numberAtStart && signed.run !== this.#run
       : signed.number > (known?.number ?? -1);
-    if (!isNew || identity.verify(signed.signature, digestOf(signed)) !== 'current') return 'ignored';
-    const { latest } = boundsOf(clock);
+    if (!isNew) return 'ignored';
+    const { latest, settled } = boundsOf(clock);
     const lines = parseLines(signed.lines, known?.lines, latest);
     if (lines === undefined) return 'ignored';
-    this.stored.put({ ...signed, party, lines });
+    if (identity.verify(signed.signature, digestOf(signed)) !== 'current') {
+      const via = [...signed.via.filter((name) => name !== peer), peer];
+      // Honest parties would otherwise pass an invented entry back and forth, and renew it each time.
+      const live = [...lines].filter(
+        ([, line]) => isLive(line, settled) && !liesInFuture(line.entry, latest),
+      );
+      if (live.length === 0 || via.length > MAX_RELAYERS) return 'ignored';
+      return this.stored.putUnverified({ ...signed, party, lines: new Map(live), via })
+        ? 'stored'
+        : 'ignored';
+    }
+    this.stored.put({ ...signed, party, lines, via: [] });
     if (!isOwnFolder) return 'stored';
     // The new id is written last. If the daemon crashes before that, the peer exposes the old copy again.
     recoveryStateOf(store).noteOldCopy(latest);

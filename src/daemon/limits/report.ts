@@ -44,6 +44,12 @@ export interface Report {
   readonly signature: PartySignature;
   /** The entries and named parts, by their lines. */
   readonly lines: ReadonlyMap<string, ReportedEntry>;
+  /**
+   * Empty if the report comes from its author, or if its signature was verified. Otherwise the report is
+   * *unverified*, and these parties have passed it on. Each of them may have invented it, along with the
+   * earlier names. The last is the peer that has sent it.
+   */
+  readonly via: readonly PartyName[];
 }
 
 export interface ReportedEntry {
@@ -104,7 +110,7 @@ export const digestOf = ({
   number,
   run,
   lines,
-}: Omit<SignedReport, 'signature'>): Uint8Array =>
+}: Omit<SignedReport, 'signature' | 'via'>): Uint8Array =>
   createHash('sha256')
     .update(JSON.stringify(['ecdsa-mpc spend report 1', folder, since, number, run, lines.toSorted()]))
     .digest();
@@ -118,13 +124,22 @@ export const quorumsNaming = memoized(({ lines }: Report): ReadonlyMap<string, r
   return quorums;
 });
 
-export const signedFormOf = ({ folder, since, number, run, signature, lines }: Report): SignedReport => ({
+export const signedFormOf = ({
+  folder,
+  since,
+  number,
+  run,
+  signature,
+  lines,
+  via,
+}: Report): SignedReport => ({
   folder,
   since,
   number,
   run,
   signature,
   lines: [...lines.keys()],
+  via: [...via],
 });
 
 /**
@@ -168,5 +183,5 @@ export function reportOf(
     if (bytes <= MAX_REPORT_BYTES) lines.set(lineOf(entry), { entry, latestEnd: endOf(entry) });
   }
   const signature = sign(digestOf({ folder, since, number, run, lines: [...lines.keys()] }));
-  return { party: signature.party, folder, since, number, run, signature, lines };
+  return { party: signature.party, folder, since, number, run, signature, lines, via: [] };
 }

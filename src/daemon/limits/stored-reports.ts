@@ -2,6 +2,9 @@
  * Keeps the latest report of each state folder in the cluster, in `spend-reports.json`. What a party has
  * counted thus stays known while it is down, after it has lost its folder, and after its removal.
  *
+ * A report whose signature cannot be verified any more is kept as well, as the word of the parties that have
+ * passed it on. Otherwise replacing machines or certificates would reset the limits.
+ *
  * Changes are written with a delay. A crash loses nothing that a limit depends on, because every party sends
  * its report again when it connects, and the signers of a payment always ask each other.
  */
@@ -12,7 +15,14 @@ import { checkedJson } from '../../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { LIMIT_SCHEMAS, MAX_FOLDERS } from './limit-messages.js';
-import { entryIn, type Report, type ReportedEntry, signedFormOf } from './report.js';
+import {
+  bytesOf,
+  entryIn,
+  MAX_REPORT_BYTES,
+  type Report,
+  type ReportedEntry,
+  signedFormOf,
+} from './report.js';
 
 export const REPORTS_FILE = 'spend-reports.json';
 const MAX_REPORTS_BYTES = 256 * 1024 * 1024;
@@ -30,6 +40,19 @@ const HINT = 'remove the file; the other parties send their reports again when t
 
 export const isLive = ({ entry, latestEnd }: ReportedEntry, time: number): boolean =>
   time < latestEnd && countsAt(entry, time);
+
+/** The room for the unverified reports of one peer. At most 64 fit, however small they are. */
+const UNVERIFIED_BYTES = 4 * MAX_REPORT_BYTES;
+const roomFor = ({ lines }: Report): number => Math.max(bytesOf(lines.keys()), UNVERIFIED_BYTES / 64);
+
+const isVerified = ({ via }: Report): boolean => via.length === 0;
+
+/** Whether `one` makes `other` useless: it is no older, and depends on no further party's honesty. */
+const supersedes = (one: Report, other: Report): boolean =>
+  one.party === other.party &&
+  one.folder === other.folder &&
+  one.number >= other.number &&
+  one.via.every((party) => other.via.includes(party));
 
 export class StoredReports {
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
@@ -64,12 +87,23 @@ export class StoredReports {
     return this.#reports;
   }
 
+  /** Only these reports show that a state folder has existed, and which number it has reached. */
+  get verified(): Report[] {
+    return this.#reports.filter(isVerified);
+  }
+
   get ignored(): readonly PartyName[] {
     return this.#ignored;
   }
 
+  /** Whether the author of the report is ignored, or a party that has passed it on. */
+  isIgnored({ party, via }: Report): boolean {
+    return this.#ignored.some((name) => name === party || via.includes(name));
+  }
+
+  /** Returns the verified report of a folder. */
   find(party: PartyName, folder: string): Report | undefined {
-    return this.#reports.find((report) => report.party === party && report.folder === folder);
+    return this.#reports.find((each) => each.party === party && each.folder === folder && isVerified(each));
   }
 
   /**
@@ -77,13 +111,33 @@ export class StoredReports {
    * that its author runs on an old copy. A party with too many folders displaces only its own oldest report.
    */
   put(report: Report): void {
-    const known = this.find(report.party, report.folder);
-    if (known !== undefined && known.number > report.number) return;
-    const others = this.#reports.filter((each) => each !== known);
-    const own = others.filter(({ party }) => party === report.party);
+    if (report.number < (this.find(report.party, report.folder)?.number ?? 0)) return;
+    const others = this.#reports.filter((each) => !supersedes(report, each));
+    const own = others.filter((each) => each.party === report.party && isVerified(each));
     const displaced = own.length >= MAX_FOLDERS ? own[0] : undefined;
     this.#reports = [...others.filter((each) => each !== displaced), report];
     this.#isSaved = false;
+  }
+
+  /**
+   * Keeps an unverified report, and returns whether it is new. It displaces only what the same peer has sent.
+   * Reports that have come the longest way go first, so that a third party's inventions cannot displace what
+   * that peer has verified.
+   */
+  putUnverified(report: Report): boolean {
+    if (this.#reports.some((each) => supersedes(each, report))) return false;
+    const all = [...this.#reports.filter((each) => !supersedes(report, each)), report];
+    const ofPeer = all.filter(({ via }) => via.at(-1) === report.via.at(-1)).reverse();
+    let room = UNVERIFIED_BYTES;
+    const displaced = ofPeer
+      .sort((a, b) => a.via.length - b.via.length)
+      .filter((each) => {
+        room -= roomFor(each);
+        return room < 0;
+      });
+    this.#reports = all.filter((each) => !displaced.includes(each));
+    this.#isSaved = false;
+    return true;
   }
 
   /**
@@ -92,9 +146,11 @@ export class StoredReports {
    * existed, and which number it has reached.
    */
   prune(time: number, parties: readonly PartyName[]): void {
-    const isRecent = ({ party, since }: Report): boolean =>
+    const { verified } = this;
+    const isRecent = ({ party, since, via }: Report): boolean =>
+      via.length === 0 &&
       parties.includes(party) &&
-      !this.#reports.some(
+      !verified.some(
         (each) => each.party === party && each.since > since && each.since + PERIOD_MILLIS.month < time,
       );
     const kept = this.#reports.filter(

@@ -13,6 +13,7 @@ const figure = (units: number, parts: Record<string, number> = {}): Figure => ({
 const folder = (party: string, figures: Record<string, Figure | number>, id = '1'): FolderFigures => ({
   party,
   folder: id,
+  via: [],
   figures: new Map(
     Object.entries(figures).map(([label, each]) => [label, typeof each === 'number' ? figure(each) : each]),
   ),

@@ -4,12 +4,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY_MILLIS, SLOT_MILLIS } from '#src/approvals/spend-entries.js';
 import { SPENDING_FILE } from '#src/approvals/spending-file.js';
+import { decimal, MAX_DECIMALS } from '#src/content/amount.js';
 import { SILENT_MILLIS } from '#src/daemon/limits/limit-exchange.js';
 import { type LimitsMessage, MAX_FOLDERS, type SignedReport } from '#src/daemon/limits/limit-messages.js';
 import { bytesOf, digestOf, MAX_REPORT_BYTES, signedFormOf } from '#src/daemon/limits/report.js';
 import { REPORTS_FILE } from '#src/daemon/limits/stored-reports.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
-import { testIdentity } from '../../support/daemons/identity.js';
+import { AUTHORITY, testIdentity } from '../../support/daemons/identity.js';
 import {
   LimitParties,
   type LimitParty,
@@ -40,7 +41,7 @@ const lineOf = (amount: string, until = 1.8e12): string =>
 
 /** Returns a message with which c reports these lines. */
 function messageOf(c: LimitParty, add: string[], more: Partial<LimitsMessage['report']> = {}): LimitsMessage {
-  const { folder, lines: _, ...head } = reportOf(c);
+  const { folder, lines: _, via: __, ...head } = reportOf(c);
   const report = { ...head, number: 50, base: null, add, remove: [], ...more };
   return { folder, report, sessions: [], asked: 1, answered: 0 };
 }
@@ -270,19 +271,104 @@ test('reports are relayed to a party that was away, and survive its restart', ()
   assert.equal(c.used, 6);
 });
 
-test('a relayed report counts only if its author has signed it with the current certificate', () => {
-  const { parties, a, c } = start();
+/** Returns the total by which `party` denies requests. */
+const undisputedAt = ({ limits }: LimitParty): number =>
+  Number(decimal(limits.totals.undisputed(POLICY, TOTAL, 1.8e12), MAX_DECIMALS));
+
+/** Lets `name` lose the reports of all other state folders, as a new machine has. */
+function forgetReports(parties: LimitParties, name: string): void {
+  const party = parties.at(name);
+  parties.connect(name, false);
+  party.folder.replace(REPORTS_FILE, Buffer.from('{"version":1,"reports":[],"ignored":[]}'));
+  party.restart();
+}
+
+test('a relayed report denies requests only if its author has signed it with the current certificate', () => {
+  const { parties, a, b, c } = start();
   parties.connect('a', false);
   assert.ok(parties.pay(payment('bc', 6)));
-  const usedAfter = (body: SignedReport): number => {
+  a.receive('b', { subject: 'limits', body: messageOf(b, [...reportOf(b).lines]) });
+  const totalsAfter = (body: SignedReport): number[] => {
     a.receive('b', { subject: 'report', body });
-    return a.used;
+    return [a.used, undisputedAt(a)];
   };
-  assert.equal(usedAfter({ ...reportOf(c), lines: [lineOf('9')] }), 0);
   a.certificates.set('c', 'second');
-  assert.equal(usedAfter(reportOf(c)), 0);
+  assert.deepEqual(totalsAfter(reportOf(c)), [6, 0]);
   a.certificates.clear();
-  assert.equal(usedAfter(reportOf(c)), 6);
+  const lines = reportOf(c).lines.map((line) => line.replace('"amount":"6"', '"amount":"9"'));
+  assert.deepEqual(totalsAfter({ ...reportOf(c), lines, via: ['d'] }), [6, 0]);
+  assert.deepEqual(totalsAfter(reportOf(c)), [6, 6]);
+  assert.deepEqual(totalsAfter({ ...reportOf(c), lines, number: 99 }), [9, 6]);
+  a.limits.ignore('b', true);
+  assert.equal(a.used, 6);
+});
+
+test('a report that nobody can verify is passed on, until a party on its way is ignored', () => {
+  const { parties, a, b, c } = start('abcde');
+  for (const name of 'abc') parties.connect(name, false);
+  assert.ok(parties.pay(payment('de', 6)));
+  for (const { certificates } of [a, b, c]) certificates.set(AUTHORITY, 'second');
+  a.receive('d', { subject: 'report', body: reportOf(parties.at('e')) });
+  parties.connect('b', true, ['a']);
+  b.clock.pass(2_000);
+  b.restart();
+  parties.connect('c', true, ['b']);
+  assert.deepEqual([c.used, undisputedAt(c)], [6, 0]);
+  c.limits.noteDispute();
+  assert.match(c.limits.problems().join(), /b reports that d and e signed 6, .* one of e, d, a, b reports/);
+  for (const name of 'edab') {
+    c.limits.ignore(name, true);
+    assert.equal(c.used, 0, name);
+    c.limits.ignore(name, false);
+  }
+  forgetReports(parties, 'c');
+  b.limits.ignore('d', true);
+  parties.connect('c', true, ['b']);
+  assert.equal(c.used, 0, 'b does not vouch for what it ignores');
+});
+
+test('invented reports displace no report that an honest party has passed on, and soon expire', () => {
+  const { parties, a, c } = start('abcd');
+  parties.connect('a', false);
+  assert.ok(parties.pay(payment('bc', 6)));
+  a.certificates.set('c', 'second');
+  const real = reportOf(c);
+  a.receive('b', { subject: 'report', body: real });
+  // The dishonest d sends its inventions both directly and through b.
+  const send = (more: Partial<SignedReport>): void => {
+    a.receive('d', { subject: 'report', body: { ...real, ...more } });
+    a.receive('b', { subject: 'report', body: { ...real, ...more, via: ['d'] } });
+  };
+  send({ number: 99, lines: [lineOf('0')] });
+  for (let at = 0; at < 100; at += 1) send({ folder: String(at).padStart(16, '0'), lines: [lineOf('0')] });
+  assert.ok(a.limits.keeper.stored.all.filter(({ via }) => via.length > 0).length <= 128);
+  // Honest parties would otherwise pass such an entry back and forth, and renew it each time.
+  send({ number: 100, lines: [lineOf('7', 1.8e12 + 30 * DAY_MILLIS)] });
+  a.receive('d', {
+    subject: 'report',
+    body: { ...real, number: 101, lines: [lineOf('7')], via: [...'efghijkl'] },
+  });
+  assert.deepEqual(a.used, 6);
+  a.clock.pass(DAY_MILLIS + SLOT_MILLIS);
+  a.limits.keeper.save();
+  assert.deepEqual(a.limits.keeper.stored.all, a.limits.keeper.stored.verified);
+});
+
+test('a figure stays contradicted after a restart, before any peer has connected', () => {
+  const { parties, a, b, c } = start();
+  const earlier = reportOf(b);
+  b.limits.spending.renumber({ id: 'b'.repeat(16), since: 1.8e12 + 1 });
+  parties.deliver();
+  const lines = [a, b].map((each) =>
+    lineOf('5').replace('b,c', `${each.self}:${reportOf(each).folder},c:${reportOf(c).folder}`),
+  );
+  a.receive('c', { subject: 'limits', body: messageOf(c, lines) });
+  // The report of b's lost folder is the last to arrive.
+  const late = { ...earlier, number: 9 };
+  a.receive('c', { subject: 'report', body: { ...late, signature: testIdentity('b').sign(digestOf(late)) } });
+  a.clock.pass(2_000);
+  a.restart();
+  assert.deepEqual([a.used, undisputedAt(a)], [10, 0]);
 });
 
 test('a damaged file of reports is an error', () => {

@@ -9,7 +9,7 @@ import { simulate } from './history.js';
 import type { Violation } from './model/guarantees.js';
 import { signedPayments } from './model/limit-state.js';
 import type { Trace } from './model/trace.js';
-import { at, burst, FEE_BUMP, TWO_OF_THREE } from './pinned-plans.js';
+import { at, burst, FEE_BUMP, pay, TWO_OF_THREE } from './pinned-plans.js';
 import { MINUTE, type Plan, SECOND } from './plan.js';
 
 const LIMITED: Omit<Plan, 'steps'> = { ...TWO_OF_THREE, hasLargePayments: false, latency: 40 };
@@ -87,6 +87,36 @@ test('a payment waits for a false report until the operators ignore its author',
   await assertFinds(t, 'G8 fitting payment', plan);
   t.mock.method(ClusterLimits.prototype, 'ignore', () => {});
   await assertFinds(t, 'G8 contradicted figure', plan);
+});
+
+test('a payment that waits for a false report is not denied when the liar is removed, and all restart', async () => {
+  const trace = await traceOf({
+    ...LIMITED,
+    dishonest: ['carol'],
+    steps: [
+      at(0, 'carol', { action: 'misreport', how: 'too much', millis: MINUTE }),
+      // The false report is about bob and carol, so only bob's own figure contradicts it.
+      pay('bob', 2 * SECOND, { amount: 5 }),
+      at(20, 'carol', { action: 'remove-party', pause: 0, interruption: undefined }),
+      at(60, 'alice', { action: 'ignore-totals', pause: 0, interruption: undefined }),
+    ],
+  });
+  // The operators can ignore the totals of carol, although she has left by then.
+  assert.ok(trace.last('left')!.n < trace.all('ignores')[0]!.n);
+  assert.deepEqual(paymentsIn(trace), ['0.5 by alice,bob']);
+});
+
+test('a monthly limit stays used when all machines are replaced in turn, twice', async () => {
+  const replacements = [...LIMITED.parties, ...LIMITED.parties].map((party, i) =>
+    at(20 + 30 * i, party, { action: 'lose-and-restore', millis: SECOND, hasNewCa: i === 1 }),
+  );
+  const trace = await traceOf({
+    ...LIMITED,
+    limits: { perMonth: '1' },
+    steps: [burst(0, [6]), ...replacements, burst(220, [6])],
+  });
+  assert.equal(trace.all('lost').length, 6);
+  assert.equal(paymentsIn(trace).length, 1);
 });
 
 test('a fee bump by another quorum adds no amount', async () => {

@@ -19,7 +19,7 @@ export const burst = (seconds: number, amounts: number[], fields: Partial<Step<'
     ...{ amounts, spacing: 0, namesQuorums: true, first: 0, ...fields },
   });
 
-const pay = (party: string, at: number, fields: Partial<Step<'pay'>>): Step => ({
+export const pay = (party: string, at: number, fields: Partial<Step<'pay'>>): Step => ({
   action: 'pay',
   party,
   at,

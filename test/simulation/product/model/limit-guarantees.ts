@@ -9,6 +9,7 @@ import {
   etherOf,
   fallsUnder,
   fits,
+  informedOf,
   type Limit,
   limitsOf,
   linkOf,
@@ -125,7 +126,10 @@ export const LIMIT_CHECKS = {
     for (const fact of trace.honest('obstacles')) {
       const { party, disputed, problems, n } = fact;
       const named = problems.flatMap(
-        (text) => /(\w+) reports .*, and (?!\1 )(\w+) reports/.exec(text)?.slice(1) ?? [],
+        (text) =>
+          /If one of (.*) reports too much/.exec(text)?.[1]?.split(', ') ??
+          /(\w+) reports .*, and (?!\1 )(\w+) reports/.exec(text)?.slice(1) ??
+          [],
       );
       const hasLiar = named.some((peer) => !trace.isHonest(peer) && !isIgnored(trace, party, peer, n));
       for (const id of disputed)
@@ -194,7 +198,9 @@ export const LIMIT_CHECKS = {
       const shows = `${party} shows ${etherOf(limit, used)} as used in the ${period}`;
       const remembered = payments.filter(
         (each) =>
-          each.gates.at(-1)!.n < n && fallsUnder(limit, each, time) && witnessesOf(trace, each, n).length > 0,
+          each.gates.at(-1)!.n < n &&
+          fallsUnder(limit, each, time) &&
+          (witnessesOf(trace, each, n).length > 0 || informedOf(trace, each, n).includes(party)),
       );
       const least = totalOf(limit, remembered, payments);
       // G7 needs the party's clock to be right, or else those of all its peers.
@@ -205,8 +211,8 @@ export const LIMIT_CHECKS = {
       if (trace.actions().includes('jump-clock')) continue;
       const most = mostCounted(trace, limit, time, figure);
       if (used > most) yield [figure, `${shows}, but at most ${etherOf(limit, most)} can have been signed`];
-      // A lost machine's report is not relayed once its certificate is replaced. So a request that no
-      // surviving party has counted appears only in the figures of the parties that already had that report.
+      // Reports are relayed only on new connections. So a request that no surviving party has counted may be
+      // missing from the figures of some parties.
       const isOrphaned = (gate: Fact<'signing'>): boolean =>
         gate.rule === rule &&
         !trace.survives(gate, n) &&

@@ -118,6 +118,28 @@ export function linkOf(trace: Trace, one: string, other: string, end: number): F
   return trace.all('link', { party, peer }).findLast(({ time }) => time <= end);
 }
 
+/** The time within which a new connection has brought all reports, and they are on the disk. */
+const RELAY_MILLIS = 10_000;
+
+/**
+ * Returns the honest parties that must know of a payment at the trace position `end`, even if none of its
+ * signers survives. A party learns of it when it connects to one that knows of it.
+ */
+export function informedOf(trace: Trace, { gates }: Payment, end: number): string[] {
+  if (trace.actions(end).some((action) => action === 'fail-disk' || action === 'jump-clock')) return [];
+  const informed = gates.map(({ party, n, time }) => ({ party, n, time }));
+  const knows = (party: string, at: Pick<Fact, 'n' | 'time'>): boolean =>
+    informed.some((each) => each.party === party && each.time < at.time && trace.survives(each, at.n));
+  for (const link of trace.all('link', { isUp: true }, end)) {
+    const pair = [link.party, link.peer];
+    const time = link.time + RELAY_MILLIS;
+    if (!pair.every((party) => trace.isHonest(party)) || !pair.some((party) => knows(party, link))) continue;
+    if (answerEachOther(trace, pair, link.time + ANSWER_MILLIS + 1, time))
+      informed.push(...pair.map((party) => ({ party, n: link.n, time })));
+  }
+  return trace.cast.parties.filter((party) => knows(party, trace.facts[end]!));
+}
+
 /** Whether all these parties answer each other in time, from shortly before `from` until `to`. */
 export function answerEachOther(trace: Trace, parties: readonly string[], from: number, to: number): boolean {
   const since = from - ANSWER_MILLIS;
