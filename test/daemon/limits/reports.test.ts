@@ -334,21 +334,16 @@ test('invented reports displace no report that an honest party has passed on, an
   a.certificates.set('c', 'second');
   const real = reportOf(c);
   a.receive('b', { subject: 'report', body: real });
-  // The dishonest d sends its inventions both directly and through b.
-  const send = (more: Partial<SignedReport>): void => {
-    a.receive('d', { subject: 'report', body: { ...real, ...more } });
-    a.receive('b', { subject: 'report', body: { ...real, ...more, via: ['d'] } });
-  };
-  send({ number: 99, lines: [lineOf('0')] });
-  for (let at = 0; at < 100; at += 1) send({ folder: String(at).padStart(16, '0'), lines: [lineOf('0')] });
-  assert.ok(a.limits.keeper.stored.all.filter(({ via }) => via.length > 0).length <= 128);
+  const send = (from: string, more: Partial<SignedReport>): void =>
+    a.receive(from, { subject: 'report', body: { ...real, ...more } });
+  send('d', { number: 99, lines: [lineOf('0')] });
   // Honest parties would otherwise pass such an entry back and forth, and renew it each time.
-  send({ number: 100, lines: [lineOf('7', 1.8e12 + 30 * DAY_MILLIS)] });
-  a.receive('d', {
-    subject: 'report',
-    body: { ...real, number: 101, lines: [lineOf('7')], via: [...'efghijkl'] },
-  });
-  assert.deepEqual(a.used, 6);
+  send('d', { number: 100, lines: [lineOf('7', 1.8e12 + 30 * DAY_MILLIS)] });
+  send('d', { number: 101, lines: [lineOf('7')], via: [...'efghijkl'] });
+  for (let at = 0; at < 100; at += 1)
+    send('b', { folder: String(at).padStart(16, '0'), lines: [lineOf('0')], via: ['d'] });
+  assert.equal(a.limits.keeper.stored.all.filter(({ via }) => via.at(-1) === 'b').length, 64);
+  assert.equal(a.used, 6);
   a.clock.pass(DAY_MILLIS + SLOT_MILLIS);
   a.limits.keeper.save();
   assert.deepEqual(a.limits.keeper.stored.all, a.limits.keeper.stored.verified);

@@ -196,7 +196,7 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/limits/figures',
     edits: [['claim.via.length === 0', 'true']],
     test: 'daemon/limits/reports',
-    named: 'nobody can verify',
+    named: 'a relayed report denies requests only if',
   },
   {
     name: 'an unverified report hides the way that it has come',

@@ -21,7 +21,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'daily limits are reset on a new machine',
     file: 'daemon/limits/cluster-limits',
-    edits: [['({ party }) => !this.ignored.includes(party)', '() => false']],
+    edits: [['!this.keeper.stored.isIgnored(report)', 'false']],
     test,
     named: 'a new machine does not reset a daily limit, and treats it as used up while a peer has not',
   },

@@ -209,7 +209,7 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
     answered: 0,
   },
   'reports-held': { held: [{ party: 'alice', folder: FOLDER, number: 1 }] },
-  report: { ...reportHead, folder: FOLDER, lines: [LINE] },
+  report: { ...reportHead, folder: FOLDER, lines: [LINE], via: ['bob'] },
   'claim-call': { step: 'accept', call: 1, ...claimKey, holders: ['alice', 'bob'], claims: [CLAIM] },
   'claim-votes': { call: 1, votes: [{ agrees: false, claim: CLAIM, rival: CLAIM, isLeading: false }] },
   'claims-held': { keys: [CLAIM.order.key] },
