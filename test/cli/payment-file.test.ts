@@ -56,13 +56,15 @@ test('an amount that could mean two numbers is refused with its row', () => {
     [',', '1,250'],
     [',', '1,250', '3.5'],
     [';', '1,250', '3,5'],
+    [',', '1.250'],
+    [',', '1.250', '980'],
     [';', '1.250'],
     ['\t', '1.250', '7'],
     [',', '1.250', '3,5'],
     [',', '1.250', '1.000.000'],
   ] as const)
     assert.match(first(delimiter, ...amounts), /is ambiguous: write 1250,/, amounts.join(' '));
-  assert.equal(first(',', '1.250'), '1.250');
+  assert.equal(first(',', '1.250', '0.5'), '1.250');
   assert.equal(first(';', '1.250', '3.5'), '1.250');
   assert.equal(first(';', '0,125'), '0.125');
   assert.equal(first(';', '1234,567'), '1234.567');
@@ -84,6 +86,11 @@ test('an amount that an unquoted comma has split is not read as its first part',
     'id,to,asset,amount,name\na,x,ETH,1,250\nb,x,ETH,1,Bea',
   ])
     assert.match(problemsOf(text).join(), /^2: "1,250" is ambiguous[^:]*:[^:]*$/, text);
+  for (const amount of ['1.250,50', '1 250,50', '1,2505'])
+    assert.match(
+      problemsOf(`id,to,asset,amount,note\na,x,ETH,${amount}\nb,x,ETH,0.5`).join(),
+      new RegExp(`^2: "${amount}" is ambiguous`),
+    );
   assert.deepEqual(problemsOf('id,to,asset,amount,chain\na,x,ETH,1,137'), []);
   assert.deepEqual(read('id,to,asset,amount,Hours\na,x,ETH,900,160').ignored, ['Hours']);
 });
@@ -139,6 +146,39 @@ test('a file that cannot be used as a whole is refused with the cause', () => {
     ['PK\x03\x04', /is a workbook/],
   ] as const)
     assert.throws(() => read(text), { code: 'USAGE', message });
+});
+
+test('two columns that may mean the same are refused', () => {
+  const withColumn = (title: string) => read(`ID,to,amount,asset,chain,note,${title}\na,x,1,ETH,1,,y`);
+  for (const [column, ...titles] of [
+    ['id', 'Payment ID', 'Invoice', 'Reference'],
+    ['to', 'address', 'Wallet', 'Payee name'],
+    ['amount', 'Net amount', 'Amount (USDC)', 'Value'],
+    ['asset', 'currency', 'Payout token'],
+    ['chain', 'Network', 'Chain name'],
+  ])
+    for (const title of titles)
+      assert.throws(() => withColumn(title), { message: new RegExp(`two columns for ${column}: `) }, title);
+  for (const title of ['Employee ID', 'E-mail address', 'Name', 'Memo'])
+    assert.deepEqual(withColumn(title).ignored, [title]);
+});
+
+test('stray quotes do not hide a row', () => {
+  for (const rows of [
+    'a,x,1,ETH,"\nb,x,2,ETH,"',
+    'a,x,1,ETH,"27 monitor\nb,x,2,ETH,cable 3"\nc,x,3,ETH,5" nail',
+  ])
+    for (const delimiter of ',;\t')
+      assert.throws(() => read(`id,to,amount,asset,note\n${rows}`.replaceAll(',', delimiter)), {
+        message: /a quote in row 2 .* may hide a payment/,
+      });
+});
+
+test('a row with more cells than the header is refused, even if its last is empty', () => {
+  assert.match(
+    problemsOf('id,amount,asset,to,note\na,1,ETH,Acme, Ltd,').join(),
+    /^2: the row has more cells/,
+  );
 });
 
 test('a column for the chain is read under its usual names', () => {

@@ -31,17 +31,16 @@ export const isScientific = (text: string): boolean => /^\d([.,]\d+)?E[+-]\d+$/i
 /**
  * Returns a function that reads one of the `amounts` of a file as a plain decimal number.
  *
- * `1,250` is always refused. `1.250` is 1.25 only if nothing suggests that the file has decimal commas. Other
- * amounts can suggest that, and so can a delimiter other than the comma, unless an amount shows the opposite.
+ * `1,250` is always refused. `1.250` is 1.25 only if another amount shows that the file has decimal points,
+ * and none shows the opposite.
  */
 export function amountReader(
   amounts: readonly string[],
-  delimiter: string,
 ): (text: string) => { readonly amount: string } | { readonly problem: string } {
   const onlyWith = (mark: keyof Readings, other: keyof Readings): string | undefined =>
     amounts.find((text) => readingsOf(text)[mark] !== undefined && readingsOf(text)[other] === undefined);
   const [withPoint, withComma] = [onlyWith('point', 'comma'), onlyWith('comma', 'point')];
-  const hasPoints = withComma === undefined && (delimiter === ',' || withPoint !== undefined);
+  const hasPoints = withComma === undefined && withPoint !== undefined;
   return (text) => {
     const { point, comma } = readingsOf(text);
     const amount = point ?? comma;

@@ -20,7 +20,7 @@ const MAX_ROWS = 20_000;
 const HEADER_ROWS = 20;
 const MAX_COLUMNS = 1_024;
 
-/** The headers of each column, in lower case and without spaces or marks. The column's own name wins. */
+/** The headers of each column, in lower case and without spaces or marks, besides its own name. */
 const HEADERS = {
   id: ['paymentid', 'invoice', 'invoiceid', 'invoiceno', 'invoicenumber'],
   to: ['recipient', 'payee', 'address', 'recipientaddress', 'toaddress'],
@@ -32,6 +32,14 @@ const HEADERS = {
 type Column = keyof typeof HEADERS;
 const COLUMNS = Object.keys(HEADERS) as Column[];
 const REQUIRED: readonly Column[] = ['id', 'to', 'amount', 'asset'];
+/** These headers are not read, but may mean a column. Beside that column, nobody knows which one is meant. */
+const SIMILAR_HEADERS: Readonly<Partial<Record<Column, RegExp>>> = {
+  id: /^(payment|payout|transfer|transaction|invoice)(id|no|nr|number|ref|reference)$|^ref(erence)?$/,
+  to: /(?<!mail)address|wallet|recipient|payee|beneficiary/,
+  amount: /amount|^(value|sum|total|net|netpay|quantity)$/,
+  asset: /asset|token|currency|^coin$/,
+  chain: /chain|network/,
+};
 /** These headers would choose the account that pays, so they must not be ignored like other columns. */
 const ACCOUNT_HEADERS = ['key', 'path', 'from'];
 
@@ -81,10 +89,7 @@ export function readPaymentFile(
   if (body.length > MAX_PAYMENTS)
     refuse(`has ${body.length} payments, and the limit is ${MAX_PAYMENTS}`, 'split the file');
 
-  const readAmount = amountReader(
-    body.map(({ cells }) => cell(cells, 'amount').slice(0, 200)),
-    delimiter,
-  );
+  const readAmount = amountReader(body.map(({ cells }) => cell(cells, 'amount').slice(0, 200)));
   const isSplit = splitAmountTest(header, at, body);
   const rows: { row: number; order: OrderParams }[] = [];
   // Sorting a sheet can move its header below some payments, which must not be taken for a title.
@@ -110,9 +115,9 @@ export function readPaymentFile(
       found.splice(
         0,
         found.length,
-        `${whole} is ambiguous: write one amount without a comma, or ${amount}.0`,
+        `${whole} is ambiguous: write one amount without a comma, or ${amount}${amount.includes('.') ? '0' : '.0'}`,
       );
-    } else if (cells.slice(header.length).some(Boolean))
+    } else if (cells.length > header.length)
       found.push(
         `the row has more cells than the header: put quotes around a cell that contains the delimiter`,
       );
@@ -144,7 +149,8 @@ function candidatesFor(header: Cells, column: Column): number[] {
   const among = (names: readonly string[]): number[] =>
     header.flatMap((title, index) => (names.includes(plain(title)) ? [index] : []));
   const exact = among([column]);
-  return exact.length > 0 ? exact : among(HEADERS[column]);
+  // A note moves no money, so its own name may win over the others.
+  return column === 'note' && exact.length > 0 ? exact : among([column, ...HEADERS[column]]);
 }
 
 const CSV_OPTIONS = { record_delimiter: '\n', relax_column_count: true, trim: true } as const;
@@ -197,21 +203,33 @@ function tableOf(text: string, delimiter: string, refuse: Refuse, isRelaxed = fa
       `has more than ${MAX_ROWS} rows or ${MAX_COLUMNS} columns, and the limit is ${MAX_PAYMENTS} payments`,
       'split the file, or delete its empty rows and columns',
     );
+  // Two stray quotes, such as ditto marks, turn the rows between them into the text of one cell.
+  const mayHideRow = (cell: string): boolean =>
+    cell.includes('\n') && cell.split(delimiter, REQUIRED.length).length === REQUIRED.length;
+  const hiding = table.findIndex((cells) => cells.some(mayHideRow));
+  if (hiding >= 0)
+    refuse(
+      `has a quote in row ${hiding + 1} that is closed only in a later line, and may hide a payment`,
+      'remove the stray quotes, or write the cell in one line',
+    );
   return table.map((cells) => cells.map((each) => each.trim()));
 }
 
 /** Ignoring a column with such a header could pay its rows on another chain. */
 const mayNameChain = (title: string): boolean =>
-  /chain|network/.test(title) || similarNames(title, ['chain']).length > 0;
+  SIMILAR_HEADERS.chain!.test(title) || similarNames(title, ['chain']).length > 0;
 
 /** Returns the position of each column, or -1 if the file lacks it. */
 function positionsOf(header: Cells, refuse: Refuse): Readonly<Record<Column, number>> {
   const positions = COLUMNS.map((column) => {
-    const [first = -1, second] = candidatesFor(header, column);
-    if (second !== undefined)
+    const [first = -1, other] = candidatesFor(header, column);
+    const second =
+      other ??
+      header.findIndex((title, index) => index !== first && SIMILAR_HEADERS[column]?.test(plain(title)));
+    if (first >= 0 && second >= 0)
       refuse(
         `has two columns for ${column}: ${quotedText(header[first]!, 40)} and ${quotedText(header[second]!, 40)}`,
-        `name only the right one ${column}`,
+        `name the right one ${column}, and remove the other or give it an unrelated name`,
       );
     return [column, first] as const;
   });
@@ -256,7 +274,7 @@ function splitAmountTest(
       Boolean(header[next]) &&
       body.every(({ cells }) => isTail(cells[next])));
   return (cells) =>
-    /^\d+$/.test(cells[at.amount] ?? '') &&
+    /^(\d+|[1-9]\d{0,2}(\D\d{3})+)$/.test(cells[at.amount] ?? '') &&
     isTail(cells[next]) &&
-    (cells.length > header.length || (!takesNumbers && /^\d{1,3}(\.|$)/.test(cells[next]!)));
+    (cells.length > header.length || !takesNumbers);
 }
