@@ -1,7 +1,7 @@
 /** Reads the balances of an account, and checks that they cover new payments. */
 import { decimal } from '../../content/amount.js';
 import { COIN_DECIMALS, chainName, coinName, payableCoinOf } from '../../content/ethereum/assets.js';
-import { balanceCallOf } from '../../content/ethereum/transfer.js';
+import { balanceCallOf, DECIMALS_CALL } from '../../content/ethereum/transfer.js';
 import type { Fees } from '../../content/ethereum/unsigned.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
@@ -18,18 +18,42 @@ export const coinOfChain = ({ service }: PaymentParts, chain: number): Asset => 
   return { chain, asset: payableCoinOf(chain, cluster) ?? coinName(chain, cluster), decimals: COIN_DECIMALS };
 };
 
-/** Throws `USAGE` if the token's contract gives no balance. */
-export async function balanceOf(node: ChainNode, from: string, { token, asset }: Asset): Promise<bigint> {
-  if (token === undefined) return await askNumber(node, 'eth_getBalance', from, 'latest');
+/** How nodes say that a contract has failed. Old contracts have no `revert`, and fail in the other ways. */
+const CONTRACT_FAILURE = /revert|invalid ?(fe)?(opcode|jump)|VM execution error/i;
+
+/** Returns the number that a contract's function gives, or undefined if the contract has no such function. */
+async function askContract(node: ChainNode, to: string, data: string): Promise<bigint | undefined> {
   const answer = await node
-    .call('eth_call', { to: token, data: balanceCallOf(from) }, 'latest')
+    .call('eth_call', { to, data }, 'latest')
     .catch((error: unknown) =>
-      error instanceof NodeRefusal && /revert/i.test(error.message) ? '' : Promise.reject(error),
+      error instanceof NodeRefusal && CONTRACT_FAILURE.test(error.message) ? '' : Promise.reject(error),
     );
-  if (typeof answer === 'string' && /^0x[0-9a-f]{64}/i.test(answer)) return BigInt(answer.slice(0, 66));
-  throw new MpcError('USAGE', `there is no token ${asset} at ${token} on chain ${node.chain}`, {
-    hint: 'correct its address or its chain in the list of tokens',
-  });
+  return typeof answer === 'string' && /^0x[0-9a-f]{64}/i.test(answer)
+    ? BigInt(answer.slice(0, 66))
+    : undefined;
+}
+
+/** What each token's contract has answered to `decimals()`. */
+const decimalsAt = memoized((_: ChainNode) => new Map<string, bigint | undefined>());
+
+/** Throws `USAGE` if the token's contract gives no balance, or has other decimals than the list of tokens. */
+async function balanceOf(node: ChainNode, from: string, { token, asset, decimals }: Asset): Promise<bigint> {
+  if (token === undefined) return await askNumber(node, 'eth_getBalance', from, 'latest');
+  const balance = await askContract(node, token, balanceCallOf(from));
+  if (balance === undefined)
+    throw new MpcError('USAGE', `there is no token ${asset} at ${token} on chain ${node.chain}`, {
+      hint: 'correct its address or its chain in the list of tokens',
+    });
+  const answers = decimalsAt(node);
+  if (!answers.has(token)) answers.set(token, await askContract(node, token, DECIMALS_CALL));
+  const actual = answers.get(token);
+  if (actual !== undefined && actual !== BigInt(decimals))
+    throw new MpcError(
+      'USAGE',
+      `${asset} is listed with ${decimals} decimals, but its contract ${token} on chain ${node.chain} has ${actual}`,
+      { hint: 'correct its decimals or its address in the list of tokens' },
+    );
+  return balance;
 }
 
 export async function balancesOf(
