@@ -19,7 +19,7 @@ export interface Payment {
   /** The caller's own id, such as the number of an invoice. It belongs to the account `from`. */
   readonly id: string;
   readonly state: PaymentState;
-  /** What the payment waits for, or why it has failed or is undecided. */
+  /** What the payment waits for, or why it has failed or is undecided. If it is paid, a warning. */
   readonly reason?: string | undefined;
   /** The full id of the key, its name, and the path of a derived key. */
   readonly key: string;

@@ -94,7 +94,7 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     });
     const known = new Set(dryRun.known.map(({ id }) => id));
     for (const payment of payments)
-      if (hasEnded(payment.state) && !(payment.state === 'paid' && known.has(payment.id)))
+      if (hasEnded(payment.state) && !(payment.state === 'paid' && !payment.reason && known.has(payment.id)))
         run.showState(payment);
     if (!options.detach) payments = await run.follow(payments, orders);
     if (options.json)

@@ -3,6 +3,7 @@
  * `outbox.ts` uses them to track transactions until they are mined.
  */
 import { z } from 'zod';
+import { memoized } from '../../core/memoized.js';
 import { askNumber, type ChainNode, hexOf, isKnownTo, NodeRefusal } from './chain-node.js';
 
 const ALREADY_KNOWN_ERROR = /\b(already ?known|known transaction|already imported)/i;
@@ -74,10 +75,12 @@ const wei = z
   .transform(BigInt)
   .optional()
   .catch(undefined);
+const blockHash = hex.optional().catch(undefined);
 const logSchema = z.object({ address: hex, topics: z.array(hex), data: hex });
 export type ReceiptLog = z.output<typeof logSchema>;
 const receiptSchema = z.object({
   blockNumber: quantity,
+  blockHash,
   status: quantity,
   logs: z.array(logSchema).nullish(),
   gasUsed: wei,
@@ -85,7 +88,8 @@ const receiptSchema = z.object({
   /** What a rollup charges for the transaction's data. */
   l1Fee: wei,
 });
-const headerSchema = z.object({ number: quantity });
+const headerSchema = z.object({ number: quantity, hash: blockHash, parentHash: blockHash });
+type Header = z.output<typeof headerSchema>;
 const blockSchema = z.object({ transactions: z.array(z.unknown()) });
 const minedSchema = z.object({
   hash: z.string().regex(/^0x[0-9a-f]{64}$/),
@@ -153,9 +157,84 @@ export async function findTransactionWithNonce(
 /** On a chain without the `finalized` tag, a block counts as final once this many blocks follow it. */
 const FINAL_DEPTH = 10_000;
 
-export async function finalBlock(node: ChainNode): Promise<number> {
-  const { data } = headerSchema.safeParse(
-    await unlessRefused(node.call('eth_getBlockByNumber', 'finalized', false)),
-  );
-  return data?.number ?? Number(await askNumber(node, 'eth_blockNumber')) - FINAL_DEPTH;
+/** Returns the newest final block. It has no hash on a chain without the `finalized` tag. */
+async function finalHeader(node: ChainNode): Promise<Header> {
+  const header = await headerOf(node, 'finalized');
+  return header ?? { number: Number(await askNumber(node, 'eth_blockNumber')) - FINAL_DEPTH };
+}
+
+/** No block after this one is final. Only {@link isInFinalBlock} shows that a receipt's block is. */
+export const finalBlock = async (node: ChainNode): Promise<number> => (await finalHeader(node)).number;
+
+async function headerOf(node: ChainNode, block: string): Promise<Header | undefined> {
+  return headerSchema.safeParse(await unlessRefused(node.call('eth_getBlockByNumber', block, false))).data;
+}
+
+/** The most parent hashes that are followed for one block. Ethereum finalises this many blocks at a time. */
+const MAX_LINKS = 32;
+
+/**
+ * Whether the receipt's block is on the finalized chain. Its number does not show that: each call may reach
+ * another node, also behind one URL, and a node that has stopped on an orphaned block keeps serving that
+ * block and its receipts. So this follows the parent hashes from the finalized block down to the receipt's.
+ *
+ * If that is too far, it starts {@link MAX_LINKS} blocks above the receipt's, which few orphaned branches
+ * reach. To pass with a longer one, a node would have to give all those blocks, and neither of the finalized
+ * blocks that are read before and after them.
+ *
+ * All callers with the same `shared` node share the results, so that each block is fetched only once.
+ */
+export async function isInFinalBlock(
+  node: ChainNode,
+  { blockNumber, blockHash }: Receipt,
+  shared = node,
+): Promise<boolean> {
+  if (blockHash === undefined) return false;
+  const isFinal = await remembered(shared, `final ${blockHash}`, async () => {
+    const final = await finalHeader(node);
+    if (final.number < blockNumber) return undefined;
+    const isNear = final.hash !== undefined && final.number <= blockNumber + MAX_LINKS;
+    const top = isNear ? final : await headerOf(node, hexOf(blockNumber + MAX_LINKS));
+    if (top === undefined || (await ancestorOf(node, top, blockNumber, shared)) !== blockHash)
+      return undefined;
+    return isNear || (await finalBlock(node)) >= blockNumber ? blockHash : undefined;
+  });
+  return isFinal !== undefined;
+}
+
+/** Returns the hash of the block `number` on the branch of `top`, unless a node lacks a block of it. */
+async function ancestorOf(
+  node: ChainNode,
+  top: Header,
+  number: number,
+  shared: ChainNode,
+): Promise<string | undefined> {
+  let { hash } = top;
+  for (let at = top.number; at > number && hash !== undefined; at -= 1) {
+    const child = hash;
+    hash = await remembered(shared, `parent of ${child}`, async () => {
+      const header = at === top.number ? top : await headerOf(node, hexOf(at));
+      return header?.hash === child ? header.parentHash : undefined;
+    });
+  }
+  return hash;
+}
+
+const MAX_REMEMBERED = 1_024;
+const hashesOf = memoized((_: ChainNode) => new Map<string, Promise<string | undefined>>());
+
+/** Keeps the latest hashes that `find` has found. Concurrent calls with one `name` share its result. */
+function remembered(
+  shared: ChainNode,
+  name: string,
+  find: () => Promise<string | undefined>,
+): Promise<string | undefined> {
+  const hashes = hashesOf(shared);
+  const known = hashes.get(name);
+  if (known !== undefined) return known;
+  const found = find();
+  const forget = (): boolean => hashes.delete(name);
+  found.then((hash) => hash ?? forget(), forget);
+  if (hashes.set(name, found).size > MAX_REMEMBERED) hashes.delete(hashes.keys().next().value!);
+  return found;
 }

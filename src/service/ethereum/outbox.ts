@@ -31,6 +31,7 @@ import {
   finalBlock,
   findTransactionWithNonce,
   isDefinite,
+  isInFinalBlock,
   type Receipt,
   receiptOf,
   send,
@@ -305,9 +306,10 @@ export class TransactionOutbox {
     }
     if (receipt === undefined) return await this.#settleUnknown(nonce, rivals, node);
     const { hash, blockNumber: block } = receipt;
+    const isFinal = block <= final && (await isInFinalBlock(node, receipt, this.#options.node()));
     const winner = rivals.find(({ head }) => head.hash === hash);
     const outcome = winner && (await this.#outcomeOf(winner, receipt));
-    const blockFields = { block, final: block <= final };
+    const blockFields = { block, final: isFinal };
     for (const each of rivals) {
       const spedUp = winner !== undefined && isSamePayment(each, winner, rivals);
       const lost = { ...blockFields, replacedBy: hash, spedUp };

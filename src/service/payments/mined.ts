@@ -14,8 +14,8 @@ import type { NonceBinding, Order } from '../../daemon/claims/claim.js';
 import type { Mined } from '../../daemon/claims/progress.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
 import {
-  finalBlock,
   findTransactionWithNonce,
+  isInFinalBlock,
   type Receipt,
   receiptOf,
   transactionCountOf,
@@ -36,12 +36,15 @@ const transactionSchema = z.object({
   input: hex,
 });
 
+const UNLISTED =
+  'an equal transaction that is not on record for this payment has used its nonce: if that was meant as a second payment, the recipient has got the amount only once';
+
 export interface ReadOptions {
   /** The hash of a transaction that is known to make the payment. It need not be fetched. */
   readonly original: string | undefined;
   /** Whether to find out if the block of a paid payment is final. */
   readonly asksFinal: boolean;
-  /** A receipt that the node has just given. It is not used to judge finality. */
+  /** A receipt that the node has just given. */
   readonly fresh?: Receipt | undefined;
 }
 
@@ -65,12 +68,8 @@ export async function readMined(
     if (data?.from !== order.from || data.nonce !== BigInt(nonce)) return undefined;
     return { receipt, content: { to: data.to ?? '', value: data.value, data: data.input } };
   };
-  // Read the final block before the receipt. Otherwise the receipt could be of a block that was then undone.
-  const final = asksFinal ? await finalBlock(node) : -1;
-  let found = await withContent(
-    (asksFinal ? undefined : fresh) ??
-      (await receiptOf(node, [await transactionHash(transaction), ...earlier.toReversed()])),
-  );
+  const listed = [await transactionHash(transaction), ...earlier.toReversed()];
+  let found = await withContent(fresh ?? (await receiptOf(node, listed)));
   if (found === undefined) {
     const next = Number(await transactionCountOf(node, order.from, 'latest'));
     if (next <= nonce) return next;
@@ -79,7 +78,9 @@ export async function readMined(
     );
   }
   if (found === undefined) return 'unknown';
-  return minedOf(found, problemOf(order, found) ?? doubtAbout(twin), found.receipt.blockNumber <= final);
+  const isFinal = asksFinal && (await isInFinalBlock(node, found.receipt));
+  const mined = minedOf(found, problemOf(order, found) ?? doubtAbout(twin), isFinal);
+  return mined.state === 'paid' && !listed.includes(mined.hash) ? { ...mined, reason: UNLISTED } : mined;
 }
 
 interface Found {

@@ -3,6 +3,7 @@ import type { Mutant } from '../mutant.js';
 
 const FAILOVER = { file: 'library/failover', test: 'library/failover' };
 const FILE = { file: 'cli/payments/file', test: 'cli/payment-file' };
+const FINALITY = { file: 'service/ethereum/chain-queries', test: 'service/payments/payments' };
 
 export const mutants: readonly Mutant[] = [
   {
@@ -48,5 +49,65 @@ export const mutants: readonly Mutant[] = [
     ...FILE,
     edits: [['&& isSplit(cells)', '&& false']],
     named: 'an amount that an unquoted comma has split',
+  },
+  {
+    name: 'one of two columns with the same meaning is guessed',
+    ...FILE,
+    edits: [['first >= 0 && second >= 0', 'false']],
+    named: 'two columns that may mean the same',
+  },
+  {
+    name: 'a row between stray quotes is left out',
+    ...FILE,
+    edits: [['hiding >= 0', 'false']],
+    named: 'stray quotes do not hide a row',
+  },
+  {
+    name: 'the listed decimals of a token are believed',
+    file: 'service/payments/funds',
+    edits: [['actual !== BigInt(decimals)', 'false']],
+    test: 'service/payments/payments',
+    named: 'its contract has other decimals',
+  },
+  {
+    name: 'a payment by an unlisted transaction has no warning',
+    file: 'service/payments/mined',
+    edits: [['!listed.includes(mined.hash)', 'false']],
+    test: 'service/payments/payments',
+    named: 'an equal transaction from elsewhere',
+  },
+  {
+    name: 'finality: the number of a block suffices',
+    ...FINALITY,
+    edits: [['const isNear =', 'return blockHash; const isNear =']],
+    named: 'stuck on an orphaned block',
+  },
+  ...['chain', 'invoices'].map(
+    (folder): Mutant => ({
+      name: `finality: the number of a block suffices, in the simulation of ${folder}`,
+      ...FINALITY,
+      edits: [['const isNear =', 'return blockHash; const isNear =']],
+      test: `simulation/product/${folder}/seeds`,
+      named: 'stuck on an orphaned block',
+    }),
+  ),
+  {
+    name: 'finality: the outbox compares only numbers',
+    ...FINALITY,
+    file: 'service/ethereum/outbox',
+    edits: [['await isInFinalBlock(', 'true || await isInFinalBlock(']],
+    named: 'stuck on an orphaned block',
+  },
+  {
+    name: 'finality: a block of another branch gives the parent hash',
+    ...FINALITY,
+    edits: [['header?.hash === child', 'header']],
+    named: 'only if parent hashes lead to it',
+  },
+  {
+    name: 'finality: a node that takes over with a long orphaned branch is believed',
+    ...FINALITY,
+    edits: [['return isNear ||', 'return true ||']],
+    named: 'only if parent hashes lead to it',
   },
 ];

@@ -2,11 +2,13 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { stateLines } from '#src/cli/payments/text.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import { isInFinalBlock } from '#src/service/ethereum/chain-queries.js';
 import type { TransactionParams } from '#src/service/ethereum/fill.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
@@ -20,7 +22,7 @@ import {
   settled,
 } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
-import { ETHER, GWEI, Ledger, TOKEN } from '../../support/network/ledger.js';
+import { blockHashOf, ETHER, GWEI, Ledger, TOKEN } from '../../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
@@ -36,6 +38,8 @@ const rows = (...amounts: string[]) =>
 test('pays in the coin and in a token, and every party shows the same end', async () => {
   const cluster = await start();
   const { ledger, daemons } = cluster;
+  // `decimals()` is optional.
+  ledger.decimals = undefined;
   await cluster.pay('alice', 'coin', '0.25');
   await cluster.pay('bob', 'token', '250.5', { asset: 'usdc', to: 'acme ltd', note: 'Büro' });
   const paid = await cluster.reaches('bob', 'token', 'paid');
@@ -597,6 +601,105 @@ test('a cancelled, displaced or reverted payment has failed only once its block 
       'undecided: its transaction has succeeded, but the',
     ],
   );
+});
+
+test('a node that is stuck on an orphaned block makes no verdict final', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  await cluster.pay('alice', 'invoice');
+  await cluster.reaches('alice', 'invoice', 'sent');
+  await cluster.run('alice', 'cancel-payment', { id: 'invoice' });
+  await cluster.passUntil(() => ledger.pool[0]?.value === 0n, 'the cancellation');
+  ledger.mine();
+  const stuck = ledger.stuckCopy();
+  ledger.reorganise();
+  ledger.pool = [ledger.offered[0]!];
+  ledger.mine();
+  ledger.finalise();
+  ledger.divert = (_, [block]) => (block === 'finalized' ? undefined : stuck);
+  await cluster.pass(70_000);
+  for (const self of PARTIES)
+    assert.match((await cluster.get(self, 'invoice')).reason!, /cancelled; that counts/);
+  const tracked = transactionsOf(cluster.at('alice').context.service.context).all;
+  assert.deepEqual(
+    Array.from(tracked, ({ head }) => Boolean(head.final)),
+    [false, false],
+  );
+  ledger.divert = () => undefined;
+  for (const self of PARTIES) {
+    const { final, reason } = await cluster.reaches(self, 'invoice', 'paid');
+    assert.deepEqual([final, reason], [true, undefined]);
+  }
+});
+
+test('a block is final only if parent hashes lead to it, and they are fetched once', async () => {
+  for (const [hasTag, orphans, depth] of [
+    [true, 1, 0],
+    [true, 5, 20],
+    [true, 1, 5_000],
+    [true, 40, 5_000],
+    [false, 1, 10_000],
+  ] as const) {
+    const ledger = new Ledger();
+    const receiptAt = (blockNumber: number) => {
+      return { hash: '', status: 1, blockNumber, blockHash: blockHashOf(blockNumber, ledger.forks) };
+    };
+    ledger.height += orphans;
+    const [orphaned, stuck] = [receiptAt(101), ledger.stuckCopy()];
+    ledger.reorganise();
+    assert.equal(await isInFinalBlock(ledger, receiptAt(101)), false);
+    ledger.height = 101 + depth;
+    ledger.finalise();
+    const untagged = Object.assign(new Ledger(), { answer: () => null });
+    // The stuck node takes over after each number of calls, for good or only for the blocks that it has.
+    for (const isForGood of orphans > 32 ? [true] : [true, false])
+      for (let healthy = 0; healthy < 4; healthy += 1) {
+        ledger.calls.length = 0;
+        ledger.divert = (_, [block]) => {
+          if (block === 'finalized' && !hasTag) return untagged;
+          return ledger.calls.length > healthy && (isForGood || Number(block) <= stuck.height)
+            ? stuck
+            : undefined;
+        };
+        assert.equal(await isInFinalBlock(ledger, orphaned), false, `${[orphans, depth, healthy]}`);
+      }
+    ledger.divert = (_, [block]) => (block === 'finalized' && !hasTag ? untagged : undefined);
+    ledger.calls.length = 0;
+    const answers = await Promise.all(
+      Array.from({ length: 64 }, () => isInFinalBlock(ledger, receiptAt(101))),
+    );
+    assert.ok(answers.every(Boolean) && ledger.calls.length <= 36, `${[depth, ledger.calls.length]}`);
+  }
+});
+
+test('a payment that an equal transaction from elsewhere has made says so', async () => {
+  const cluster = await start();
+  cluster.ledger.isAutomatic = false;
+  await cluster.pay('alice', 'invoice');
+  const { from } = await cluster.reaches('alice', 'invoice', 'sent');
+  cluster.ledger.mineForeign(from, ACME, ETHER);
+  for (const self of PARTIES)
+    assert.match(
+      stateLines(await cluster.reaches(self, 'invoice', 'paid'))[0]!,
+      /^paid: an equal transaction that is not on record .* only once$/,
+    );
+});
+
+test('a token is not paid if its contract has other decimals than the list', async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  ledger.decimals = 18n;
+  // An error of the node must not pass for a contract without the function.
+  const contractCalls = (): number => ledger.calls.filter((each) => each === 'eth_call').length;
+  ledger.fails = (method) =>
+    method === 'eth_call' && contractCalls() === 2 ? new NodeRefusal(-32005, 'busy', undefined) : undefined;
+  await assert.rejects(cluster.pay('alice', 'id', '250', { asset: 'USDC' }), /busy/);
+  const message = /USDC is listed with 6 decimals, but its contract 0x7070\w+ on chain 1 has 18/;
+  await assert.rejects(cluster.pay('alice', 'id', '250', { asset: 'USDC' }), { code: 'USAGE', message });
+  const { balances } = await cluster.run('alice', 'balances', {});
+  assert.match(balances[1]!.problem!, message);
+  assert.deepEqual([balances[1]!.amount, contractCalls(), ledger.offered], [undefined, 5, []]);
 });
 
 test('a reorganisation takes a payment back to sent, and a refused one is offered until the node takes it', async () => {

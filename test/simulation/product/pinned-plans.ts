@@ -201,6 +201,17 @@ export const FEE_BUMP: Plan = {
   ],
 };
 
+/** A plan in which a speed-up is mined and then loses to its original, while one node keeps its block. */
+export const ORPHANED_BLOCK: Plan = {
+  ...TWO_OF_THREE,
+  steps: [
+    send(0, { amount: 1, tool: 'patient' }),
+    at(3, 'alice', { action: 'speed-up', choice: 0, approveAfter: undefined, hasOtherQuorum: false }),
+    at(30, 'alice', { action: 'lag-node', millis: 400 * SECOND, blocks: 0, isBalanced: true }),
+    at(31, 'alice', { action: 'reorganise', millis: 0, transactions: 'lose to rivals' }),
+  ],
+};
+
 /**
  * A plan in which a withdrawn payment leaves a nonce gap before a signed one, and a caller closes the gap.
  */

@@ -31,6 +31,10 @@ interface Included extends Sent {
 
 const wordOf = (value: string | bigint): string => `0x${BigInt(value).toString(16).padStart(64, '0')}`;
 
+/** Returns the hash of a block. `forks` has the number of the last block that each reorganisation has kept. */
+export const blockHashOf = (number: number, forks: readonly number[]): string =>
+  wordOf(BigInt.asUintN(32, BigInt(number)) + (BigInt(forks.filter((kept) => kept < number).length) << 32n));
+
 /** Returns the recipient and the amount of a transaction, in the coin or in the token. */
 export const transferOf = ({ to, value, data }: Pick<Sent, 'to' | 'value' | 'data'>): [string, bigint] =>
   to === TOKEN ? [`0x${data.slice(34, 74)}`, BigInt(`0x${data.slice(74)}`)] : [to, value];
@@ -45,12 +49,17 @@ export class Ledger implements SharedNode {
   mined: Included[] = [];
   height = 100;
   final = 100;
+  forks: readonly number[] = [];
   baseFee = 10n * GWEI;
   /** What each account had at the start. */
   funds = { coin: 100n * ETHER, token: 1_000_000_000n };
   isAutomatic = true;
   /** What the token does on a transfer. `silent` succeeds without an event. */
   token: 'transfers' | 'reverts' | 'silent' = 'transfers';
+  /** What the token's `decimals()` gives. It reverts if this is undefined. */
+  decimals: bigint | undefined = 6n;
+  /** Returns another node for the calls that it is to answer, as behind a load balancer. */
+  divert: (method: string, params: readonly unknown[]) => Ledger | undefined = () => undefined;
   /** Returns an error for the calls that are to fail. */
   fails: (method: string) => Error | undefined = () => undefined;
 
@@ -70,7 +79,12 @@ export class Ledger implements SharedNode {
     await new Promise(setImmediate);
     const error = this.fails(method);
     if (error !== undefined) throw error;
-    return this.answer(method, params);
+    return (this.divert(method, params) ?? this).answer(method, params);
+  }
+
+  /** Returns a node that stays at the present block, even if a reorganisation orphans that. */
+  stuckCopy(): Ledger {
+    return Object.assign(new Ledger(), this, { mined: [...this.mined], pool: [] });
   }
 
   /** Mines one block with the transactions whose fees suffice, and whose nonces are next. */
@@ -99,6 +113,7 @@ export class Ledger implements SharedNode {
 
   /** Undoes the blocks that are not final. Their transactions return to the mempool. */
   reorganise(): void {
+    this.forks = [...this.forks, this.final];
     this.pool.push(...this.mined.filter(({ block }) => block > this.final));
     this.mined = this.mined.filter(({ block }) => block <= this.final);
   }
@@ -136,6 +151,10 @@ export class Ledger implements SharedNode {
       case 'eth_getBalance':
         return hexOf(this.#balance(first, false));
       case 'eth_call':
+        if (first.to === TOKEN && first.data === '0x313ce567') {
+          if (this.decimals === undefined) throw new NodeRefusal(3, 'execution reverted', undefined);
+          return wordOf(this.decimals);
+        }
         return first.to === TOKEN ? wordOf(this.#balance(`0x${first.data.slice(-40)}`, true)) : '0x';
       case 'eth_estimateGas':
         return hexOf(first.to === TOKEN ? 50_000 : 21_000);
@@ -149,9 +168,12 @@ export class Ledger implements SharedNode {
       }
       case 'eth_getBlockByNumber': {
         const number = first === 'latest' ? this.height : first === 'finalized' ? this.final : Number(first);
+        if (number > this.height) return null;
         const transactions = this.mined.filter(({ block }) => block === number).map(describe);
         return {
           number: hexOf(number),
+          hash: blockHashOf(number, this.forks),
+          parentHash: blockHashOf(number - 1, this.forks),
           baseFeePerGas: hexOf(this.baseFee),
           gasLimit: hexOf(30_000_000),
           transactions,
@@ -165,6 +187,7 @@ export class Ledger implements SharedNode {
         const { block, status, gas, price, logs } = found;
         return {
           blockNumber: hexOf(block),
+          blockHash: blockHashOf(block, this.forks),
           status: hexOf(status),
           gasUsed: hexOf(gas),
           effectiveGasPrice: hexOf(price),

@@ -39,6 +39,8 @@ const outbids = (one: ChainTransaction, other: ChainTransaction): boolean =>
 export class Chain {
   /** The mined transactions, in nonce order. */
   readonly mined: MinedTransaction[] = [];
+  /** The number of the last block that each reorganisation has kept. */
+  readonly forks: number[] = [];
   /** The unmined transactions, keyed by nonce. */
   readonly pool = new Map<number, ChainTransaction>();
   /** Every transaction that has ever been in the pool. A block builder may still have any of them. */
@@ -64,8 +66,8 @@ export class Chain {
   }
 
   /** Returns the account's next nonce as of the given block. */
-  nonceAt(block = this.head): number {
-    return FIRST_NONCE + this.mined.filter((each) => each.block <= block).length;
+  nonceAt(block = this.head, mined: readonly MinedTransaction[] = this.mined): number {
+    return FIRST_NONCE + mined.filter((each) => each.block <= block).length;
   }
 
   get unfinal(): MinedTransaction[] {
@@ -98,6 +100,7 @@ export class Chain {
    * transactions.
    */
   reorganise(fate: Step<'reorganise'>['transactions']): void {
+    this.forks.push(this.head - FINAL_DEPTH);
     for (const undone of this.mined.splice(this.mined.length - this.unfinal.length)) {
       const { hash, nonce } = undone;
       this.#cluster.note({ type: 'unmined', party: this.#party, hash, nonce });

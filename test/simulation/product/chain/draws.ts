@@ -72,7 +72,7 @@ export const CALLER_DRAWS = {
 export const NODE_DRAWS = {
   /**
    * The node lags behind the chain. With `isBalanced`, it is behind a load balancer, so only some answers
-   * come from the lagging machine.
+   * come from the lagging machine. A reorganisation leaves that machine on the orphaned blocks.
    */
   'lag-node': atEndpoint((dice) => ({
     ...duration(dice),

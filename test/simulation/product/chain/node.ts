@@ -4,6 +4,7 @@
  * to the treasury.
  */
 import { Transaction } from 'micro-eth-signer';
+import { blockHashOf } from '../../../support/network/ledger.js';
 import type { Cluster } from '../cluster.js';
 import { SECOND, type Step } from '../plan.js';
 import { type Chain, type ChainTransaction, FINAL_DEPTH, GAS, GWEI, type MinedTransaction } from './chain.js';
@@ -15,6 +16,9 @@ export const USUAL_TIP = GWEI;
 export const hexOf = (number: number | bigint): string => `0x${number.toString(16)}`;
 
 type Fault = 'lag-node' | 'forget' | 'refuse' | 'throttle' | 'break-node';
+
+/** The chain as one machine knows it. */
+type View = Pick<Chain, 'head' | 'mined' | 'forks'>;
 
 class RpcError extends Error {
   constructor(
@@ -29,8 +33,8 @@ export class Node {
   readonly #cluster: Cluster;
   readonly #chain: Chain;
   readonly #orders: IntendedPayments;
-  /** The active failures, each with the number of the block in which it began. */
-  readonly #faults = new Map<Step<Fault>, number>();
+  /** The active failures, each with the chain as it was when the failure began. */
+  readonly #faults = new Map<Step<Fault>, View>();
   /** The transactions that the node still shows although the sequencer has lost them, keyed by nonce. */
   readonly #copies = new Map<number, ChainTransaction>();
   /**
@@ -47,7 +51,8 @@ export class Node {
 
   /** Keeps the failure active until `end` resolves. */
   async suffer(fault: Step<Fault>, end: Promise<void>): Promise<void> {
-    this.#faults.set(fault, this.#chain.head);
+    const { head, mined, forks } = this.#chain;
+    this.#faults.set(fault, { head, mined: [...mined], forks: [...forks] });
     this.#forget();
     await end;
     this.#faults.delete(fault);
@@ -108,8 +113,9 @@ export class Node {
   }
 
   #resultOf(method: string, [first, second]: readonly unknown[]): unknown {
-    const head = this.#head();
-    const mined = this.#chain.mined.filter(({ block }) => block <= head);
+    const view = this.#view();
+    const { head, forks } = view;
+    const mined = view.mined.filter(({ block }) => block <= head);
     switch (method) {
       case 'eth_chainId':
         return '0x1';
@@ -122,9 +128,9 @@ export class Node {
       case 'eth_sendRawTransaction':
         return this.#send(String(first));
       case 'eth_getTransactionCount':
-        return hexOf(this.#count(String(second), head));
+        return hexOf(this.#count(String(second), view));
       case 'eth_getTransactionByHash': {
-        const found = [...mined, ...this.#unmined(head)].find(({ hash }) => hash === first);
+        const found = [...mined, ...this.#unmined(view)].find(({ hash }) => hash === first);
         return found && this.#describe(found);
       }
       case 'eth_getTransactionReceipt': {
@@ -133,6 +139,7 @@ export class Node {
           found && {
             transactionHash: first,
             blockNumber: hexOf(found.block),
+            blockHash: blockHashOf(found.block, forks),
             status: hexOf(+!found.reverts),
             logs: [],
           }
@@ -143,7 +150,8 @@ export class Node {
         const inside = mined.filter(({ block }) => block === number);
         const transactions = inside.map((each) => (second ? this.#describe(each) : each.hash));
         const fields = { baseFeePerGas: hexOf(this.#chain.baseFee), gasLimit: hexOf(60_000_000) };
-        return number > head ? undefined : { number: hexOf(number), ...fields, transactions };
+        const hashes = { hash: blockHashOf(number, forks), parentHash: blockHashOf(number - 1, forks) };
+        return number > head ? undefined : { number: hexOf(number), ...hashes, ...fields, transactions };
       }
       default:
         throw new RpcError(`the method ${method} does not exist/is not available`, -32601);
@@ -151,25 +159,26 @@ export class Node {
   }
 
   /**
-   * Returns the latest block number that the answering machine knows. It is behind the chain while the node
-   * lags.
+   * Returns the chain as the answering machine knows it. A lagging machine is stuck on one block, and stays
+   * there even if a reorganisation orphans that block.
    */
-  #head(): number {
+  #view(): View {
     const lag = this.#fault('lag-node');
-    if (lag === undefined || (lag.isBalanced && this.#cluster.world.dice.oneIn(2))) return this.#chain.head;
-    return this.#faults.get(lag)! - lag.blocks;
+    if (lag === undefined || (lag.isBalanced && this.#cluster.world.dice.oneIn(2))) return this.#chain;
+    const stuck = this.#faults.get(lag)!;
+    return { ...stuck, head: stuck.head - lag.blocks };
   }
 
-  #unmined(head: number): ChainTransaction[] {
-    const next = this.#chain.nonceAt(head);
+  #unmined({ head, mined }: View): ChainTransaction[] {
+    const next = this.#chain.nonceAt(head, mined);
     return [...new Map([...this.#copies, ...this.#chain.pool]).values()].filter(({ nonce }) => nonce >= next);
   }
 
-  #count(tag: string, head: number): number {
-    const block = numberOf(tag, head);
-    if (block > head) throw new RpcError('header not found');
-    const unmined = tag === 'pending' ? this.#unmined(head).map(({ nonce }) => nonce) : [];
-    let count = this.#chain.nonceAt(block);
+  #count(tag: string, view: View): number {
+    const block = numberOf(tag, view.head);
+    if (block > view.head) throw new RpcError('header not found');
+    const unmined = tag === 'pending' ? this.#unmined(view).map(({ nonce }) => nonce) : [];
+    let count = this.#chain.nonceAt(block, view.mined);
     while (unmined.includes(count)) count += 1;
     return count;
   }

@@ -9,7 +9,7 @@ import { describeFinding, findingsOf } from '../findings.js';
 import { type History, simulate } from '../history.js';
 import type { Violation } from '../model/guarantees.js';
 import { paymentsMade } from '../model/payment-state.js';
-import { failedRead, NONCE_GAP, TOOLS_NONCES } from '../pinned-plans.js';
+import { failedRead, NONCE_GAP, ORPHANED_BLOCK, TOOLS_NONCES } from '../pinned-plans.js';
 import { type Plan, planOf, type Step } from '../plan.js';
 import { CALLER_DRAWS, NODE_DRAWS } from './draws.js';
 
@@ -72,6 +72,14 @@ test('the guarantees hold when a caller closes a nonce gap', async () => {
   const history = await simulate(NONCE_GAP);
   assert.deepEqual(findingsOf(history).map(describeFinding), []);
   assert.deepEqual([history.trace.all('ordered').length, history.trace.all('mined').length], [3, 2]);
+});
+
+test('the records agree with the chain although a node is stuck on an orphaned block', async () => {
+  for (const seed of [1, 3]) {
+    const history = await simulate({ ...ORPHANED_BLOCK, seed });
+    assert.deepEqual(findingsOf(history).map(describeFinding), []);
+    assert.equal(new Set(history.trace.all('mined').map(({ hash }) => hash)).size, 2);
+  }
 });
 
 for (const [name, plan] of Object.entries(TOOLS_NONCES))

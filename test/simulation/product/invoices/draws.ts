@@ -41,7 +41,11 @@ export const INVOICE_DRAWS = {
   'forget-pool': () => ({}),
   /** A transaction that no daemon knows uses the account's next nonce. */
   'take-nonce': () => ({}),
-  'cut-node': (dice: Dice) => ({ ...duration(dice), how: dice.pick(['down', 'loses answers'] as const) }),
+  /** With `stuck`, half of the reads reach a machine that stays on its block, even if that is orphaned. */
+  'cut-node': (dice: Dice) => ({
+    ...duration(dice),
+    how: dice.pick(['down', 'loses answers', 'stuck'] as const),
+  }),
 };
 
 /** Besides invoices, a plan has actions from one of these groups, and one from any. */

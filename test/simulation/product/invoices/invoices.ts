@@ -114,7 +114,7 @@ export class Invoices {
         network.changed();
       },
       'cut-node': async (step) => {
-        network.cuts.add(step);
+        network.cuts.set(step, ledger.stuckCopy());
         await during(step);
         network.cuts.delete(step);
       },

@@ -24,8 +24,8 @@ Object.assign(Transaction.prototype, {
 
 export class Network {
   readonly ledger = new Ledger();
-  /** The active failures of nodes. */
-  readonly cuts = new Set<Step<'cut-node'>>();
+  /** The active failures of nodes, each with the chain as it was when the failure began. */
+  readonly cuts = new Map<Step<'cut-node'>, Ledger>();
   readonly #cluster: Cluster;
   #isBlockPlanned = false;
   /** The hashes of the mined transactions that the trace knows. */
@@ -71,7 +71,8 @@ export class Network {
   }
 
   #replyTo(party: string, method: string, params: readonly unknown[]): Reply {
-    const how = [...this.cuts].find((each) => each.party === party)?.how;
+    const [cut, stuck] = [...this.cuts].find(([each]) => each.party === party) ?? [];
+    const how = cut?.how;
     if (how === 'down') return { code: 'ECONNREFUSED' };
     if (method === 'eth_sendRawTransaction')
       this.#cluster.note({
@@ -79,9 +80,11 @@ export class Network {
         party,
         wei: String(Transaction.fromHex(params[0] as string).raw.value),
       });
+    const isStuck =
+      how === 'stuck' && method !== 'eth_sendRawTransaction' && this.#cluster.world.dice.oneIn(2);
     let answer: object;
     try {
-      answer = { result: this.ledger.answer(method, params) };
+      answer = { result: (isStuck ? stuck! : this.ledger).answer(method, params) };
     } catch (error) {
       if (!(error instanceof NodeRefusal)) throw error;
       answer = { error: { code: -32000, message: error.message } };

@@ -31,6 +31,22 @@ test('an id that two parties get at once is signed once', async () => {
   assert.deepEqual([violations, trace.all('transferred').length, signed.size], [[], 4, 4]);
 });
 
+test('a payment does not fail because a node is stuck on an orphaned block', async () => {
+  const { violations, trace } = await simulate({
+    ...AT_ONCE,
+    steps: [
+      at(0, 'alice', { action: 'invoice', amount: 1, count: 1, approveAfter: undefined, repeats: [] }),
+      at(2, 'alice', { action: 'take-nonce' }),
+      at(3, 'bob', { action: 'cut-node', how: 'stuck', millis: 150_000 }),
+      at(3.5, 'alice', { action: 'undo-blocks', isLost: true }),
+      ...[90, 95, 100, 105, 110, 115].map((seconds) =>
+        at(seconds, 'bob', { action: 'look-up-invoice', choice: 0 }),
+      ),
+    ],
+  });
+  assert.deepEqual([violations, trace.all('undone').length, trace.last('told')?.state], [[], 1, 'paid']);
+});
+
 test('finds that an id pays twice if a party counts votes that were never given', async ({ mock }) => {
   mock.method(
     Calls.prototype,
