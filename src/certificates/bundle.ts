@@ -8,8 +8,8 @@
  * - the cluster file, with a *pin* for every party: the fingerprint of its public key, or of its certificate
  *
  * A bundle is not secret. The cluster file is the same in all bundles, so the parties can compare its SHA-256
- * to verify that nothing was replaced in transit. That hash must cover the CA, too. A pinned certificate does,
- * by its signature. A pinned key does not, so a cluster file with such pins has the CA's fingerprint.
+ * to verify that nothing was replaced in transit. That hash must cover the CA, too. A pinned certificate
+ * does, by its signature. A pinned key does not, so a cluster file with such pins has the CA's fingerprint.
  */
 import { createHash, type X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';

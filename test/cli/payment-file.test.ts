@@ -152,14 +152,14 @@ test('two columns that may mean the same are refused', () => {
   const withColumn = (title: string) => read(`ID,to,amount,asset,chain,note,${title}\na,x,1,ETH,1,,y`);
   for (const [column, ...titles] of [
     ['id', 'Payment ID', 'Invoice', 'Reference'],
-    ['to', 'address', 'Wallet', 'Payee name'],
+    ['to', 'address', 'Wallet', 'Payee'],
     ['amount', 'Net amount', 'Amount (USDC)', 'Value'],
     ['asset', 'currency', 'Payout token'],
     ['chain', 'Network', 'Chain name'],
   ])
     for (const title of titles)
       assert.throws(() => withColumn(title), { message: new RegExp(`two columns for ${column}: `) }, title);
-  for (const title of ['Employee ID', 'E-mail address', 'Name', 'Memo'])
+  for (const title of ['Employee ID', 'E-mail address', 'Payee name', 'Memo'])
     assert.deepEqual(withColumn(title).ignored, [title]);
 });
 
@@ -174,11 +174,12 @@ test('stray quotes do not hide a row', () => {
       });
 });
 
-test('a row with more cells than the header is refused, even if its last is empty', () => {
+test('a row with more cells than the others is refused, even if its last is empty', () => {
   assert.match(
-    problemsOf('id,amount,asset,to,note\na,1,ETH,Acme, Ltd,').join(),
+    problemsOf('id,amount,asset,to,note\na,1,ETH,Acme, Ltd,\nb,1,ETH,x,').join(),
     /^2: the row has more cells/,
   );
+  assert.deepEqual(problemsOf('id,amount,asset,to\na,1,ETH,x,\nb,2,ETH,y,'), []);
 });
 
 test('a column for the chain is read under its usual names', () => {

@@ -35,7 +35,7 @@ const REQUIRED: readonly Column[] = ['id', 'to', 'amount', 'asset'];
 /** These headers are not read, but may mean a column. Beside that column, nobody knows which one is meant. */
 const SIMILAR_HEADERS: Readonly<Partial<Record<Column, RegExp>>> = {
   id: /^(payment|payout|transfer|transaction|invoice)(id|no|nr|number|ref|reference)$|^ref(erence)?$/,
-  to: /(?<!mail)address|wallet|recipient|payee|beneficiary/,
+  to: /^(?!.*name$).*((?<!mail)address|wallet|recipient|payee|beneficiary)/,
   amount: /amount|^(value|sum|total|net|netpay|quantity)$/,
   asset: /asset|token|currency|^coin$/,
   chain: /chain|network/,
@@ -91,6 +91,8 @@ export function readPaymentFile(
 
   const readAmount = amountReader(body.map(({ cells }) => cell(cells, 'amount').slice(0, 200)));
   const isSplit = splitAmountTest(header, at, body);
+  // Some programs end each row with a delimiter. If only some rows have a further cell, theirs are shifted.
+  const width = Math.max(header.length, Math.min(...body.map(({ cells }) => cells.length)));
   const rows: { row: number; order: OrderParams }[] = [];
   // Sorting a sheet can move its header below some payments, which must not be taken for a title.
   const problems: RowProblem[] = filled
@@ -117,7 +119,7 @@ export function readPaymentFile(
         found.length,
         `${whole} is ambiguous: write one amount without a comma, or ${amount}${amount.includes('.') ? '0' : '.0'}`,
       );
-    } else if (cells.length > header.length)
+    } else if (cells.length > width || cells.slice(header.length).some(Boolean))
       found.push(
         `the row has more cells than the header: put quotes around a cell that contains the delimiter`,
       );

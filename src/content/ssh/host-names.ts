@@ -159,7 +159,8 @@ function portsOf(host: string, lines: string): readonly (string | undefined)[] {
 
 /**
  * Whether `host` has the key `fingerprint` at every port for which `known_hosts` lists `host`. `certified` is
- * `host` if the key's certificate names that host, and otherwise empty. It counts as one more line of the key.
+ * `host` if the key's certificate names that host, and otherwise empty. It counts as one more line of the
+ * key.
  */
 const isAtEveryPort = memoized(
   (hosts: KnownHosts, fingerprint: string, host: string, certified: string): boolean => {

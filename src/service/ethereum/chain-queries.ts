@@ -189,7 +189,8 @@ export async function isInFinalBlock(
   { blockNumber, blockHash }: Receipt,
   shared = node,
 ): Promise<boolean> {
-  if (blockHash === undefined) return false;
+  // If a node gives no hashes, the numbers are all there is. It would otherwise have no final block at all.
+  if (blockHash === undefined) return blockNumber <= (await finalBlock(node));
   const isFinal = await remembered(shared, `final ${blockHash}`, async () => {
     const final = await finalHeader(node);
     if (final.number < blockNumber) return undefined;

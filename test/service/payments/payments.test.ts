@@ -649,6 +649,9 @@ test('a block is final only if parent hashes lead to it, and they are fetched on
     const [orphaned, stuck] = [receiptAt(101), ledger.stuckCopy()];
     ledger.reorganise();
     assert.equal(await isInFinalBlock(ledger, receiptAt(101)), false);
+    const hashless = (number: number) =>
+      isInFinalBlock(ledger, { ...receiptAt(number), blockHash: undefined });
+    assert.deepEqual([await hashless(100), await hashless(101)], [true, false]);
     ledger.height = 101 + depth;
     ledger.finalise();
     const untagged = Object.assign(new Ledger(), { answer: () => null });

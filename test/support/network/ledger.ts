@@ -31,7 +31,9 @@ interface Included extends Sent {
 
 const wordOf = (value: string | bigint): string => `0x${BigInt(value).toString(16).padStart(64, '0')}`;
 
-/** Returns the hash of a block. `forks` has the number of the last block that each reorganisation has kept. */
+/**
+ * Returns the hash of a block. `forks` has the number of the last block that each reorganisation has kept.
+ */
 export const blockHashOf = (number: number, forks: readonly number[]): string =>
   wordOf(BigInt.asUintN(32, BigInt(number)) + (BigInt(forks.filter((kept) => kept < number).length) << 32n));
 
