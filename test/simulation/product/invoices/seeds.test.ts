@@ -2,6 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Calls } from '#src/daemon/claims/calls.js';
+import { Initiator } from '#src/daemon/requests/initiator.js';
+import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
+import { Orphans } from '#src/service/payments/orphans.js';
 import { assertNothingNew } from '../findings.js';
 import { simulate } from '../history.js';
 import { at, TWO_OF_THREE } from '../pinned-plans.js';
@@ -55,4 +58,43 @@ test('finds that an id pays twice if a party counts votes that were never given'
   );
   const { violations } = await simulate(AT_ONCE);
   assert.ok(violations.some(({ check }) => check === 'G6 one payment for an id'));
+});
+
+const invoice = (amount: number, approveAfter?: number) =>
+  ({ action: 'invoice', amount, count: 1, approveAfter, repeats: [] }) as const;
+
+/** The fees rise just after alice has had a payment signed, so that it stays in the node's pool. */
+const STUCK = [at(0, 'alice', invoice(1)), at(1, 'alice', { action: 'raise-fees', millis: 40_000 })];
+
+async function checksFailedBy(steps: Plan['steps']): Promise<string[]> {
+  const { violations } = await simulate({ ...AT_ONCE, latency: 10, steps });
+  return [...new Set(violations.map(({ check }) => check))];
+}
+
+test('finds that a payment is sent although it was stopped during a freeze', async ({ mock }) => {
+  const steps = [
+    ...STUCK,
+    at(5, 'bob', { action: 'freeze', key: 'treasury', by: undefined }),
+    at(5, 'alice', { action: 'freeze', key: 'treasury', by: undefined }),
+    at(8, 'bob', { action: 'cancel-invoice', choice: 0 }),
+    at(9, 'bob', { action: 'forget-pool' }),
+  ];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(TransactionStore.prototype, 'stop', () => {});
+  assert.deepEqual(await checksFailedBy(steps), ['G5 stopped payment']);
+});
+
+test('finds that an approved payment is signed behind one that still waits', async ({ mock }) => {
+  const steps = [at(0, 'alice', invoice(30, 40_000)), at(5, 'bob', invoice(30, 500))];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(Initiator.prototype, 'holdWhile', () => {});
+  assert.deepEqual(await checksFailedBy(steps), ['G3 signed in order']);
+});
+
+test('finds that nobody sends a payment whose party has lost its state folder', async ({ mock }) => {
+  const loss = { action: 'lose-and-restore', millis: 1_000, hasNewCa: false } as const;
+  const steps = [...STUCK, at(5, 'alice', loss), at(9, 'bob', { action: 'forget-pool' })];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(Orphans.prototype, 'resume', () => {});
+  assert.deepEqual(await checksFailedBy(steps), ['G8 sent payment is mined']);
 });
