@@ -26,6 +26,7 @@ export function shareLines(status: Status): ShareStatusLine[] {
     ...(moreStaleShares === undefined ? [] : [['Stale share', `and ${moreStaleShares} more`] as const]),
     ...differentAttributes.map(({ message, hint }): ShareStatusLine => ['Attributes', `${message}: ${hint}`]),
     ...(status.outboxProblems ?? []).map((text): ShareStatusLine => ['Outbox', text]),
+    ...(status.paymentIdProblems ?? []).map(({ message }): ShareStatusLine => ['Payments', message]),
     ...(status.notifications?.problem ? [['Webhook', status.notifications.problem] as const] : []),
     ...(status.webhookProblems ?? []).map((text): ShareStatusLine => ['Webhook', text]),
     ...(status.keySetProblems ?? []).map((text): ShareStatusLine => ['Key set', text]),

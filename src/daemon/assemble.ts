@@ -175,6 +175,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     },
     journal: parts.journal,
     keys: new KeyRing(store, log, (keyId) => daemon.keyChanged(keyId)),
+    handOver: (old, next) => daemon.claims.copies.handOver(old, next),
     locks: new KeyLocks({ self, clock, maxMillis: 2 * parts.operationMillis }),
     pool: new PresignaturePool(clock),
     disks: new DiskWatch(self, clock, (...change) => signal.aborted || daemon.diskChanged(...change)),

@@ -12,6 +12,7 @@ import type { MpcError, PartyName } from '../core/errors.js';
 import type { PartyIdentity } from '../network/party-signature.js';
 import type { EventSink } from '../party/events.js';
 import type { KeyRing } from '../party/key-ring.js';
+import type { ReshareInputs } from '../party/operation.js';
 import type { CurveAndPolicy, SessionContext } from '../party/session.js';
 import type { Compute } from '../protocol/session/run.js';
 import type { Journal, JournalTable } from '../storage/journal/journal.js';
@@ -55,6 +56,7 @@ export interface DaemonContext extends Recording {
    */
   readonly journal: Pick<Journal, 'table'>;
   readonly keys: KeyRing;
+  readonly handOver: ReshareInputs['handOver'];
   readonly locks: KeyLocks;
   /** This party's stored partial signatures for durable requests. */
   readonly partials: StoredPartials;

@@ -320,6 +320,11 @@ export interface ImportInputs extends BackupInputs {
   readonly privateKey?: Secret | undefined;
 }
 
+export interface ReshareInputs extends BackupInputs {
+  /** Records that the holders of `next` need the payment ids that the holders of `old` have stored. */
+  readonly handOver?: ((old: Sharing, next: Sharing) => Promise<void>) | undefined;
+}
+
 export interface KeygenInputs extends BackupInputs {
   /** Is told about the new key. Set only at the party at which the key was requested. */
   readonly maker?: NewKeyListener | undefined;
@@ -359,6 +364,7 @@ export interface RunContext
     BackupInputs,
     ImportInputs,
     KeygenInputs,
+    ReshareInputs,
     PolicyInputs {}
 
 /** This party's partial signatures of one attempt, one for each digest. */

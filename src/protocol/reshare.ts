@@ -34,7 +34,7 @@ export interface ReshareSteps {
    */
   readonly beforeDealing: () => Promise<void>;
   /** Records the new sharing, without a share. Called before any party has stored a share of it. */
-  readonly note: (sharing: Sharing) => void;
+  readonly note: (sharing: Sharing) => void | Promise<void>;
   /** Stores this party's new share. */
   readonly store: (share: KeyShare) => Promise<void>;
   /** Called when all new shares are stored and proved. Erases the older shares. */
@@ -133,7 +133,7 @@ export async function reshare(
       ...onNetwork(old.history?.network),
     },
   );
-  steps.note(sharing);
+  await steps.note(sharing);
   await run.confirm(rounds.noted, sharing.shid);
 
   // The new shares are stored, proved, and confirmed at all new holders. Only then do the other participants

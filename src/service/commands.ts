@@ -105,6 +105,7 @@ const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
     return {
       ...whole,
       limitProblems: undefined,
+      paymentIdProblems: undefined,
       certificateProblems: undefined,
       diskProblems: undefined,
       webhookProblems: undefined,

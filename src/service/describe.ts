@@ -45,6 +45,7 @@ import {
   listRequests,
   waitReasonOf,
 } from './open-requests.js';
+import { paymentIdProblems } from './payment-id-problems.js';
 import {
   type CommandParams,
   type CommandResult,
@@ -373,6 +374,7 @@ export function describeStatus({
   const stuck = [...transactionsOf(context).problems.values()];
   const recovery = daemon.recovery.problems();
   const limitProblems = context.limits.problems();
+  const idProblems = paymentIdProblems(context, daemon.claims.copies);
   const diskProblems = context.disks.problems();
   return {
     event: 'status',
@@ -417,6 +419,7 @@ export function describeStatus({
     outboxProblems: stuck.length > 0 ? stuck.slice(0, MAX_LISTED_PROBLEMS) : undefined,
     diskProblems: diskProblems.length > 0 ? diskProblems : undefined,
     limitProblems: limitProblems.length > 0 ? limitProblems : undefined,
+    paymentIdProblems: idProblems.length > 0 ? idProblems.slice(0, MAX_LISTED_PROBLEMS) : undefined,
     refresh: schedule?.status(),
     backups: describeBackupStatus({ context, daemon }, listed),
     presignatures: pool

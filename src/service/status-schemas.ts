@@ -166,6 +166,20 @@ export const status = z.strictObject({
    */
   limitProblems: z.array(z.string()).optional(),
   /**
+   * The keys whose payment ids may be lost or are still being copied, and the ignored parties. The list is
+   * limited in length. Missing if it is empty. Sent only with `limits`, and never to clients.
+   */
+  paymentIdProblems: z
+    .array(
+      z.strictObject({
+        kind: z.enum(['lost', 'awaited', 'ignored']),
+        key: z.string().optional(),
+        keyName: z.string().optional(),
+        message: z.string(),
+      }),
+    )
+    .optional(),
+  /**
    * Messages that name the parties whose disks are slow or hang. Missing if there are none. Sent only with
    * `limits`, and never to clients.
    */

@@ -5,12 +5,14 @@
 
 import { shortFingerprint } from '../../approvals/enrolments.js';
 import { terminalSafe } from '../../core/untrusted.js';
+import { warn } from '../backup-warnings.js';
 import { askDaemon, withLimits, withParam } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
 import { findRequest, printEnded } from '../find-request.js';
 import { limitLines } from '../limit-lines.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { warnOfOtherVersions } from '../other-versions.js';
+import { warnOfLostIds } from '../payments/lost-ids.js';
 import { printFolded, printJson, printLine } from '../ui.js';
 import { lockOutOf, removalByHand, warnOfLockOut } from './approvals-surroundings.js';
 
@@ -62,8 +64,12 @@ export async function ignoreTotals(
   context: CommandContext,
 ): Promise<void> {
   const told = await askDaemon('ignore-totals', { peer, on: !options.off }, options, context);
-  if (options.json) return printJson(told);
   const { party, ignored } = told;
+  if (ignored) {
+    warn(`${party} takes no part in payments that are submitted at ${peer}, so they may wait for ever`);
+    warnOfLostIds(`if ${party} has not copied the payment ids of ${peer}`);
+  }
+  if (options.json) return printJson(told);
   if (!ignored) return printLine(`the spend totals of ${peer} count at ${party}`);
   printLine(`${party} ignores the spend totals of ${peer}; each other operator decides for their own party`);
   printLine(`warning: a limit can be exceeded by what ${peer} signs with parties that are down or dishonest`);

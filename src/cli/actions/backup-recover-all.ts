@@ -6,6 +6,7 @@
  *   message types and state.
  * - *Trustees* are several people who open a backup together, each with their own recovery key.
  */
+
 import { setImmediate } from 'node:timers/promises';
 import { type ClusterConfig, clusterParty, loadCluster, partiesOf } from '../../config/cluster.js';
 import { type Secret, toHex } from '../../core/bytes.js';
@@ -38,6 +39,7 @@ import { findDaemon } from '../daemon.js';
 import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { hasStateFolder } from '../party-files.js';
+import { warnOfLostHolders } from '../payments/lost-ids.js';
 import { replacedKeyOfSettings } from '../replaced-key.js';
 import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
@@ -173,6 +175,7 @@ export async function recoverFolder(
     using log = new CommandLog(store, programVersion(), () => {});
     files?.restoreState(store, log);
     const outcome = await recoverInto(store, cluster, job, options.trust, log);
+    if (store.list().some(({ terms }) => terms.kinds.includes('ethereum'))) warnOfLostHolders();
     finish(party, outcome, found, options, {
       state: displayPath(store.folder),
       request: await requestCertificate(cluster, party),

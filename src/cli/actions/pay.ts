@@ -11,6 +11,7 @@ import {
   type PaymentResult,
 } from '../../service/payment-schemas.js';
 import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
+import { Answers } from '../answers.js';
 import { dryRunLines } from '../dry-run.js';
 import type { CommandContext } from '../options.js';
 import type { PaymentFile, RowProblem } from '../payments/file.js';
@@ -42,6 +43,7 @@ export const payOne = (
   withPayments(options, context, async (run) => {
     const { id, to, chain, note } = options;
     const orders = [orderOf({ id, amount, asset, to, chain, note: note || undefined })];
+    await run.warnOfIds();
     if (options.dryRun) return showDryRun(run, await run.ask('pay-dry-run', { payments: orders }));
     const began = Date.now();
     let payments = await run.submit(orders);
@@ -83,9 +85,11 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     if (file.ignored.length > 0)
       run.say([`Ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}`]);
     const dryRun = await checkRows(run, file, name);
+    const mayPayAgain = await run.warnOfIds();
     if (options.dryRun) return showDryRun(run, dryRun);
     checkVerdicts(dryRun);
     run.say(planLines(dryRun));
+    if (mayPayAgain && dryRun.requests.length > 0 && process.stdin.isTTY) await confirmNew(context.signal);
 
     const orders = file.rows.map(({ order }) => order);
     let payments = await run.submit(orders).catch((error: unknown) => {
@@ -110,6 +114,14 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     const error = unpaidError(payments);
     if (error !== undefined) throw error;
   });
+
+async function confirmNew(signal: AbortSignal): Promise<void> {
+  using answers = new Answers(signal);
+  if ((await answers.ask('Type "yes" if none of the new payments is on the chain: ')) === 'yes') return;
+  throw new MpcError('USAGE', 'the payments are not confirmed; nothing was sent', {
+    hint: 'remove the rows that were paid before, and repeat the command',
+  });
+}
 
 /**
  * Returns the dry run of a file. If a row is wrong, prints all the wrong rows that it can find, and throws.

@@ -118,15 +118,16 @@ export function approvalsCommand(context: CommandContext): Command {
     );
 
   const ignoreTotals = new Command('ignore-totals')
-    .summary("ignore a party's spend totals")
+    .summary("ignore a party's spend totals and payments")
     .description(
       'Ignore the spend totals and reservations that another party reports, at this party only, until --off. Use ' +
         'this if `status` shows that the party blocks a limit. This weakens every limit: what that party signs then ' +
         'counts here only if a cosigner reports it, so a limit can be exceeded by what it signs with parties that ' +
-        'are down or dishonest. The audit log records the change.',
+        'are down or dishonest. This party also takes no part in payments that are submitted at that party, and no ' +
+        'longer waits for its payment ids, so an earlier id can be paid again. The audit log records the change.',
     )
     .argument('<party>', 'the party to ignore')
-    .option('--off', "count the party's spend totals again")
+    .option('--off', 'stop ignoring the party')
     .action(async (party: string, _options, self: Command) =>
       (await actions()).ignoreTotals(party, self.optsWithGlobals(), context),
     );

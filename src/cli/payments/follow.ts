@@ -10,6 +10,7 @@ import { followPayments } from '../../endpoints/follow-payments.js';
 import { isAway, MAX_UNREACHABLE_MILLIS, pollUntilEnded } from '../../endpoints/poll.js';
 import type { OrderParams, PaymentCommand } from '../../service/payment-schemas.js';
 import type { CommandParams, CommandResult } from '../../service/schemas.js';
+import { warn } from '../backup-warnings.js';
 import { whenDaemonIsUp } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
@@ -72,6 +73,18 @@ export class PaymentRun {
     const { key, path } = this.options;
     const client = { socket: await this.#findDaemon(), signal: this.#signal };
     return await runCommand(client, name, { key, path, ...params } as CommandParams<N>);
+  }
+
+  /** Prints the daemon's warnings about the payment ids of the key. Returns whether some may be lost. */
+  async warnOfIds(): Promise<boolean> {
+    const client = { socket: await this.#findDaemon(), signal: this.#signal };
+    const { paymentIdProblems = [] } = await runCommand(client, 'status', { limits: true });
+    const { key: wanted = '' } = this.options;
+    const problems = paymentIdProblems.filter(
+      ({ key, keyName }) => keyName === wanted || key?.startsWith(wanted.toLowerCase()),
+    );
+    for (const { message } of problems) warn(message);
+    return problems.some(({ kind }) => kind === 'lost');
   }
 
   /** Submits payments. If the daemon goes away before it answers, submits them again when it is back. */

@@ -27,14 +27,23 @@ const voteSchema = z.strictObject({
 });
 export type Vote = z.output<typeof voteSchema>;
 
+/** A resharing has ended the votes among `voters`. `epoch` is that of the new sharing. */
+const handoverSchema = z.strictObject({ voters: anyPartiesField, epoch: z.int() });
+export type Handover = z.output<typeof handoverSchema>;
+
 /** What a party knows about a key, at the moment at which it has sent its last claim for that key. */
-const standingSchema = z.strictObject({
-  /** The holders of the key. Empty if the sender is not one of them. */
+export const standingSchema = z.strictObject({
+  /** The holders of the key, and the epoch of their sharing. Empty and 0 if the party is not one of them. */
   holders: anyPartiesField,
-  /** The holders among which the sender has last voted. Empty if it never has. */
-  basis: anyPartiesField,
-  /** Whether the sender may lack claims, because it has lost its state folder or is new to the key. */
+  epoch: z.int(),
+  /** The epoch at which the party has last finished copying. It needs no handover up to that epoch. */
+  completeAt: z.int(),
+  /** The resharings that the party has taken part in since then. */
+  handovers: z.array(handoverSchema),
+  /** Whether the party may have lost votes with a state folder, and has not finished copying since. */
   hasGaps: z.boolean(),
+  /** The last time at which a holder has begun to vote although claims may be lost, or 0. */
+  lostBefore: timeField,
 });
 export type Standing = z.output<typeof standingSchema>;
 

@@ -9,14 +9,15 @@ import { fromHex, toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import { inForce } from '../../party/sharings.js';
+import type { Sharing } from '../../protocol/key-share.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import { type Claim, KEY_PREFIX_LENGTH, keyPrefixOf } from './claim.js';
-import { type ClaimMessage, MAX_BATCH, MAX_KEYS, type Standing } from './claim-messages.js';
+import { type ClaimMessage, MAX_BATCH, MAX_KEYS, type Standing, standingSchema } from './claim-messages.js';
 import type { ClaimStore } from './claim-store.js';
-import { awaitedParties } from './standing.js';
+import { isBehind, needsOf } from './standing.js';
 
 /** The first and the longest pause before a party asks its peers again. */
 const [FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS] = [1_000, 3_600_000];
@@ -25,24 +26,25 @@ const [FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS] = [1_000, 3_600_000];
  * `loss` is the time of the loss of a state folder that this party knew of when it wrote the entry, or 0. An
  * entry from before a later loss belongs to an old copy of the folder.
  */
-export const basisSchema = z.strictObject({ holders: z.array(z.string()), loss: z.int() });
+export const basisSchema = standingSchema.omit({ holders: true, epoch: true }).extend({ loss: z.int() });
+type Basis = z.output<typeof basisSchema>;
 export const cursorSchema = z.strictObject({ upTo: z.int(), loss: z.int() });
 
 export type ClaimsContext = Pick<
   DaemonContext,
   'self' | 'cluster' | 'store' | 'journal' | 'clock' | 'random' | 'signal' | 'isUp' | 'post' | 'synced'
-> & { readonly limits: Pick<DaemonContext['limits'], 'ignored'> };
+> & { readonly limits: Pick<DaemonContext['limits'], 'ignored' | 'isOldCopy'> };
 
 export class Copies implements Disposable {
   readonly #context: ClaimsContext;
   readonly #claims: ClaimStore;
   /** Stores a copy. Resolves to false if it could not be stored. */
   readonly #take: (claim: Claim, from: PartyName) => Promise<boolean>;
-  /** For each key, the holders among which this party has all that it needs in order to vote. */
-  readonly #bases: JournalTable<z.output<typeof basisSchema>>;
+  /** For each key, the stored part of this party's standing. */
+  readonly #bases: JournalTable<Basis>;
   /** Up to which time the claims of a peer have been copied, by `PEER KEY`. */
   readonly #cursors: JournalTable<z.output<typeof cursorSchema>>;
-  readonly #readBases = new Map<string, z.output<typeof basisSchema> | undefined>();
+  readonly #readBases = new Map<string, Basis | undefined>();
   /** For each key with gaps, the peers that have been copied to the end since its `state` began. */
   readonly #copied = new Map<string, { readonly state: string; readonly peers: Map<PartyName, Standing> }>();
   /** The keys that a peer has been asked for, and has not answered yet. */
@@ -59,6 +61,12 @@ export class Copies implements Disposable {
     this.#take = take;
     this.#bases = context.journal.table('claim bases', basisSchema);
     this.#cursors = context.journal.table('claim cursors', cursorSchema);
+    const { store } = context;
+    // The operator has moved a damaged journal away.
+    if (recoveryStateOf(store).hasClaims && this.#bases.keys().length === 0)
+      for (const { keyId } of [...store.list(), ...store.departed()])
+        this.#change(toHex(keyId), { hasGaps: true });
+    for (const key of recoveryStateOf(store).keys) this.#keepGaps(key);
   }
 
   /** The holders of a key. Empty if this party is not one of them. */
@@ -69,26 +77,56 @@ export class Copies implements Disposable {
 
   /**
    * Returns the parties whose claims this party must copy before it may vote on the payments of a key. Call
-   * it before each vote, because it also records among which holders this party votes.
+   * it before each vote, because it also records that this party votes.
    */
   awaited(key: string): PartyName[] {
-    const { self, cluster, limits } = this.#context;
+    const { self, cluster, limits, clock } = this.#context;
     const own = this.#standing(key);
-    if (own.holders.length === 0 || (!own.hasGaps && own.basis.join() === own.holders.join())) return [];
-    const awaited = awaitedParties({
+    if (!isBehind(own)) {
+      if (own.holders.length > 0 && !this.#bases.has(key)) this.#change(key, {});
+      return [];
+    }
+    const { awaited, isIncomplete } = needsOf({
       self,
       own,
       copied: this.#copiedOf(key),
-      connected: this.#connected,
       isGivenUp: (party) => limits.ignored.includes(party) || !partiesOf(cluster).includes(party),
     });
     if (awaited.length > 0) return awaited;
-    const basis = { holders: own.holders, loss: this.#loss };
-    this.#bases.put(key, basis);
-    this.#readBases.set(key, basis);
+    this.#change(key, {
+      completeAt: own.epoch,
+      handovers: own.handovers.filter(({ epoch }) => epoch > own.epoch),
+      hasGaps: false,
+      lostBefore: isIncomplete ? clock.now().getTime() : own.lostBefore,
+    });
     this.#copied.delete(key);
-    if (this.#timer === undefined) this.#schedule(MAX_PAUSE_MILLIS);
+    // The other holders must warn their operators, too. They ask back, and so get this party's standing.
+    for (const peer of isIncomplete ? this.#connected : [])
+      this.#context.post(peer, 'claims-held', { keys: [key] });
     return [];
+  }
+
+  /** Records who has held a key before a resharing. Must resolve before any share of `next` is stored. */
+  async handOver(old: Sharing, next: Sharing): Promise<void> {
+    const key = toHex(old.keyId);
+    const { completeAt, handovers } = this.#standing(key);
+    this.#change(key, {
+      // The epochs begin again if a deleted key is imported, or if all holders recover an old sharing.
+      completeAt: Math.min(completeAt, old.epoch),
+      handovers: [...handovers, { voters: old.parties.toSorted(), epoch: next.epoch }],
+    });
+    await this.#context.synced();
+  }
+
+  /** Returns the keys for payments that wait for copies, or of which claims may have been lost. */
+  troubled(): { readonly listed: ListedKey; readonly awaited: PartyName[]; readonly lostBefore: number }[] {
+    return this.#context.store.list().flatMap((listed) => {
+      if (!listed.terms.kinds.includes('ethereum')) return [];
+      const key = toHex(listed.keyId);
+      const awaited = this.isBehind(key) ? this.awaited(key) : [];
+      const { lostBefore } = this.#standing(key);
+      return awaited.length > 0 || lostBefore > 0 ? { listed, awaited, lostBefore } : [];
+    });
   }
 
   linkUp(peer: PartyName): void {
@@ -98,6 +136,7 @@ export class Copies implements Disposable {
   }
 
   keyChanged(key: string): void {
+    if (recoveryStateOf(this.#context.store).isRecovering(key)) unlessFileFails(() => this.#keepGaps(key));
     if (this.#mayHavePayments(key) && this.isBehind(key)) this.#schedule(0);
   }
 
@@ -114,8 +153,7 @@ export class Copies implements Disposable {
 
   /** Whether this party may have to copy claims of the key before it votes. */
   isBehind(key: string): boolean {
-    const { holders, basis, hasGaps } = this.#standing(key);
-    return holders.length > 0 && (hasGaps || (basis.length > 0 && basis.join() !== holders.join()));
+    return isBehind(this.#standing(key));
   }
 
   held(peer: PartyName, { keys }: ClaimMessage<'claims-held'>): void {
@@ -151,11 +189,17 @@ export class Copies implements Disposable {
     for (const claim of claims) if (!(await this.#take(claim, peer))) isWhole = false;
     if (keys === undefined || asked === undefined || asked !== this.#asked.get(peer)) return;
     this.#asked.delete(peer);
-    // The answer says nothing about gaps that have opened since the question.
-    const current = keys.filter(({ key }) => isWhole && asked.get(key) === this.#stateOf(key));
+    // The answer says nothing about gaps that have opened since the question, and counts only if its claims
+    // were stored.
+    const current = keys.filter(
+      ({ key }) => isWhole && asked.get(key) === this.#stateOf(key) && this.#hears(peer, key),
+    );
     for (const { key, upTo, standing } of current) {
       if (upTo > this.#cursorOf(peer, key)) this.#cursors.put(`${peer} ${key}`, { upTo, loss: this.#loss });
-      if (standing === undefined || !this.isBehind(key)) continue;
+      if (standing === undefined) continue;
+      const lostBefore = Math.min(standing.lostBefore, this.#context.clock.now().getTime());
+      if (lostBefore > this.#standing(key).lostBefore) this.#change(key, { lostBefore });
+      if (!this.isBehind(key)) continue;
       this.#copiedOf(key).set(peer, standing);
       this.awaited(key);
     }
@@ -204,21 +248,56 @@ export class Copies implements Disposable {
     });
   }
 
+  /** Whether the claims that `peer` sends for a key are stored. See `#take` in claims.ts. */
+  #hears(peer: PartyName, key: string): boolean {
+    if (this.#context.limits.ignored.includes(peer)) return false;
+    return this.holdersOf(key).includes(peer) || this.isBehind(key);
+  }
+
   #standing(key: string): Standing {
     if (!this.#readBases.has(key) && this.#bases.has(key)) this.#readBases.set(key, this.#bases.get(key));
-    const [holders, basis] = [this.holdersOf(key), this.#readBases.get(key)];
-    if (basis !== undefined) return { holders, basis: basis.holders, hasGaps: basis.loss !== this.#loss };
-    // This party has never voted, as far as it knows. That is certain if it has kept its state folder since
-    // the key was made. After a resharing, the earlier holders may have voted without it.
-    const listed = this.#listed(key);
-    const { origin, madeAt = '' } = listed === undefined ? {} : inForce(listed);
+    const [listed, stored] = [this.#listed(key), this.#readBases.get(key)];
+    const { parties = [], epoch = 0 } = listed === undefined ? {} : inForce(listed).sharing;
+    const { loss, ...basis } =
+      stored?.loss === this.#loss
+        ? stored
+        : {
+            ...{ loss: this.#loss, completeAt: 0, handovers: [], lostBefore: stored?.lostBefore ?? 0 },
+            hasGaps: stored !== undefined || this.#mayHaveVoted(key, listed),
+          };
+    return { ...basis, holders: parties.toSorted(), epoch };
+  }
+
+  /**
+   * Whether this party may have voted on a key of which its journal knows nothing. A key that it has had
+   * since its creation has no votes, and neither has one from version 0.4, which had no payments.
+   */
+  #mayHaveVoted(key: string, listed: ListedKey | undefined): boolean {
+    if (listed === undefined) return this.#loss > 0;
+    const { store, limits } = this.#context;
+    const { origin, madeAt = '' } = inForce(listed);
+    if (origin === 'backup' || recoveryStateOf(store).isRecovering(key)) return true;
     const isNew = (origin === 'keygen' || origin === 'import') && Date.parse(madeAt) >= this.#loss;
-    const isKept = this.#loss === 0 && origin !== 'reshare' && origin !== 'backup';
-    return { holders, basis: [], hasGaps: !isNew && !isKept };
+    return limits.isOldCopy && !isNew;
+  }
+
+  /** Stores that a key was recovered, because after a refresh the key store no longer shows it. */
+  #keepGaps(key: string): void {
+    if (!this.#bases.has(key)) this.#change(key, {});
+  }
+
+  #change(key: string, fields: Partial<Basis>): void {
+    const { holders, epoch, ...before } = this.#standing(key);
+    const basis = { ...before, ...fields, loss: this.#loss };
+    this.#bases.put(key, basis);
+    this.#readBases.set(key, basis);
+    unlessFileFails(() => recoveryStateOf(this.#context.store).noteClaims());
+    if (this.#timer === undefined) this.#schedule(MAX_PAUSE_MILLIS);
   }
 
   #stateOf(key: string): string {
-    return `${this.#loss} ${this.holdersOf(key)}`;
+    const { epoch, holders } = this.#standing(key);
+    return `${this.#loss} ${epoch} ${holders}`;
   }
 
   #copiedOf(key: string): Map<PartyName, Standing> {

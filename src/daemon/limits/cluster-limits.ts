@@ -139,6 +139,11 @@ export class ClusterLimits implements Disposable {
     return this.keeper.stored.ignored;
   }
 
+  /** Whether a peer has ever shown that this state folder is an old copy. */
+  get isOldCopy(): boolean {
+    return this.spending.stored.identity.exposedBy !== undefined;
+  }
+
   /** Throws `USAGE` unless `party` is a peer, has made or passed on a report, or is ignored. */
   checkOther(party: PartyName): void {
     const { self, cluster } = this.#context;

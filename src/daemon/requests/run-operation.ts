@@ -66,7 +66,7 @@ export async function runOperation(
   context: Pick<
     DaemonContext,
     | ('record' | 'synced' | 'running' | 'self' | 'during' | 'keys' | 'backups' | 'policyApprovals')
-    | ('identity' | 'cluster' | 'store' | 'clock' | 'emit' | 'partials' | 'statements' | 'sync')
+    | ('handOver' | 'identity' | 'cluster' | 'store' | 'clock' | 'emit' | 'partials' | 'statements' | 'sync')
   >,
   requests: readonly ValidRequest[],
   {
@@ -134,6 +134,7 @@ export async function runOperation(
         privateKey,
         maker,
         autoBackup: context.backups.auto,
+        handOver: context.handOver,
         beforeBackup: context.backups.before,
         majority: () => majorityInputs(context, first),
       },

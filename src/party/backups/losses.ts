@@ -99,11 +99,13 @@ export const lossesSchema = z.strictObject({
    * recovery may be a rehearsal. So nothing is written there, unless the operator chooses it for backups.
    */
   sources: z.array(z.string()).default([]),
+  /** Set once the journal has data on payment ids. A journal without any is then a new one. */
+  hasClaims: z.literal(true).optional(),
 });
 type LossesFile = Readonly<z.output<typeof lossesSchema>>;
 
 const version2 = lossesSchema
-  .omit({ recoveryKeys: true, sources: true })
+  .omit({ recoveryKeys: true, sources: true, hasClaims: true })
   .extend({ version: z.literal(2), folder: earlierLossSchema.nullable() })
   .transform((file): LossesFile => ({ ...file, version: 3, recoveryKeys: [], sources: [] }));
 
@@ -178,6 +180,14 @@ export class RecoveryState {
     return this.#file.recoveryKeys;
   }
 
+  get hasClaims(): boolean {
+    return this.#file.hasClaims === true;
+  }
+
+  noteClaims(): void {
+    if (!this.hasClaims) this.#change({ hasClaims: true });
+  }
+
   stageOf(key: string): RecoveryStage | undefined {
     return this.#file.keys[key];
   }
@@ -228,11 +238,16 @@ export class RecoveryState {
   }
 
   /**
-   * Marks the state folder as new if it has no keys. An empty folder may belong to a party that has lost its
-   * old machine. Such a party must ask its peers for the lost data.
+   * Marks the state folder as new if it has no keys, not even ones that have moved to other holders. An empty
+   * folder may belong to a party that has lost its old machine. Such a party must ask its peers for the lost
+   * data.
    */
   noteIfEmpty(now: Date): void {
-    if (this.#file.folder === null && this.#store.list().length + this.#store.faults.length === 0)
+    const store = this.#store;
+    if (
+      this.#file.folder === null &&
+      store.list().length + store.departed().length + store.faults.length === 0
+    )
       this.#change({ folder: { at: now.getTime(), isHeld: true, heard: [] } });
   }
 

@@ -38,7 +38,7 @@ import { carryFreezes } from '../freezes/carry.js';
 import { checkResharing } from '../freezes/check.js';
 import { gated } from '../gate.js';
 import { networkOfSharing, otherNetwork } from '../key-network.js';
-import type { BackupInputs, BackupOutcome, CallableOperation, KeyContext, KeyHolder } from '../operation.js';
+import type { BackupOutcome, CallableOperation, KeyContext, KeyHolder, ReshareInputs } from '../operation.js';
 import {
   anyPartiesField,
   commonFieldsFor,
@@ -104,7 +104,7 @@ export const reshare: CallableOperation<
   z.output<typeof params>,
   ReshareRequest,
   typeof result,
-  BackupInputs
+  ReshareInputs
 > = {
   name: 'reshare',
   words: 'give a key other holders',
@@ -365,7 +365,10 @@ export const ownRecordOf = (
     ...successors.map(sharingOfRecord).filter(({ parties }) => !parties.includes(self)),
   ].find((own) => isSameSharing(own, reported));
 
-async function reshareKey(context: KeyContext & BackupInputs, asked: ReshareRequest): Promise<BackupOutcome> {
+async function reshareKey(
+  context: KeyContext & ReshareInputs,
+  asked: ReshareRequest,
+): Promise<BackupOutcome> {
   const { keys, session, name, emit, clock } = context;
   const { store, self } = keys;
   const { sharing: old, terms: attributes, policy, holders, lost, parties, newcomers } = asked;
@@ -391,7 +394,8 @@ async function reshareKey(context: KeyContext & BackupInputs, asked: ReshareRequ
   const sharing = await openSession(session, plan, (run) =>
     reshareSession(run, succession, held, sharingsToReport(store, keyId), {
       beforeDealing: () => context.gate(),
-      note: (successor) => {
+      note: async (successor) => {
+        await context.handOver?.(old, successor);
         if (stored !== undefined) store.addSuccessor(successor);
       },
       store: async (share) => {

@@ -3,6 +3,7 @@ import type { Mutant } from '../mutant.js';
 
 const INTERLEAVED = { file: 'daemon/claims/votes', test: 'daemon/claims/votes', named: 'at most one value' };
 const STANDING = { file: 'daemon/claims/standing', test: 'daemon/claims/standing' };
+const COPIES = { file: 'daemon/claims/copies', test: 'daemon/claims/copies' };
 const QUEUE = { file: 'service/payments/queue', test: 'service/payments/outages' };
 
 const STOPS = { file: 'service/payments/tracker', test: 'service/payments/stops' };
@@ -84,15 +85,46 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a peer with gaps counts as copied from',
-    edits: [['standingOf(party)?.hasGaps !== false', 'party === self || !standingOf(party)']],
+    edits: [['!standing.hasGaps || dueAt', 'party !== self || dueAt']],
     ...STANDING,
     named: 'has gaps itself',
   },
   {
     name: 'a peer that has missed a resharing counts as copied from',
-    edits: [['isSame(standing.holders, voters) === isSame(own.holders, voters)', 'true']],
+    edits: [['standing.epoch >= epoch && ', '']],
     ...STANDING,
     named: 'after a resharing',
+  },
+  {
+    name: 'a refresh among the earlier holders passes for their handover',
+    edits: [['!isAmongVoters || isSame(own.holders, voters)', 'true']],
+    ...STANDING,
+    named: 'after a resharing',
+  },
+  {
+    name: "a peer's handovers are not taken over",
+    edits: [['dueAt(own.epoch, standing))', 'dueAt(own.epoch, own))']],
+    ...STANDING,
+    named: 'passed a key on',
+  },
+  {
+    name: 'a resharing leaves no handover',
+    file: 'party/operations/reshare',
+    edits: [['await context.handOver?.(old, successor);', '']],
+    test: 'daemon/claims/copies',
+    named: 'new holders wait',
+  },
+  {
+    name: 'an ignored party counts as copied from',
+    edits: [[' && this.#hears(peer, key)', '']],
+    ...COPIES,
+    named: 'an ignored party',
+  },
+  {
+    name: 'a party votes with a new journal',
+    edits: [['recoveryStateOf(store).hasClaims &&', 'false &&']],
+    ...COPIES,
+    named: 'moved away',
   },
   {
     name: 'a payment fails before its block is final',

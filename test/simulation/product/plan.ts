@@ -6,6 +6,7 @@
 import { Dice } from '../world.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
 import { FIRST_INVOICE_SEED, INVOICE_AREAS, INVOICE_DRAWS } from './invoices/draws.js';
+import { FIRST_MOVE_SEED, movesOf } from './invoices/moves.js';
 import type { Rule } from './model/trace.js';
 
 export const PARTIES = ['alice', 'bob', 'carol', 'dave', 'erin'] as const;
@@ -129,7 +130,8 @@ const request = (dice: Dice): { approver: string; approveAfter: number | undefin
   approveAfter: dice.pick([500, 500, 500, SECOND, 4 * SECOND, 15 * SECOND, undefined]),
   isDurable: !dice.oneIn(3),
 });
-const holderChange = (dice: Dice, { parties, shape }: Setup): { add: string[] } | { remove: string[] } => {
+type HolderChange = { add: string[] } | { remove: string[] } | { policy: object };
+const holderChange = (dice: Dice, { parties, shape }: Setup): HolderChange => {
   const parting = [dice.oneIn(3) ? dice.pick(parties) : parties.at(-1)!];
   return dice.below(4) < (parties.length > SHAPES[shape].holders ? 2 : 1)
     ? { add: parting }
@@ -464,6 +466,7 @@ function invoiceActionsOf(dice: Dice): Action[] {
 
 export function planOf(seed: number): Plan {
   const dice = new Dice(seed);
+  if (seed >= FIRST_MOVE_SEED) return { seed, ...movesOf(dice) };
   const paysInvoices = seed >= FIRST_INVOICE_SEED || undefined;
   const actions = paysInvoices ? invoiceActionsOf(dice) : actionsOf(dice);
   const setup = { ...setupOf(dice, actions), paysInvoices, hasSlowDisks: seed % 5 === 3 || undefined };

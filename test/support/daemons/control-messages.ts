@@ -216,7 +216,20 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   'claims-wanted': { keys: [{ ...claimKey, after: 0 }] },
   claims: {
     claims: [CLAIM],
-    keys: [{ ...claimKey, upTo: 1, standing: { holders: ['alice'], basis: [], hasGaps: true } }],
+    keys: [
+      {
+        ...claimKey,
+        upTo: 1,
+        standing: {
+          holders: ['alice'],
+          epoch: 2,
+          completeAt: 1,
+          handovers: [{ voters: ['bob'], epoch: 2 }],
+          hasGaps: true,
+          lostBefore: 0,
+        },
+      },
+    ],
   },
   'backed-up': { anew: true, folder: 'ready' as const, shares: [{ key: common.key, shid: id }] },
   unconfirmed: { key: common.key, above: 1 },

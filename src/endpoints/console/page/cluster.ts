@@ -42,6 +42,7 @@ export const CLUSTER: ConsolePage<Chart> = {
       status.certificateProblems?.map((problem) => notice('caution', problem)),
       status.diskProblems?.map((problem) => notice('caution', capital(problem))),
       status.outboxProblems?.map((problem) => notice('caution', problem)),
+      status.paymentIdProblems?.map(({ message }) => notice('caution', message)),
       figures(
         figure('Parties online', `${up + 1} of ${links.length + 1}`, up < links.length),
         figure(`Signed in ${SPAN_WORDS[span]}`, chart ? number(chart.whole.signed) : '…'),

@@ -10,6 +10,7 @@ import { simulate } from '../history.js';
 import { at, TWO_OF_THREE } from '../pinned-plans.js';
 import type { Plan } from '../plan.js';
 import { FIRST_INVOICE_SEED } from './draws.js';
+import { FIRST_MOVE_SEED } from './moves.js';
 
 /** alice and bob get one id at the same moment. */
 const AT_ONCE: Plan = {
@@ -27,6 +28,9 @@ const AT_ONCE: Plan = {
 test('4 seeds with invoices show no violation', async () => {
   for (let seed = FIRST_INVOICE_SEED; seed < FIRST_INVOICE_SEED + 4; seed += 1) await assertNothingNew(seed);
 });
+
+test('a history in which the key moves among five parties shows no violation', () =>
+  assertNothingNew(FIRST_MOVE_SEED));
 
 test('an id that two parties get at once is signed once', async () => {
   const { violations, trace } = await simulate(AT_ONCE);

@@ -1,0 +1,120 @@
+// Tests that an id is paid once across resharings and losses, and that operators are told if it may not be.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { Copies } from '#src/daemon/claims/copies.js';
+import { reshare as operation } from '#src/party/operations/reshare.js';
+import { paymentIdProblems } from '#src/service/payment-id-problems.js';
+import { DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
+import { PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
+import { replaceMachine } from '../../support/daemons/recovering.js';
+
+const THREE = ['alice', 'bob', 'charlie'];
+const four = new DaemonsWithKey([...THREE, 'dave'], 2, curveByName('secp256k1'));
+after(() => four[Symbol.dispose]());
+
+const policy = paymentsPolicy([...RULES, { name: 'reshare', operation: 'reshare', approvals: 0 }]);
+
+async function reshare(cluster: PayingDaemons, self: string, holders: string[]): Promise<void> {
+  const params = { key: 'treasury', policy: { threshold: 2, of: holders } };
+  const { daemon, context } = cluster.daemons.at(self);
+  await daemon.ask(operation.requestOf(params, context), nobody());
+  await cluster.pass(10_000);
+}
+
+async function heldBy(holders: string[]): Promise<PayingDaemons> {
+  const cluster = await PayingDaemons.start(four, { policy });
+  await reshare(cluster, 'alice', holders);
+  return cluster;
+}
+
+async function pay(cluster: PayingDaemons, self: string): Promise<void> {
+  await cluster.pay(self, 'invoice');
+  await cluster.reaches(self, 'invoice', 'paid');
+}
+
+function problemsAt({ daemons }: PayingDaemons, self: string): string {
+  const { context, daemon } = daemons.at(self);
+  return paymentIdProblems(context, daemon.claims.copies)
+    .map(({ kind, message }) => `${kind}: ${message}`)
+    .join('\n');
+}
+
+const dropCopies: PayingDaemons['drops'] = ({ frame }) => 'subject' in frame && frame.subject === 'claims';
+
+test('an id is paid once if the key returns to earlier holders', async () => {
+  const cluster = await heldBy(THREE);
+  await reshare(cluster, 'alice', ['alice', 'dave']);
+  await pay(cluster, 'dave');
+  await reshare(cluster, 'alice', THREE);
+  await cluster.kill('alice');
+  await pay(cluster, 'bob');
+  assert.deepEqual([cluster.ledger.paid.length, problemsAt(cluster, 'bob')], [1, '']);
+});
+
+test('new holders wait for the earlier ones, also after another resharing and a restart', async () => {
+  const cluster = await heldBy(['alice', 'bob']);
+  await pay(cluster, 'alice');
+  cluster.drops = dropCopies;
+  await reshare(cluster, 'alice', ['charlie', 'dave']);
+  for (const self of ['alice', 'bob']) await cluster.kill(self);
+  cluster.drops = () => false;
+  await reshare(cluster, 'dave', ['charlie', 'dave']);
+  await cluster.kill('charlie');
+  await cluster.up('charlie');
+  assert.match((await cluster.pay('charlie', 'invoice')).reason!, /^waits for alice, bob/);
+  assert.match(problemsAt(cluster, 'charlie'), /^awaited: .* ids from alice, bob\./);
+  await cluster.up('bob');
+  await cluster.reaches('charlie', 'invoice', 'paid');
+  assert.deepEqual([cluster.ledger.paid.length, problemsAt(cluster, 'charlie')], [1, '']);
+});
+
+test('a key that version 0.4 has reshared pays with two of three holders', async (t) => {
+  t.mock.method(Copies.prototype, 'handOver', async () => {});
+  const cluster = await heldBy(THREE);
+  await cluster.kill('charlie');
+  await pay(cluster, 'alice');
+});
+
+test('all holders warn for 30 days once one of them has given up a party whose ids it needs', async () => {
+  const cluster = await heldBy(THREE);
+  await cluster.kill('charlie');
+  await replaceMachine(cluster.daemons, 'alice', { trust: ['bob'] });
+  await cluster.up('alice');
+  await cluster.pass(5_000);
+  assert.match(problemsAt(cluster, 'alice'), /^awaited: .* ids from charlie\./);
+  await cluster.run('alice', 'ignore-totals', { peer: 'charlie', on: true });
+  assert.match(problemsAt(cluster, 'alice'), /^ignored: alice ignores charlie.*\nlost: /);
+  await cluster.pass(5_000);
+  await cluster.kill('bob');
+  await cluster.up('bob');
+  assert.match(problemsAt(cluster, 'bob'), /^lost: .* treasury from before .* can pay it again/);
+  cluster.clock.pass(30 * 86_400_000);
+  assert.equal(problemsAt(cluster, 'bob'), '');
+});
+
+test('an ignored party does not count as copied from, although it answers', async () => {
+  const cluster = await heldBy(THREE);
+  await cluster.kill('charlie');
+  await cluster.kill('bob');
+  await replaceMachine(cluster.daemons, 'alice');
+  await cluster.up('alice');
+  await cluster.run('alice', 'ignore-totals', { peer: 'charlie', on: true });
+  for (const self of ['charlie', 'bob']) await cluster.up(self);
+  await cluster.pass(5_000);
+  assert.match(problemsAt(cluster, 'alice'), /^lost: /m);
+});
+
+test('a party whose journal was moved away copies the ids before it votes', async () => {
+  const cluster = await heldBy(THREE);
+  await cluster.kill('charlie');
+  await pay(cluster, 'alice');
+  for (const self of ['alice', 'bob']) await cluster.kill(self);
+  const folder = cluster.daemons.homes.folderOf('alice');
+  for (const name of readdirSync(folder)) if (name.startsWith('journal-')) rmSync(join(folder, name));
+  for (const self of ['alice', 'charlie']) await cluster.up(self);
+  assert.match((await cluster.pay('alice', 'invoice')).reason!, /^waits for bob/);
+});
