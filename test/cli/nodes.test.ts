@@ -1,6 +1,6 @@
 // Tests `ecdsa-mpc nodes` without a daemon and with running ones, and payments while nodes fail.
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { getBytes, Transaction } from 'ethers';
@@ -217,5 +217,23 @@ test('the daemon and the commands call nodes, webhooks and the chat through the 
   await until(() => isCalled('shop.test:443') && isCalled('chat.test:443'), 'both posts');
   assert.match((await command(['notifications', 'test', '--self=alice'], { cwd })).stderr, /status 407/);
   assert.ok(!daemons.at('alice').stderr().includes(API_KEY));
+  await daemons.stopAll();
+});
+
+test('once all holders have lost the payment ids, status and pay warn, and so does ignore-totals', async () => {
+  for (const self of NAMES) {
+    const folder = daemons.stateOf(self);
+    for (const name of readdirSync(folder)) if (name.startsWith('journal-')) rmSync(join(folder, name));
+    daemons.configure(self, {});
+  }
+  await daemons.startAll();
+  const LOST = /payment ids of the key treasury from before/;
+  await until(async () => LOST.test((await daemons.run('alice', 'status')).stdout), 'the line in status');
+  assert.match(
+    (await daemons.run('bob', 'pay', '1', 'ETH', `--to=${PAYEE}`, '--id=first', '--dry-run')).stderr,
+    /an earlier id can be paid again|can pay it again/,
+  );
+  const { stderr } = await daemons.run('alice', 'approvals', 'ignore-totals', 'bob');
+  assert.match(stderr, /no part in payments that are submitted at bob.*ids can be paid again/s);
   await daemons.stopAll();
 });
