@@ -64,8 +64,13 @@ test('finds that an id pays twice if a party counts votes that were never given'
   assert.ok(violations.some(({ check }) => check === 'G6 one payment for an id'));
 });
 
-const invoice = (amount: number, approveAfter?: number) =>
-  ({ action: 'invoice', amount, count: 1, approveAfter, repeats: [] }) as const;
+const invoice = (amount: number, approveAfter?: number) => ({
+  action: 'invoice' as const,
+  amount,
+  count: 1,
+  approveAfter,
+  repeats: [],
+});
 
 /** The fees rise just after alice has had a payment signed, so that it stays in the node's pool. */
 const STUCK = [at(0, 'alice', invoice(1)), at(1, 'alice', { action: 'raise-fees', millis: 40_000 })];
