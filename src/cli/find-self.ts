@@ -3,7 +3,7 @@
  * `ECDSA_MPC_SELF`, or else the files on this machine. If the evidence is ambiguous, no party is chosen.
  */
 import { dirname, join, resolve, sep } from 'node:path';
-import { loadCluster, partiesOf } from '../config/cluster.js';
+import { loadParties, partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { quoted } from '../core/untrusted.js';
@@ -58,7 +58,7 @@ function validatedPartyName(named: string, options: SharedOptions): PartyName {
       { hint: `say --self ${owner}, or leave --state out` },
     );
   const parties =
-    exists(config) && !hasStateFolder(options, named) ? partiesOf(loadCluster(config)) : [named];
+    exists(config) && !hasStateFolder(options, named) ? partiesOf(loadParties(config)) : [named];
   if (parties.includes(named)) return named;
   throw new MpcError(
     'USAGE',
@@ -101,7 +101,7 @@ function knownParties(
   evidence: Evidence,
 ): Record<'parties' | 'withKey', readonly PartyName[]> {
   try {
-    const { parties } = loadCluster(options.config);
+    const { parties } = loadParties(options.config);
     const withKey = parties.filter(({ keyPath }) => exists(keyPath));
     return { parties: partiesOf({ parties }), withKey: partiesOf({ parties: withKey }) };
   } catch (error) {

@@ -1,6 +1,6 @@
 /** Finds the state folder of a party, and reads its cluster file and settings. */
 import { dirname, join, resolve } from 'node:path';
-import { clusterParty, loadCluster } from '../config/cluster.js';
+import { clusterParty, loadCluster, loadParties } from '../config/cluster.js';
 import { loadSettings, type SettingsSource } from '../config/settings.js';
 import type { PartyName } from '../core/errors.js';
 import { isPartyName } from '../crypto/access/policy.js';
@@ -37,7 +37,7 @@ export function hasStateFolder(options: SharedOptions, self: PartyName): boolean
 
 /** Returns the state folder of `self`. Throws `USAGE` for an unknown party. */
 export function partyFolder(options: SharedOptions, self: PartyName): string {
-  if (!hasStateFolder(options, self)) clusterParty(loadCluster(options.config), self);
+  if (!hasStateFolder(options, self)) clusterParty(loadParties(options.config), self);
   return stateFolder(options, self);
 }
 

@@ -305,7 +305,15 @@ function readPolicy(json: unknown, names: readonly PartyName[], shown: string): 
 /** Command-line options that override the cluster file. */
 export interface ClusterOverrides {
   readonly multiplication?: Multiplication['name'];
+  /** Set if `known_hosts` is not needed. Only a party that signs must have that file. */
+  readonly withoutHosts?: true;
 }
+
+/**
+ * Returns the path of the copy that a recovery makes of a `known_hosts` file which it must not write itself.
+ * The copy is used while that file is missing.
+ */
+export const hostsCopyOf = (clusterPath: string): string => `${resolve(clusterPath)}.known_hosts`;
 
 const NO_CLUSTER_HINT =
   'go to the folder of the cluster file, or name the file with --config; `ecdsa-mpc init` sets up a new party, and `ecdsa-mpc dev` a throw-away cluster';
@@ -317,6 +325,9 @@ const NO_CLUSTER_HINT =
 export const loadCluster = (path: string, overrides: ClusterOverrides = {}): ClusterConfig =>
   parseCluster(readText(resolve(path), { hint: NO_CLUSTER_HINT }), path, overrides);
 
+/** Like {@link loadCluster}, without `known_hosts`, which the CA's machine and a new one may lack. */
+export const loadParties = (path: string): ClusterConfig => loadCluster(path, { withoutHosts: true });
+
 /** Parses `text` as if it were the cluster file at `path`. Throws like {@link loadCluster}. */
 export function parseCluster(text: string, path: string, overrides: ClusterOverrides = {}): ClusterConfig {
   const absolute = resolve(path);
@@ -327,7 +338,9 @@ export function parseCluster(text: string, path: string, overrides: ClusterOverr
   const fromFile = (name: string): string => resolve(dirname(absolute), name);
   // Sort by name, because the files of different parties may list the parties in different orders.
   const parties = file.parties.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-  const knownHostsPath = file.known_hosts === undefined ? undefined : fromFile(file.known_hosts);
+  const named =
+    file.known_hosts === undefined || overrides.withoutHosts ? undefined : fromFile(file.known_hosts);
+  const knownHostsPath = named && !exists(named) && exists(hostsCopyOf(path)) ? hostsCopyOf(path) : named;
   return {
     path: absolute,
     caCertPath: fromFile(file.ca_cert),

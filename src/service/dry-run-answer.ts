@@ -4,7 +4,7 @@
  */
 
 import type { ApprovalPolicy } from '../approvals/policy.js';
-import { wordsOfRule } from '../approvals/sentences.js';
+import { textOfRule } from '../approvals/sentences.js';
 import { type ApprovalRequest, riskFlagsIn } from '../daemon/approvals/approval-request.js';
 import { refusalError } from '../daemon/approvals/refusal.js';
 import type { Verdict } from '../daemon/approvals/verdict.js';
@@ -35,7 +35,7 @@ export function outcomeOf(verdict: Verdict, policy: ApprovalPolicy, request: App
     reasons: readonly string[],
   ): DryRunAnswer['rules'][number] => {
     const rule = policy.rules.find((each) => each.name === name)!;
-    const description = wordsOfRule(rule, policy).sentence;
+    const description = textOfRule(rule, policy);
     return { rule: name, state, description, reasons: [...reasons], approvals: rule.approvals };
   };
   // With inner calls, some rules may already allow their calls while others wait for approvals.

@@ -12,6 +12,7 @@ import { runDrill, verifyFolders } from '#src/cli/actions/backup-drill.js';
 import { findInFolders } from '#src/cli/actions/backup-export.js';
 import { readBackupFolder } from '#src/cli/actions/backup-folder.js';
 import { formOf } from '#src/cli/exported-key.js';
+import { loadCluster } from '#src/config/cluster.js';
 import { savedSettings } from '#src/config/saved-settings.js';
 import { loadSettings } from '#src/config/settings.js';
 import { randomBytes, Secret } from '#src/core/bytes.js';
@@ -165,6 +166,17 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
   assert.match(unfolded(unconfirmed), /comes from a backup.*not confirmed/s);
   assert.ok(!fs.existsSync(join(cwd, 'certs/alice-cert.pem')));
   assert.equal((await run(cwd, 'certs sign certs/alice.csr', 'yes\n')).status, 0);
+});
+
+test('a known_hosts file that a recovery must not write is restored as a copy, and certs does not need it', async () => {
+  const cwd = folderOf({
+    'cluster.json': clusterJson(HOLDERS, [1, 2, 3], { known_hosts: '.ssh/known_hosts' }),
+  });
+  assert.equal((await run(cwd, 'certs ca')).status, 0);
+  const { status, stderr } = await recover(cwd, copyOf('alice'), ' --self alice');
+  assert.equal(status, 0, stderr);
+  assert.ok(!fs.existsSync(join(cwd, '.ssh')));
+  assert.equal(read(loadCluster(join(cwd, 'cluster.json')).knownHostsPath!), files.knownHosts);
 });
 
 test('files that are there stay, and a script with a cluster file is not asked', async () => {

@@ -4,11 +4,11 @@
  */
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { removeAt } from '../../approvals/json-edits.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { markRestored } from '../../certificates/restored.js';
-import { type ClusterConfig, loadCluster, parseCluster } from '../../config/cluster.js';
+import { type ClusterConfig, hostsCopyOf, loadCluster, parseCluster } from '../../config/cluster.js';
 import { parseJson } from '../../config/json-file.js';
+import { parseKnownHosts } from '../../config/known-hosts.js';
 import { savedSettings } from '../../config/saved-settings.js';
 import { SETTINGS_FILE } from '../../config/settings.js';
 import { MpcError } from '../../core/errors.js';
@@ -19,7 +19,15 @@ import { readConfigurationText } from '../../party/backups/configuration-copies.
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { KeyLog } from '../../party/key-log.js';
 import { printId } from '../../protocol/key-share.js';
-import { displayPath, exists, makeFolder, PUBLIC, SECRET, writeNewFile } from '../../storage/files/files.js';
+import {
+  displayPath,
+  exists,
+  makeFolder,
+  PUBLIC,
+  readText,
+  SECRET,
+  writeNewFile,
+} from '../../storage/files/files.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { Answers } from '../answers.js';
 import { warn } from '../backup-warnings.js';
@@ -37,7 +45,9 @@ export class FileRestorer {
   readonly cluster: ClusterConfig;
   readonly #configuration: Configuration;
   readonly #options: RecoverOptions;
-  readonly #paths: Readonly<Record<'cluster' | 'settings' | 'policy', string>>;
+  readonly #paths: Readonly<
+    Record<'cluster' | 'settings' | 'policy', string> & { hosts: string | undefined }
+  >;
   /** What the operator must set again, because the backup folder does not have it. */
   readonly #missing: string[] = [];
 
@@ -49,11 +59,16 @@ export class FileRestorer {
       cluster: resolve(options.config),
       settings: resolve(options.settings ?? join(state, SETTINGS_FILE)),
       policy: resolve(state, APPROVALS_FILE),
+      hosts: hostsPathOf(
+        exists(options.config) ? readText(options.config) : configuration.cluster,
+        options.config,
+      ),
     };
     this.facts = facts;
+    const overrides = { multiplication: options.multiplication, withoutHosts: true } as const;
     this.cluster = exists(options.config)
-      ? loadCluster(options.config, options)
-      : parseCluster(this.#clusterWithoutHosts(), options.config, options);
+      ? loadCluster(options.config, overrides)
+      : parseCluster(configuration.cluster, options.config, overrides);
   }
 
   get toSetAgain(): readonly string[] {
@@ -80,25 +95,15 @@ export class FileRestorer {
     });
   }
 
-  /** Writes the cluster file if it is missing, with the `known_hosts` file that it names. */
+  /** Writes the cluster file and the `known_hosts` file that it names, if they are missing. */
   restoreCluster(): void {
-    const { cluster: path } = this.#paths;
-    if (exists(path)) return;
+    const { cluster: path, hosts } = this.#paths;
     const { cluster, knownHosts } = this.#configuration;
+    if (hosts !== undefined && knownHosts !== null && !exists(hosts)) this.#write(hosts, knownHosts, PUBLIC);
+    if (exists(path)) return;
     makeFolder(dirname(path));
-    let text = cluster;
-    const named = this.#knownHostsName();
-    if (named !== undefined && !exists(resolve(dirname(path), named))) {
-      // The backup folder must not be able to create files elsewhere, nor hidden ones such as `.profile`.
-      const isLocal = !isAbsolute(named) && !/(^|\/)\.(?!\/)/.test(named);
-      if (isLocal) this.#write(resolve(dirname(path), named), knownHosts ?? '', PUBLIC);
-      else {
-        text = this.#clusterWithoutHosts();
-        this.#missing.push(`"known_hosts": ${JSON.stringify(named)} in the cluster file, and that file`);
-      }
-    }
     markRestored(path);
-    this.#write(path, text, PUBLIC);
+    this.#write(path, cluster, PUBLIC);
   }
 
   /** Restores everything else. Call it before the shares are stored, so that no share is there without it. */
@@ -153,7 +158,7 @@ export class FileRestorer {
 
   /** Warns about each existing file that differs from its backup. Either of the two may be the older one. */
   #warnOfDifferences(): void {
-    const { cluster, settings } = this.#configuration;
+    const { cluster, settings, knownHosts } = this.#configuration;
     const jsonOf = (text: string): Record<string, unknown> => Object(parseJson(text, 'the file'));
     // The copy of the recovery key may have another name. A different key gets a warning of its own.
     const comparable = (json: Record<string, unknown>): unknown => ({ ...json, backup: undefined });
@@ -162,9 +167,11 @@ export class FileRestorer {
       settings: (text: string) =>
         isDeepStrictEqual(comparable(savedSettings(jsonOf(text)).settings), comparable(settings)),
       policy: (text: string) => policyHashOf(text) === this.facts.policyHash,
+      hosts: (text: string) => isDeepStrictEqual(parseKnownHosts(text), parseKnownHosts(knownHosts ?? '')),
     };
-    for (const name of ['cluster', 'settings', 'policy'] as const) {
+    for (const name of ['cluster', 'settings', 'policy', 'hosts'] as const) {
       const path = this.#paths[name];
+      if (path === undefined) continue;
       try {
         if (!exists(path) || isSame[name](readConfigurationText(path))) continue;
       } catch (error) {
@@ -175,16 +182,16 @@ export class FileRestorer {
       );
     }
   }
+}
 
-  #knownHostsName(): string | undefined {
-    const { known_hosts: name } = Object(parseJson(this.#configuration.cluster, 'the cluster file'));
-    return typeof name === 'string' ? name : undefined;
-  }
-
-  #clusterWithoutHosts(): string {
-    const { cluster } = this.#configuration;
-    return this.#knownHostsName() === undefined ? cluster : removeAt(cluster, ['known_hosts']);
-  }
+/** Returns where the `known_hosts` file of this cluster file is, or is to be restored. */
+function hostsPathOf(cluster: string, clusterPath: string): string | undefined {
+  const { known_hosts: name } = Object(parseJson(cluster, displayPath(clusterPath)));
+  if (typeof name !== 'string') return undefined;
+  const named = resolve(dirname(clusterPath), name);
+  // The backup folder must not be able to create files elsewhere, nor hidden ones such as `.profile`.
+  const isLocal = !isAbsolute(name) && !/(^|\/)\.(?!\/)/.test(name);
+  return isLocal || exists(named) ? named : hostsCopyOf(clusterPath);
 }
 
 /** What to tell the operator about a setting that is not backed up, because it may hold a secret. */

@@ -24,7 +24,7 @@ import {
 } from '../../certificates/install.js';
 import { isRestored, unmarkRestored } from '../../certificates/restored.js';
 import { type CertificateFile, makeAuthorityAlone, makeCertificates } from '../../certificates/trial-ca.js';
-import { type ClusterConfig, clusterParty, loadCluster } from '../../config/cluster.js';
+import { type ClusterConfig, clusterParty, loadParties } from '../../config/cluster.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { policyWords } from '../../crypto/access/policy-words.js';
@@ -38,7 +38,7 @@ interface CertsOptions extends SharedOptions {
 }
 
 export async function makeCerts(options: CertsOptions): Promise<void> {
-  const cluster = loadCluster(options.config);
+  const cluster = loadParties(options.config);
   if (options.ifNone && exists(cluster.caCertPath)) return;
   const files = await makeCertificates(cluster);
   if (options.json) printJson({ event: 'certs', files });
@@ -53,7 +53,7 @@ function describe({ outcome, path, validTo }: CertificateFile): string {
 const until = (date: Date): string => `valid until ${date.toISOString().slice(0, 10)}`;
 
 export async function makeCa({ config, json }: SharedOptions): Promise<void> {
-  const cluster = loadCluster(config);
+  const cluster = loadParties(config);
   const files = await makeAuthorityAlone(cluster);
   const caFingerprint = fingerprintOf(readCertificate(cluster, cluster.caCertPath));
   if (json) return printJson({ event: 'certs-ca', files, caFingerprint });
@@ -73,7 +73,7 @@ interface CsrOptions extends SharedOptions {
 export async function request(options: CsrOptions): Promise<void> {
   const self = partyOf(options, 'request');
   const { out, newKey } = options;
-  const made = await createCsr(loadCluster(options.config), self, {
+  const made = await createCsr(loadParties(options.config), self, {
     out,
     newKey,
   });
@@ -134,7 +134,7 @@ export async function sign(
     throw new MpcError('USAGE', `--${out === undefined ? 'public-key' : 'out'} is for a single CSR`, {
       hint: 'sign the CSRs one by one, or leave the option out',
     });
-  const cluster = loadCluster(options.config);
+  const cluster = loadParties(options.config);
   if (out === undefined && isRestored(cluster.path)) {
     if (!options.yes) await confirmRestored(cluster, signal);
     unmarkRestored(cluster.path);
@@ -206,7 +206,7 @@ export async function install(file: string, options: InstallOptions): Promise<vo
  * and its bundle would bring back the pins and the parties that have been replaced since.
  */
 export function installOnce(file: string, self: PartyName, options: SharedOptions): void {
-  if (!wasInstalled(loadCluster(options.config), self, file)) installFile(file, options);
+  if (!wasInstalled(loadParties(options.config), self, file)) installFile(file, options);
   else if (!options.json) printLine(`${displayPath(resolve(file))} was installed before, and is skipped`);
 }
 
@@ -217,7 +217,7 @@ function installFile(file: string, options: SharedOptions): PartyName {
   const named = options.isSelfImplied ? undefined : options.self;
   const bundle = isBundle(file) ? installBundle(options.config, file, named) : undefined;
   const installed =
-    bundle ?? installCertificate(loadCluster(options.config), partyOf(options, `install ${file}`), file);
+    bundle ?? installCertificate(loadParties(options.config), partyOf(options, `install ${file}`), file);
   if (options.json) printJson({ event: 'certs-install', ...installed });
   else printInstalled(installed, bundle);
   for (const warning of bundle?.warnings ?? []) process.stderr.write(`warning: ${warning}\n`);
@@ -247,7 +247,7 @@ interface CheckOptions extends SharedOptions {
 
 export async function check(options: CheckOptions): Promise<void> {
   const self = partyOf(options, 'check');
-  const own = checkOwnCertificate(loadCluster(options.config), self, options.within);
+  const own = checkOwnCertificate(loadParties(options.config), self, options.within);
   if (options.json) return printJson({ event: 'certs-check', ...own });
   printLine(`${displayPath(own.certificate)} is ${until(own.validTo)} (${own.days} days)`);
   printLine(fingerprintLine('Certificate', own.fingerprint));
