@@ -123,13 +123,13 @@ export const rulesOf = (verdict: Verdict | undefined): string | undefined =>
 
 /** Throws the errors that a signing call would get before any rule is applied. */
 export async function draftWithCap(
-  { service }: PaymentParts,
+  parts: PaymentParts,
   drafts: readonly Draft[],
   usual: Fees,
-  { account, client, floor, ahead }: DraftOptions,
+  options: DraftOptions,
   cap: bigint = USUAL_CAP,
 ): Promise<Drafted> {
-  const { policyApprovals, settings } = service.context;
+  const { account, floor } = options;
   const fees = feesWith(usual, cap, floor);
   const rest = { chain: account.chain, fees, accessList: undefined, authorizationList: undefined };
   const messages = await Promise.all(
@@ -138,15 +138,25 @@ export async function draftWithCap(
     ),
   );
   const price = 'gasPrice' in fees ? fees.gasPrice : baseFeeIn(usual) + fees.maxPriorityFeePerGas;
+  const judged = await verdictOn(parts, messages, options);
+  if (judged !== undefined)
+    return { messages, fees, price, ...judged, needsNobody: judged.verdict.is === 'allow' };
+  const needsNobody = parts.service.context.settings.approval?.by === 'auto';
+  return { messages, fees, price, verdict: undefined, needsNobody, counts: () => [] };
+}
+
+/** Applies the rules to unsigned transactions. Returns undefined if this party applies none. */
+export async function verdictOn(
+  { service }: PaymentParts,
+  messages: readonly Uint8Array[],
+  { account, client, ahead }: DraftOptions,
+): Promise<({ readonly verdict: Verdict } & Pick<Drafted, 'counts'>) | undefined> {
+  const { policyApprovals } = service.context;
   const { policy } = policyApprovals.file;
-  if (!policyApprovals.isInForce || policy === undefined) {
-    const needsNobody = settings.approval?.by === 'auto';
-    return { messages, fees, price, verdict: undefined, needsNobody, counts: () => [] };
-  }
+  if (!policyApprovals.isInForce || policy === undefined) return undefined;
   const request = approvalRequest(await service.decode(signParamsOf(account, messages), client));
   const verdict = currentVerdict(service.context, request, ahead);
-  const counts = (): readonly SpendCount[] => expectedCounts(policy, request, verdict.judgement);
-  return { messages, fees, price, verdict, needsNobody: verdict.is === 'allow', counts };
+  return { verdict, counts: () => expectedCounts(policy, request, verdict.judgement) };
 }
 
 /** Chooses the fee cap, too. Throws the errors of {@link draftWithCap}, and those of the node. */

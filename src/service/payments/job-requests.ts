@@ -2,6 +2,7 @@
 import type { SpendCount } from '../../approvals/rules.js';
 import { contentOf } from '../../content/ethereum/transfer.js';
 import type { Fees } from '../../content/ethereum/unsigned.js';
+import { fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
 import { asMpcError, type ErrorCode } from '../../core/errors.js';
 import type { PaymentTag } from '../../party/payment-fields.js';
@@ -15,6 +16,7 @@ import {
   type DraftOptions,
   draftWithCap,
   estimateGas,
+  verdictOn,
 } from './drafts.js';
 import type { Job, Jobs } from './jobs.js';
 import type { ChainAccount, NonceLine } from './nonce-line.js';
@@ -27,6 +29,9 @@ const LASTING_ERRORS: readonly ErrorCode[] = ['CONTENT', 'FORBIDDEN'];
 
 /** For this long, the fees that the node has named at a submission are used without asking it again. */
 const QUOTE_MILLIS = 2_000;
+
+const PARKED_TEXT =
+  'waits, because it would need no approvers without the other payments of its request: repeat it to pay it, or cancel it';
 
 function groupsOf(jobs: readonly Job[], keyOf: (job: Job) => string): Job[][] {
   const groups = new Map<string, Job[]>();
@@ -82,6 +87,7 @@ export class JobRequests {
       } else if (request === undefined) {
         if (signing !== undefined) this.#store.change(job, { signing: undefined });
         job.signed = undefined;
+        if (job.stored.isParked) job.reason = PARKED_TEXT;
         const isOld = boundsOf(context.clock).settled > since + context.settings.requestTimeoutMillis;
         if (isOld && job.followedAt === undefined && job.reason !== undefined)
           this.#store.change(job, { closing: `it has expired: it ${job.reason}` });
@@ -89,13 +95,45 @@ export class JobRequests {
         const result = await resultOf(parts, request, signing!);
         job.behind = undefined;
         if ('signed' in result) job.signed = result.signed;
-        // Other payments have used up a limit meanwhile. This one may still fit by itself.
-        else if (job.stored.isShared && daemon.durable.find(request)?.end?.isByRules) {
-          await this.leave(job, result.failure);
-          this.#store.change(job, { isShared: false });
-        } else this.#store.change(job, { closing: result.failure });
+        else await this.#failed(job, request, result.failure);
       }
     }
+  }
+
+  /** Decides which payments fail with the request of `job`, and which are asked for again. */
+  async #failed(job: Job, request: string, failure: string): Promise<void> {
+    const { signing, isShared, call } = job.stored;
+    const isByRules = this.#parts.service.daemon.durable.find(request)?.end?.isByRules;
+    // Other payments have used up a limit meanwhile. This one may still fit by itself.
+    if (isByRules && isShared) {
+      await this.leave(job, failure);
+      return this.#store.change(job, { isShared: false });
+    }
+    const open = this.#queue.jobs.filter(({ stored }) => stored.closing === undefined);
+    const all = open.filter(({ stored }) => stored.signing?.ticket === signing!.ticket);
+    const denied: Job[] = [];
+    // A change of the rules, such as the removal of a payee, may concern only some of the payments.
+    for (const each of isByRules && all.length > 1 ? all : [])
+      if (await this.#isDeniedAlone(each)) denied.push(each);
+    for (const each of all)
+      if (denied.length === 0 || denied.includes(each)) this.#store.change(each, { closing: failure });
+      else {
+        await this.leave(each, failure);
+        this.#store.change(each, { nonce: undefined });
+      }
+    // Whoever rejects or cancels a request of a file does not want its other rows to be paid unseen.
+    const state = this.#parts.service.daemon.durable.entry(request)?.state;
+    if (isByRules || isShared || call === '' || (state !== 'rejected' && state !== 'cancelled')) return;
+    for (const each of open.filter(({ stored }) => stored.call === call && stored.signing === undefined))
+      this.#store.change(each, { closing: `another request of the same call has ended: ${failure}` });
+  }
+
+  async #isDeniedAlone(job: Job): Promise<boolean> {
+    const messages = [fromHex(job.stored.signing!.message)!];
+    const verdict = await verdictOn(this.#parts, messages, this.#optionsFor([job])).catch((cause: unknown) =>
+      asMpcError(cause).code === 'FILE' ? Promise.reject(cause) : undefined,
+    );
+    return verdict?.verdict.is === 'deny';
   }
 
   /**
@@ -129,7 +167,10 @@ export class JobRequests {
     const groups = new Map<readonly Job[], Drafted>();
     for (const alike of groupsOf(due, ({ stored, order }) => `${stored.owner} ${order.token}`)) {
       const doubtful = firstDoubtful(alike);
-      const jobs = alike.filter(({ stored }) => stored.nonce! < doubtful && stored.isShared !== false);
+      const jobs = alike.filter(
+        ({ stored }) =>
+          stored.nonce! < doubtful && stored.isShared !== false && stored.unapprovedAmong === undefined,
+      );
       for (const [group, drafted] of await this.#draftShared(jobs, node, usual)) {
         for (const job of group) [job.needsNobody, job.reason] = [true, undefined];
         groups.set(group, drafted);
@@ -153,8 +194,15 @@ export class JobRequests {
     const doubtful = firstDoubtful();
     // If a limit has room for only some, the lowest nonces should get it. Otherwise they would leave a gap.
     const inOrder = [...groups].sort(([[a]], [[b]]) => a!.stored.nonce! - b!.stored.nonce!);
-    const requests = inOrder.map(async ([group, { messages }]) => {
-      if (isDue(group, doubtful)) await this.unlessFailing(group, () => this.#requestGroup(group, messages));
+    const requests = inOrder.map(async ([group, drafted]) => {
+      const isRest = group.some(({ stored }) => group.length < (stored.unapprovedAmong ?? 0));
+      if (isRest && drafted.needsNobody)
+        for (const job of group) {
+          this.#store.change(job, { nonce: undefined, isParked: true });
+          job.reason = PARKED_TEXT;
+        }
+      else if (isDue(group, doubtful))
+        await this.unlessFailing(group, () => this.#requestGroup(group, drafted));
       for (const job of group) job.isPlaced = true;
     });
     await Promise.all(requests);
@@ -208,7 +256,7 @@ export class JobRequests {
     }
   }
 
-  async #requestGroup(group: readonly Job[], messages: readonly Uint8Array[]): Promise<void> {
+  async #requestGroup(group: readonly Job[], { messages, needsNobody }: Drafted): Promise<void> {
     const [{ stored: first }] = group as [Job];
     const signings = signingsOf(this.#parts, first.owner, messages);
     const tags = group.map(
@@ -225,6 +273,7 @@ export class JobRequests {
     for (const [at, job] of group.entries())
       this.#store.change(job, {
         signing: signings[at],
+        unapprovedAmong: needsNobody ? undefined : group.length,
         isShared: job.stored.isShared === false ? false : isShared || undefined,
       });
     const note = group.length === 1 ? first.order.note : undefined;
@@ -275,6 +324,7 @@ export class JobRequests {
     const { signing } = job.stored;
     const request = signing && requestOf(parts, signing);
     const wasOpen = request !== undefined && parts.service.daemon.durable.isOpen(request);
+    const wasApproved = wasOpen && parts.service.daemon.initiator.holdOf(request) !== undefined;
     const isCancelled = wasOpen && (await withdraw(parts, request, reason));
     const leaving = isCancelled
       ? this.#queue.jobs.filter(({ stored }) => stored.signing?.ticket === signing!.ticket)
@@ -282,7 +332,8 @@ export class JobRequests {
     for (const each of request === undefined ? [] : leaving) {
       const predecessors = [...(each.stored.predecessors ?? []), request!].slice(-MAX_PREDECESSORS);
       const nonce = each === job ? job.stored.nonce : undefined;
-      this.#store.change(each, { signing: undefined, predecessors, nonce });
+      const unapprovedAmong = wasApproved ? undefined : each.stored.unapprovedAmong;
+      this.#store.change(each, { signing: undefined, predecessors, nonce, unapprovedAmong });
       [each.signed, each.behind] = [undefined, undefined];
     }
     if (isCancelled) this.#queue.wake();

@@ -29,6 +29,13 @@ export const jobSchema = z.strictObject({
    * True while its request has the jobs of several calls. False once the rules have denied such a request.
    */
   isShared: z.boolean().optional(),
+  /** The number of payments in its latest request, if that needed approvers and has not got them. */
+  unapprovedAmong: z.int().optional(),
+  /**
+   * Set if the rest of such a request would need no approvers. Cancelling the rows of a file one by one would
+   * then pay the last of them. So the job has no nonce, and waits until a caller repeats the payment.
+   */
+  isParked: z.literal(true).optional(),
   /** The ids of earlier requests, with other nonces. */
   predecessors: z.array(z.string()).optional(),
   /** Set once the payment is to fail, to the reason. */

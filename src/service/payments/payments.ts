@@ -238,6 +238,7 @@ export class Payments {
       this.#jobs.get(nameOf(order)) ??
       this.#jobs.add({ order, owner: payer.owner, by: payer.by, since, call, gas: gas?.toString() });
     if (job.stored.isForPeer) this.#jobs.change(job, { owner: payer.owner, isForPeer: undefined });
+    if (job.stored.isParked) this.#jobs.change(job, { isParked: undefined, unapprovedAmong: undefined });
     // A caller that repeats a payment does not wait for an absent peer to come back.
     [job.pausedUntil, job.followedAt, job.quote] = [0, undefined, quote];
     this.#queueOf(order).add(job);

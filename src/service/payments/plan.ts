@@ -36,10 +36,27 @@ export async function sortedByRules<D extends Draft>(
 
 /**
  * Each request takes as many of the next payments as the rules would not deny. So a denied request has only
- * one payment. A call is never divided to avoid approvers. The nonces of a request follow each other, so that
- * no other payment can hold up a part of it once it is signed.
+ * one payment. A request is never made smaller to avoid approvers. The nonces of a request follow each other,
+ * so that no other payment can hold up a part of it once it is signed.
  */
 export async function planRequests<D extends Draft>(
+  parts: PaymentParts,
+  all: readonly D[],
+  usual: Fees,
+  options: DraftOptions,
+): Promise<PlannedRequest<D>[]> {
+  const isDenied = (plan: readonly PlannedRequest<D>[]): boolean =>
+    plan.some(({ drafted }) => drafted.verdict?.is === 'deny');
+  const roomy = await planWith(draft, parts, all, usual, options);
+  if (roomy.length === 1 || !isDenied(roomy)) return roomy;
+  // The high fee caps of the first requests may have used up a limit on fees that covers the usual caps of
+  // all.
+  const tight = await planWith(draftWithCap, parts, all, usual, options);
+  return isDenied(tight) ? roomy : tight;
+}
+
+async function planWith<D extends Draft>(
+  finish: typeof draft,
   parts: PaymentParts,
   all: readonly D[],
   usual: Fees,
@@ -56,7 +73,7 @@ export async function planRequests<D extends Draft>(
       (await draftWithCap(parts, next.slice(0, count), usual, after)).verdict?.is !== 'deny';
     size = await largestFitting(next.length, size, fits);
     const drafts = next.slice(0, size);
-    const drafted = await draft(parts, drafts, usual, after);
+    const drafted = await finish(parts, drafts, usual, after);
     planned.push({ drafts, drafted, ahead });
     if (start + size < all.length) ahead = totalsOf([...ahead, ...drafted.counts()]);
   }

@@ -146,7 +146,9 @@ export class Queue {
     this.#gather();
     const ready = await this.#notFollowing();
     await this.#close(ready.filter((job) => job.stored.closing !== undefined));
-    const active = ready.filter((job) => this.#jobs.has(job) && job.stored.closing === undefined);
+    const active = ready.filter(
+      (job) => this.#jobs.has(job) && job.stored.closing === undefined && !job.stored.isParked,
+    );
     if (active.some((job) => this.#isPollDue || this.#mayAdvance(job)))
       await this.#requests.unlessFailing(active, () => this.#advance(active));
     this.#isPollDue = false;

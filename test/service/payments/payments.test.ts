@@ -367,6 +367,57 @@ test('the payments of a call get separate requests if another payment stands bet
   );
 });
 
+/** Up to 1.5 USDC need nobody, and more needs approvers. */
+const PETTY = [
+  { ...RULES[1], amount: '1.5', to: '@payees' },
+  { ...RULES[1], name: 'payroll', amount: '4', approvals: 2, to: '@payees' },
+];
+
+test('cancelling rows one by one does not pay the rest without approvers, until it is repeated', async () => {
+  const cluster = await start(PETTY);
+  const payments = rows('1', '1');
+  await cluster.run('alice', 'pay', { payments });
+  await cluster.run('alice', 'cancel-payment', { id: 'row-0' });
+  await cluster.pay('bob', 'other', '0.5', { asset: 'USDC' });
+  await cluster.reaches('bob', 'other', 'paid');
+  assert.match((await cluster.get('alice', 'row-1')).reason!, /would need no approvers/);
+  await cluster.run('alice', 'pay', { payments });
+  await cluster.reaches('alice', 'row-1', 'paid');
+});
+
+test('a rejection also ends the payments of the call that would need no approvers', async () => {
+  const cluster = await start(PETTY);
+  const { request } = (await cluster.run('alice', 'pay', { payments: rows('4', '1') })).payments[0]!;
+  const bob = cluster.daemons.at('bob');
+  bob.context.statements.decide(request!, decisionAt(bob, 'ann', request!, { decision: 'rejected' }));
+  assert.match(
+    (await cluster.reaches('alice', 'row-1', 'failed')).reason!,
+    /^another request of the same call/,
+  );
+});
+
+test('the removal of a payee makes only its own payment of a request fail', async () => {
+  const cluster = await start([{ ...RULES[1], approvals: 2 }]);
+  const [first, second, third] = rows('1', '2', '3');
+  await cluster.run('alice', 'pay', { payments: [first, { ...second, to: `0x${'36'.repeat(20)}` }, third] });
+  const policy = paymentsPolicy([{ ...RULES[1], approvals: 2, to: '@payees' }]);
+  for (const self of PARTIES) cluster.daemons.at(self).context.policyApprovals.install(policy);
+  await cluster.reaches('alice', 'row-1', 'failed');
+  cluster.approve((await cluster.get('alice', 'row-0')).request!);
+  await cluster.reaches('alice', 'row-2', 'paid');
+  assert.equal(cluster.ledger.paid.length, 2);
+});
+
+test('the room in the fee caps of a call does not use up a limit that its usual caps fit', async () => {
+  const cluster = await start([{ ...RULES[2], amount: '2', feesPerDay: '0.0014' }]);
+  const payments = ['a', 'b', 'c'].map((id) => ({ id, amount: '2', asset: 'ETH', to: ACME }));
+  const { requests } = await cluster.run('alice', 'pay-dry-run', { payments });
+  assert.deepEqual(
+    requests.map(({ verdict }) => verdict.decision),
+    ['waiting', 'waiting', 'waiting'],
+  );
+});
+
 test('a speed-up that the balance does not cover is refused', async () => {
   const cluster = await start();
   cluster.ledger.isAutomatic = false;
