@@ -127,7 +127,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   // does not know such a party, so its methods must not be called with that name.
   const isListed = (party: PartyName): boolean => partiesOf(peers.cluster).includes(party);
   const log = { audit, record, sync, emit };
-  const isUp = (peer: PartyName): boolean => isListed(peer) && peers.isUp(peer);
+  const isUp = (peer: PartyName): boolean => peer !== self && isListed(peer) && peers.isUp(peer);
   const post: DaemonContext['post'] = (to, subject, body) => {
     const encoded = encodeControl(subject, body);
     const send = (): Promise<void> => peers.send(to, subject, encoded);

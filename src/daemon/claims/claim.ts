@@ -64,8 +64,8 @@ const nonceBindingSchema = z.strictObject({
   /** How often the transaction has been replaced, and the hashes of the latest replaced ones. */
   revision: z.int().min(0),
   earlier: z.array(hashField).max(MAX_EARLIER),
-  /** Set if no party may send this transaction any more. Only a replacement is sent again. */
-  isStopped: z.literal(true).optional(),
+  /** Set if no party may send this transaction any more, to how often it was stopped. */
+  stops: z.int().min(1).optional(),
   /** Set if another payment may be bound to the same nonce. The chain then decides. */
   isContested: z.literal(true).optional(),
   /**

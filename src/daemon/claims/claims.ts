@@ -20,6 +20,7 @@
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
+import { freezesOf } from '../../party/freezes/freezes.js';
 import { type Call, Calls, type Votes } from './calls.js';
 import {
   type Ballot,
@@ -73,8 +74,8 @@ export class Claims implements Disposable {
   readonly calls: Calls;
   /** Whether this party is working on the payment with this name. */
   isLeading: (name: string) => boolean = () => false;
-  /** Called when an approver has rejected a peer's request for this payment. */
-  rejected: (payment: PaymentRef, reason: string) => void = () => {};
+  /** Called when an approver has rejected a request of the peer `from` for this payment. */
+  rejected: (payment: PaymentRef, from: PartyName, reason: string) => void = () => {};
   readonly #context: ClaimsContext;
   /** The ballots that a majority has promised, and under which this party has not proposed anything yet. */
   readonly #unused = new Map<string, { readonly ballot: Ballot; readonly adopted: Binding | undefined }>();
@@ -99,12 +100,14 @@ export class Claims implements Disposable {
 
   /**
    * Returns the claim that keeps `nonce` from the payment `except`. A reservation counts only while its
-   * leader is connected, so that an outage holds nobody up.
+   * leader can go on, so that an outage or a freeze at one party holds nobody up.
    */
   holderOf(account: KeyAccount, nonce: number, except?: string): Claim | undefined {
-    const { self, isUp, limits } = this.#context;
+    const { self, limits } = this.#context;
     const isLive = ({ order, promised: { party } }: Claim): boolean =>
-      party === self ? this.isLeading(nameOf(order)) : isUp(party) && !limits.ignored.includes(party);
+      party === self
+        ? this.isLeading(nameOf(order))
+        : this.#canGoOn(party, order.key) && !limits.ignored.includes(party);
     const rivals = this.store
       .withNonce(account, nonce)
       .filter(({ order }) => order.key === account.key && nameOf(order) !== except);
@@ -129,7 +132,7 @@ export class Claims implements Disposable {
             .flat()
             .every(({ claim }) => !claim || claim.isChosen || !awaited.has(claim.promised.party)),
       );
-      const peers = [...votes].filter(([party]) => party !== this.#context.self);
+      const peers = [...votes].filter(([party]) => this.#canGoOn(party, key));
       return {
         votes,
         each: refs.map((_, at) => peers.flatMap(([party, all]) => (all[at]!.isLeading ? party : []))),
@@ -257,6 +260,12 @@ export class Claims implements Disposable {
 
   [Symbol.dispose](): void {
     this.copies[Symbol.dispose]();
+  }
+
+  /** Whether a peer can get its payments signed. While this party is frozen too, nobody is passed over. */
+  #canGoOn(peer: PartyName, key: string): boolean {
+    const freezes = freezesOf(this.#context.store);
+    return this.#context.isUp(peer) && (!freezes.isByPeer(peer, key) || freezes.isFrozen(key));
   }
 
   #read(payment: PaymentRef): Vote {

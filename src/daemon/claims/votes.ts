@@ -51,7 +51,7 @@ export function accept(stored: Claim | undefined, asked: Claim): Claim | undefin
 export function merge(stored: Claim | undefined, copy: Claim): Claim {
   if (stored === undefined) return copy;
   if (stored.isChosen) {
-    const isReplaced = isSameValue(stored, copy) && ageOf(copy) > ageOf(stored);
+    const isReplaced = isSameValue(stored, copy) && isLater(copy, stored);
     return isReplaced ? { ...stored, accepted: copy.accepted } : stored;
   }
   if (copy.isChosen && copy.accepted !== undefined) return copy;
@@ -74,9 +74,11 @@ export function merge(stored: Claim | undefined, copy: Claim): Claim {
 }
 
 /** Orders the forms of one binding: a stop comes after its transaction, and before any replacement. */
-function ageOf(claim: Claim): number {
-  const { revision = 0, isStopped = false } = boundOf(claim) ?? {};
-  return 2 * revision + Number(isStopped);
+function isLater(one: Claim, other: Claim): boolean {
+  const [a, b] = [boundOf(one), boundOf(other)];
+  return (
+    a !== undefined && b !== undefined && (a.revision - b.revision || (a.stops ?? 0) - (b.stops ?? 0)) > 0
+  );
 }
 
 /** Returns the claims that have accepted something, the highest ballot first. */

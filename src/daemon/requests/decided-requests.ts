@@ -34,13 +34,14 @@ export const decidedRequests = (
   review: (id) => daemon().reviews.review(id),
   refuse(id, rejection) {
     const { initiator, participant, claims } = daemon();
-    const { content, facts } = participant.find(id)?.request ?? {};
+    const { from, content, facts } = participant.find(id)?.request ?? {};
     initiator.refuse(id, rejection);
     participant.refuse(id, rejection);
     for (const { payment, path } of content?.operation === 'sign' ? content.items : [])
       if (payment !== undefined && payment.replaces === undefined)
         claims.rejected(
           { key: facts!.key!, path: path.join('/'), id: payment.id },
+          from!,
           rejectionReason(rejection),
         );
     participant.dormant.fail(id, new MpcError('REJECTED', rejectionReason(rejection)), 'rejected');

@@ -7,6 +7,7 @@ import { memoized } from '../../core/memoized.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
 import { type Claim, chosenOf, type NonceBinding, nameOf, type Order } from '../../daemon/claims/claim.js';
 import { storedName } from '../../party/choose-key.js';
+import { freezesOf } from '../../party/freezes/freezes.js';
 import { accountOf, type TrackedTransaction, transactionsOf } from '../ethereum/transaction-store.js';
 import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
@@ -137,10 +138,14 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
       job.reason ?? (held ? behindText(held) : job.needsNobody ? 'is being signed' : 'waits for approval')
     );
   };
+  const freezes = freezesOf(context.store);
+  const at = isOwn ? self : leader;
+  const isFrozen = at === self ? freezes.isFrozen(order.key) : freezes.isFrozenAt(at, order.key);
+  const frozen = isFrozen && !job?.stored.closing ? `waits, because the key is frozen at ${at}` : undefined;
   const isAtLeader = job === undefined || job.reason === atLeaderText(leader);
   return {
     state: 'waiting',
-    reason: isAtLeader ? (remark ?? atLeader()) : here(job),
+    reason: frozen ?? (isAtLeader ? (remark ?? atLeader()) : here(job)),
     request,
     nonce,
     behind,
@@ -183,7 +188,7 @@ async function sent(
   const behind =
     lower === undefined ? undefined : { nonce: lower, payment: claims.holderOf(order, lower)?.order.id };
   const trouble = tracked ? troubleOf(tracked, behind) : behind && behindText(behind);
-  const reason = binding.isStopped ? STOPPED_TEXT : (trouble ?? remark);
+  const reason = binding.stops ? STOPPED_TEXT : (trouble ?? remark);
   return {
     state: 'sent',
     reason,

@@ -260,7 +260,7 @@ export class JobRequests {
     const [{ stored: first }] = group as [Job];
     const signings = signingsOf(this.#parts, first.owner, messages);
     const tags = group.map(
-      ({ order: { id, note }, stored: { by } }): PaymentTag => ({
+      ({ order: { id, note, by: sender }, stored: { by = sender } }): PaymentTag => ({
         id,
         ...(by !== undefined && { by }),
         ...(note !== undefined && group.length > 1 && { note }),

@@ -118,10 +118,10 @@ export class Orphans {
       return boundOf(claim)?.nonce === nonce ? claim : undefined;
     };
     const first = next === undefined ? undefined : boundAt(next);
-    this.#show(`stopped payment ${name}`, boundOf(first)?.isStopped && first, STOPPED_TEXT);
+    this.#show(`stopped payment ${name}`, boundOf(first)?.stops ? first : undefined, STOPPED_TEXT);
     if (first === undefined) return void (account.hasChanged || this.#accounts.delete(name));
     if (account.next === next)
-      for (let nonce = next!; boundAt(nonce) && !boundOf(boundAt(nonce))!.isStopped; nonce += 1)
+      for (let nonce = next!; boundAt(nonce) && !boundOf(boundAt(nonce))!.stops; nonce += 1)
         await this.#tracker.continueAt(order, nonce);
     account.next = next!;
   }

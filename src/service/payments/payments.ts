@@ -12,7 +12,7 @@
  * - `lookup.ts` brings a payment up to date for a caller.
  */
 import { toHex } from '../../core/bytes.js';
-import { asMpcError, MpcError } from '../../core/errors.js';
+import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
 import { boundOf, nameOf, type Order } from '../../daemon/claims/claim.js';
 import type { KeyAccount } from '../../daemon/claims/claims.js';
@@ -89,7 +89,7 @@ export class Payments {
     this.#replacements = new Replacements(this.#parts, this.#tracker, this.#jobs.news);
     this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
     claims.isLeading = (name) => this.#jobs.get(name)?.stored.nonce !== undefined;
-    claims.rejected = (payment, reason) => this.#closeForPeer(nameOf(payment), reason);
+    claims.rejected = (payment, from, reason) => this.#closeForPeer(nameOf(payment), from, reason);
     service.daemon.initiator.holdWhile(({ content, facts }) => {
       const { payment, path = [] } = (content.operation === 'sign' && content.items[0]) || {};
       const name = payment && nameOf({ key: facts.key!, path: path.join('/'), id: payment.id });
@@ -281,7 +281,7 @@ export class Payments {
       });
     await this.#replacements.ask(claim!, kind, payer).catch((cause: unknown) => {
       const { code, message } = asMpcError(cause);
-      if (kind !== 'cancel' || !boundOf(claims.store.get(name))?.isStopped || code === 'BUG') throw cause;
+      if (kind !== 'cancel' || !boundOf(claims.store.get(name))?.stops || code === 'BUG') throw cause;
       const text = `${stoppedText([payment.id], [])}, and it cannot be cancelled on the chain for now: ${message}`;
       throw new MpcError(code, text, {
         hint: 'cancel it again when that has changed; until then it holds up later payments',
@@ -310,10 +310,11 @@ export class Payments {
   }
 
   /**
-   * Closes a payment whose request at a peer an approver has rejected. The peer does that itself if it is
-   * running. Otherwise a repeated call would ask the other approvers again.
+   * Closes a payment whose request at the peer `from` an approver has rejected. That peer does so itself if
+   * it is running, and still leads the payment. Otherwise a repeated call would ask the other approvers
+   * again.
    */
-  #closeForPeer(name: string, closing: string): void {
+  #closeForPeer(name: string, from: PartyName, closing: string): void {
     const { claims, service } = this.#parts;
     const { clock, isUp } = service.context;
     const claim = claims.store.get(name);
@@ -324,7 +325,7 @@ export class Payments {
       this.#jobs.get(name) ??
       this.#jobs.add({ order, owner: '', since: clock.now().getTime(), call: '', isForPeer: true });
     this.#jobs.change(job, { closing, isCancelled: true });
-    job.pausedUntil = isUp(promised.party) ? clock.millis() + TAKEOVER_MILLIS : 0;
+    job.pausedUntil = promised.party === from && isUp(from) ? clock.millis() + TAKEOVER_MILLIS : 0;
     [job.reason, job.followedAt] = [`is about to fail: ${closing}`, undefined];
     this.#queueOf(order).add(job);
   }

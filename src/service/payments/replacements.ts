@@ -24,8 +24,8 @@ const RETRY_MILLIS = 5_000;
 export const replacementSchema = z.strictObject({
   kind: z.enum(['speed-up', 'cancel']),
   signing: signingSchema,
-  /** Set if the payment was stopped when this was asked for. A speed-up undoes only such a stop. */
-  followsStop: z.literal(true).optional(),
+  /** How often the transaction had been stopped when this was asked for. A speed-up undoes no later stop. */
+  stops: z.int().optional(),
 });
 type Replacement = Readonly<z.output<typeof replacementSchema>>;
 export type ReplacementKind = Replacement['kind'];
@@ -74,7 +74,7 @@ export class Replacements {
     const waiting = this.#table.get(name);
     if (waiting?.kind === kind) return requestOf(parts, waiting.signing);
     const latest = claims.store.get(name) ?? claim;
-    const { nonce, transaction, isStopped } = boundOf(latest)!;
+    const { nonce, transaction, stops } = boundOf(latest)!;
     const proven = await claims.prove(latest);
     if (proven === undefined)
       throw new MpcError(
@@ -108,7 +108,7 @@ export class Replacements {
       );
     await this.#withdraw(name, 'the payment is being cancelled');
     const signings = signingsOf(parts, payer.owner, messages);
-    const replacement = { kind, signing: signings[0]!, followsStop: isStopped };
+    const replacement = { kind, signing: signings[0]!, stops };
     const tag = {
       id: order.id,
       replaces: fromHex(transaction.slice(2))!,
@@ -151,7 +151,7 @@ export class Replacements {
     });
   }
 
-  async #finish(name: string, { kind, signing, followsStop }: Replacement): Promise<void> {
+  async #finish(name: string, { kind, signing, stops = 0 }: Replacement): Promise<void> {
     const parts = this.#parts;
     const { service, claims } = parts;
     const request = requestOf(parts, signing);
@@ -161,7 +161,7 @@ export class Replacements {
     const isCancelled =
       kind === 'speed-up' &&
       boundOf(latest) &&
-      ((boundOf(latest)!.isStopped && !followsStop) || (await claims.prove(latest!))?.isCancellation);
+      ((boundOf(latest)!.stops ?? 0) > stops || (await claims.prove(latest!))?.isCancellation);
     const result =
       request === undefined || isCancelled
         ? {
@@ -181,7 +181,7 @@ export class Replacements {
         claims.replace(claim, {
           ...binding,
           transaction: result.signed,
-          isStopped: undefined,
+          stops: undefined,
           request: request!,
           firstRequest: before.firstRequest ?? before.request,
           revision: binding.revision + 1,

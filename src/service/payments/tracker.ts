@@ -70,12 +70,12 @@ export class Tracker {
     claims.store.watchers.add((_, claim) => {
       this.#jobs.news.changed();
       const binding = claim.isChosen && boundOf(claim);
-      if (!binding || (binding.revision === 0 && !binding.isStopped)) return;
+      if (!binding || (binding.revision === 0 && !binding.stops)) return;
       const tracked = trackedOf(this.#parts, claim.order, binding.nonce);
       if (tracked === undefined) return;
       // A peer may have stopped or replaced the transaction. This party must not go on sending it. A stopped
       // transaction can be that of a removed client, who does not own its replacement.
-      if (binding.isStopped) this.#stopInOutbox(claim);
+      if (binding.stops) this.#stopInOutbox(claim);
       else this.send(claim, tracked.head.stopped ? '' : tracked.head.owner).catch(warn);
     });
   }
@@ -87,10 +87,10 @@ export class Tracker {
   async send(claim: Claim, owner: string, isOwn = false): Promise<void> {
     const { claims, transactions } = this.#parts;
     const { id: paymentId, chain, from, key, path } = claim.order;
-    const { nonce, transaction, request, isStopped } = boundOf(claim)!;
+    const { nonce, transaction, request, stops } = boundOf(claim)!;
     const tracked = trackedOf(this.#parts, claim.order, nonce)?.head;
     const isKnown = isOwn || tracked?.hash === (await transactionHash(transaction));
-    if (isKnown && isStopped && tracked?.stopped) return;
+    if (isKnown && stops && tracked?.stopped) return;
     if (!isKnown && (await claims.prove(claim)) === undefined) return;
     await transactions.send(
       { owner, chain, from, key, path: path || undefined, nonce: String(nonce), request, paymentId },
@@ -106,6 +106,9 @@ export class Tracker {
    */
   async stop(name: string): Promise<readonly PartyName[]> {
     const { claims } = this.#parts;
+    const known = claims.store.get(name);
+    // A stop must have a higher number than the earlier ones, of which this party may have missed some.
+    if (known !== undefined) await claims.read([known.order]);
     for (let marked: string | undefined; ; ) {
       const claim = claims.store.get(name);
       const binding = claim?.isChosen && boundOf(claim);
@@ -113,7 +116,7 @@ export class Tracker {
       const proven = await claims.prove(claim);
       if (claims.store.get(name) !== claim) continue;
       if (proven?.isCancellation !== false) return [];
-      claims.replace(claim, { ...binding, isStopped: true });
+      claims.replace(claim, { ...binding, stops: (binding.stops ?? 0) + 1 });
       marked = binding.transaction;
       // A holder answers this only after it has stored the stop. The answers may also show a later speed-up.
       const { missing } = await claims.read([claim.order]);
@@ -143,7 +146,7 @@ export class Tracker {
 
   #stopInOutbox(claim: Claim | undefined): void {
     const binding = boundOf(claim);
-    if (!binding?.isStopped) return;
+    if (!binding?.stops) return;
     const store = transactionsOf(this.#parts.service.context);
     for (const each of store.withNonce(accountOf(claim!.order), BigInt(binding.nonce)))
       if (each.head.paymentId === claim!.order.id && isPending(each) && !each.head.stopped) store.stop(each);
@@ -156,7 +159,7 @@ export class Tracker {
       return;
     const stop = async (name: string): Promise<void> => {
       const binding = boundOf(claims.store.get(name));
-      if (binding && !binding.isStopped && (await transactionHash(binding.transaction)) === head.hash)
+      if (binding && !binding.stops && (await transactionHash(binding.transaction)) === head.hash)
         await this.stop(name);
     };
     stop(nameOfHead(head)).catch(warn);
@@ -167,7 +170,7 @@ export class Tracker {
     const { claims } = this.#parts;
     const found = claims.holderOf(account, nonce);
     const binding = boundOf(found);
-    if (found === undefined || binding?.nonce !== nonce || binding.isStopped) return;
+    if (found === undefined || binding?.nonce !== nonce || binding.stops) return;
     const name = nameOf(found.order);
     if (this.#jobs.get(name) !== undefined || trackedOf(this.#parts, found.order, nonce) !== undefined)
       return;

@@ -11,7 +11,7 @@ const STOPS = { file: 'service/payments/tracker', test: 'service/payments/stops'
 export const mutants: readonly Mutant[] = [
   {
     name: 'a holder does not take a stop from its peers',
-    edits: [['2 * revision + Number(isStopped)', '2 * revision']],
+    edits: [['(a.stops ?? 0) - (b.stops ?? 0)', '0']],
     ...STOPS,
     file: 'daemon/claims/votes',
     named: 'stops a sent payment at all parties',
@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a speed-up undoes a later stop',
-    edits: [['boundOf(latest).isStopped && !followsStop', 'false']],
+    edits: [['(boundOf(latest).stops ?? 0) > stops', 'false']],
     ...STOPS,
     file: 'service/payments/replacements',
     named: 'approved after a stop',

@@ -89,6 +89,35 @@ test('a payment that is rejected while its party is down has failed, and is not 
   assert.deepEqual(cluster.ends, ['alice large failed']);
 });
 
+test('the rejection of an earlier request ends a payment that another party has taken over', async () => {
+  for (const isSeenByBob of [true, false]) {
+    const cluster = await PayingDaemons.start(three);
+    if (!isSeenByBob) await cluster.kill('bob');
+    const { request } = await cluster.pay('alice', 'large', '5', {}, { by: 'cleo' });
+    await cluster.kill('alice');
+    if (!isSeenByBob) await cluster.up('bob');
+    const second = (await cluster.pay('bob', 'large', '5')).request!;
+    const { daemon, context } = cluster.daemons.at('charlie');
+    assert.match(JSON.stringify(daemon.participant.find(second)!.request.content), /"by":"cleo"/);
+    const rejection = decisionAt(cluster.daemons.at('charlie'), 'ann', request!, { decision: 'rejected' });
+    context.statements.decide(request!, rejection);
+    await cluster.pass(5_000);
+    assert.equal((await cluster.get('bob', 'large')).state, 'failed');
+  }
+});
+
+test("an operator's freeze holds up only the payments at that party, and says so", async () => {
+  const cluster = await PayingDaemons.start(three);
+  await cluster.pay('alice', 'large', '5');
+  await cluster.pay('bob', 'small');
+  cluster.daemons.at('alice').context.keys.freezer.freeze(cluster.key, new Date());
+  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 0);
+  for (const self of PARTIES)
+    assert.equal((await cluster.get(self, 'large')).reason, 'waits, because the key is frozen at alice');
+  const { request } = await cluster.pay('bob', 'large', '5');
+  assert.equal(cluster.daemons.at('bob').daemon.initiator.find(request!)?.request.from, 'bob');
+});
+
 test('a waiting payment holds nobody up while its party is down, and moves when that is back', async () => {
   const cluster = await PayingDaemons.start(three);
   await cluster.pay('alice', 'large', '5');

@@ -103,6 +103,8 @@ test('a speed-up that is approved after a stop at another party is not sent', as
   cluster.ledger.isAutomatic = false;
   cluster.approve((await cluster.pay('alice', 'fraud', '5')).request!);
   await cluster.reaches('alice', 'fraud', 'sent');
+  // The speed-up undoes this first stop, but not the second.
+  await cluster.run('bob', 'cancel-payment', { id: 'fraud' });
   const { payment } = await cluster.run('alice', 'speed-up-payment', { id: 'fraud' });
   await cluster.run('bob', 'cancel-payment', { id: 'fraud' });
   cluster.approve(payment.replacement!.request!);

@@ -190,7 +190,9 @@ export function askToSend(account: AccountView, balances: Balances, pageContext:
       const { known, requests } = await ask<DryRun>('/payments/review', { key, ...order }).catch(withoutId);
       if (known[0] !== undefined)
         throw new Error(
-          `this payment was already submitted, and its state is “${known[0].state}”. Only if you want to pay again, tap New id`,
+          known[0].state === 'waiting'
+            ? 'this payment was already submitted, and still waits. Cancel it before you send it under a new id, or both may be paid'
+            : `this payment was already submitted, and its state is “${known[0].state}”. Only if you want to pay again, tap New id`,
         );
       const { payments, verdict } = requests[0]!;
       if (verdict.decision === 'rejected') throw denial(verdict);
@@ -247,7 +249,7 @@ export function askToReplace(
     kind === 'speed-up'
       ? `The transaction is replaced with one that offers a higher fee. Only one of the two can be mined. ${REPLACEMENT}`
       : state === 'sent'
-        ? `The transaction is replaced with one that pays only a fee. The payment can still be mined first. ${REPLACEMENT}`
+        ? `The parties stop sending the transaction, and replace it with one that pays only a fee. The payment can still be mined first. ${REPLACEMENT}`
         : 'The payment ends, unless it is signed first. Its id cannot be used again.';
   return confirmWithPasskey(
     { kind, key, id },

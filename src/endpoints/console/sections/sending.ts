@@ -7,6 +7,7 @@
  */
 import { z } from 'zod';
 import { checkAssertion, InvalidAssertion } from '../../../approvals/assertion.js';
+import { labelsAt } from '../../../approvals/holds.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { MpcError } from '../../../core/errors.js';
 import type { Payment } from '../../../core/payment.js';
@@ -120,7 +121,7 @@ export const withLabel = <P extends Pick<Payment, 'to' | 'payee'>>(
   policy?: ApprovalPolicy,
 ): P => ({
   ...payment,
-  payee: policy?.names.get(payment.to.toLowerCase()),
+  payee: policy && labelsAt(policy, new Date()).get(payment.to.toLowerCase()),
 });
 
 /** Says what sending would do. Creates nothing. */

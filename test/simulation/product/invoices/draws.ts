@@ -56,5 +56,6 @@ export const INVOICE_AREAS = [
   ['reshare', 'refresh', 'kill', 'partition', 'repeat-invoice', 'look-up-invoice'],
   ['raise-fees', 'speed-up-invoice', 'cancel-invoice', 'undo-blocks', 'take-nonce', 'cut-node', 'kill'],
   ['reject', 'cancel', 'change-policy', 'freeze', 'cancel-invoice', 'repeat-invoice', 'crash'],
+  ['reject', 'kill', 'partition', 'repeat-invoice', 'freeze'],
   ['raise-fees', 'forget-pool', 'cut-node', 'freeze', 'cancel-invoice', 'kill', 'lose-and-reshare'],
 ] as const;
