@@ -10,6 +10,9 @@ export const MAX_BATCH = 64;
 /** The maximum number of keys in one message. */
 export const MAX_KEYS = 1_000;
 
+/** The maximum number of resharings of a key in a row after which a holder has not finished copying. */
+const MAX_HANDOVERS = 256;
+
 const claims = z.array(claimSchema).max(MAX_BATCH);
 
 /** A random number that the answer repeats. */
@@ -39,7 +42,7 @@ export const standingSchema = z.strictObject({
   /** The epoch at which the party has last finished copying. It needs no handover up to that epoch. */
   completeAt: z.int(),
   /** The resharings that the party has taken part in since then. */
-  handovers: z.array(handoverSchema),
+  handovers: z.array(handoverSchema).max(MAX_HANDOVERS),
   /** Whether the party may have lost votes with a state folder, and has not finished copying since. */
   hasGaps: z.boolean(),
   /** The last time at which a holder has begun to vote although claims may be lost, or 0. */

@@ -211,6 +211,20 @@ export class Claims implements Disposable {
     return led.missing.length > 0 ? led.missing : missing;
   }
 
+  /**
+   * Returns those of these payments of one key on which no peer works, as after the loss of a state folder.
+   * It ends their reservations.
+   */
+  async dropOrphaned(orders: readonly Order[]): Promise<Order[]> {
+    const { missing, each } = await this.read(orders);
+    const claimOf = (order: Order): Claim | undefined => this.store.get(nameOf(order));
+    const isOrphan = (order: Order, at: number): boolean =>
+      each[at]!.length === 0 && !claimOf(order)?.accepted && !this.isLeading(nameOf(order));
+    const orphans = missing.length > 0 ? [] : orders.filter(isOrphan);
+    await this.lead(orphans.flatMap((order) => (claimOf(order)?.reserved === undefined ? [] : { order })));
+    return orphans;
+  }
+
   /** Frees an id for which this party has never had a majority. */
   abandon(order: Order): void {
     const claim = this.store.get(nameOf(order));

@@ -3,6 +3,7 @@
  * it was down, and fills the gaps that a lost state folder or a resharing has left. See `standing.ts` for
  * when it may vote again.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -110,10 +111,11 @@ export class Copies implements Disposable {
   async handOver(old: Sharing, next: Sharing): Promise<void> {
     const key = toHex(old.keyId);
     const { completeAt, handovers } = this.#standing(key);
+    const added = { voters: old.parties.toSorted(), epoch: next.epoch };
     this.#change(key, {
       // The epochs begin again if a deleted key is imported, or if all holders recover an old sharing.
       completeAt: Math.min(completeAt, old.epoch),
-      handovers: [...handovers, { voters: old.parties.toSorted(), epoch: next.epoch }],
+      handovers: [...handovers.filter((each) => !isDeepStrictEqual(each, added)), added],
     });
     await this.#context.synced();
   }

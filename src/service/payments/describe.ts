@@ -24,6 +24,8 @@ export const behindText = ({ nonce, payment }: NonNullable<Payment['behind']>): 
     ? `waits until the nonce ${nonce} is used: if it is free, the next payment takes it`
     : `waits behind the payment ${idText(payment)}, which has the nonce ${nonce}`;
 
+export const ORPHAN_TEXT = 'waits, and no connected party works on it: repeat the payment, or cancel it';
+
 export const STOPPED_TEXT =
   'is stopped: no party sends its transaction, but a node may have it. Cancel it on the chain, or speed it up to pay after all';
 
@@ -134,9 +136,8 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
   };
   const here = (job: Job): string => {
     const held = heldBehind(parts, job);
-    return (
-      job.reason ?? (held ? behindText(held) : job.needsNobody ? 'is being signed' : 'waits for approval')
-    );
+    const needsNobody = job.needsNobody && !(request && context.policyApprovals.isWaiting(request));
+    return job.reason ?? (held ? behindText(held) : needsNobody ? 'is being signed' : 'waits for approval');
   };
   const freezes = freezesOf(context.store);
   const at = isOwn ? self : leader;

@@ -140,9 +140,8 @@ export class JobRequests {
    * Creates the signing requests that are due. The jobs of one call share one, as far as the rules allow.
    * So do those of one caller that need no approvers.
    *
-   * A transaction counts against the limits once it is signed, and again if its payment must move to another
-   * nonce. So if it needs no approvers, it is signed only once every lower nonce is signed, or is about to
-   * be.
+   * Approvers are asked at once. A payment that needs none gets its request only once every lower nonce is
+   * signed, or is about to be, because it may have to move, and its fees would get old.
    */
   async requestDue(led: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
     const noncesOf = (jobs: readonly Job[]): Set<number> => new Set(jobs.map(({ stored }) => stored.nonce!));

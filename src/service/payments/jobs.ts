@@ -67,7 +67,11 @@ export class Job {
   seen: Ballot | undefined;
   /** Set once this party has taken the payment back from a peer that was working on it. */
   hasOusted = false;
-  /** Set if the latest round has found that every lower nonce has a signed transaction. */
+  /**
+   * Set if the latest round has found that every lower nonce has a signed transaction. Until then the job's
+   * request is not signed, even if it is approved. A signed transaction could no longer be rejected or judged
+   * by new rules, and it would count against the limits again if it had to move.
+   */
   isNext = false;
   /** Set once the first attempt to lead the payment has had an outcome, which the caller then gets. */
   isPlaced = false;
@@ -86,14 +90,6 @@ export class Job {
   get isBeingSigned(): boolean {
     const { signing, closing } = this.stored;
     return this.needsNobody && signing !== undefined && closing === undefined && this.signed === undefined;
-  }
-
-  /**
-   * Whether the job's request must not be signed yet, even if it is approved. A signed transaction could no
-   * longer be rejected or judged by new rules, and it would count against the limits again if it had to move.
-   */
-  get isEarly(): boolean {
-    return !this.isNext && !this.needsNobody;
   }
 }
 

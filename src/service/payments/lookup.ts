@@ -10,7 +10,7 @@ import { boundOf, idSuffixOf, nameOf, type Order } from '../../daemon/claims/cla
 import { bindsOrder } from '../../daemon/claims/votes.js';
 import { isWatched } from '../ethereum/transaction-store.js';
 import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../payment-schemas.js';
-import { describePayment, peerRequests, trackedOf } from './describe.js';
+import { describePayment, ORPHAN_TEXT, peerRequests, trackedOf } from './describe.js';
 import type { Jobs } from './jobs.js';
 import { idText, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
@@ -242,11 +242,7 @@ export class Lookup {
       await claims.decide(accepted);
       for (const order of missing.length > 0 ? orders : []) remarks.set(nameOf(order), waitsForText(missing));
       for (const order of orphans)
-        if (!claims.store.get(nameOf(order))?.isChosen)
-          remarks.set(
-            nameOf(order),
-            'waits, and no connected party works on it: repeat the payment, or cancel it',
-          );
+        if (!claims.store.get(nameOf(order))?.isChosen) remarks.set(nameOf(order), ORPHAN_TEXT);
     }
     return remarks;
   }

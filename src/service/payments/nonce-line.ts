@@ -64,10 +64,15 @@ export class NonceLine {
     return nonce;
   }
 
-  async #freeFrom(node: ChainNode, lowest: number): Promise<number> {
+  /** Whether a connected peer has an open request for the nonce that is not a payment's. */
+  isOfPeer(nonce: number): boolean {
     this.#ofPeers ??= this.#noncesOfPeers();
+    return this.#ofPeers.has(nonce);
+  }
+
+  async #freeFrom(node: ChainNode, lowest: number): Promise<number> {
     const nonce = Number(await this.#parts.transactions.freeNonce(node, this.#account, BigInt(lowest)));
-    return this.#ofPeers.has(nonce) ? await this.#freeFrom(node, nonce + 1) : nonce;
+    return this.isOfPeer(nonce) ? await this.#freeFrom(node, nonce + 1) : nonce;
   }
 
   /** The nonces of connected peers' open requests, other than those for payments, which have claims. */

@@ -2,14 +2,15 @@
  * Looks after payments that no party may be working on. Only the party that has got a payment sends its
  * transaction, and that party can be lost or leave. So once a minute, every holder checks the next nonce of
  * each account that has unmined payments. If that nonce stays unused, the holder sends the transaction, too.
- * `status` names the payments that need a person: stopped ones, and waiting ones whose party has left.
+ * `status` names the payments that need a person: stopped ones, and waiting ones on which no party works.
  */
 import { asMpcError } from '../../core/errors.js';
 import { boundOf, type Claim, type Order } from '../../daemon/claims/claim.js';
 import { bindsOrder } from '../../daemon/claims/votes.js';
 import { transactionCountOf } from '../ethereum/chain-queries.js';
 import { accountOf, transactionsOf } from '../ethereum/transaction-store.js';
-import { STOPPED_TEXT } from './describe.js';
+import { ORPHAN_TEXT, STOPPED_TEXT } from './describe.js';
+import type { Jobs } from './jobs.js';
 import { idText, type PaymentParts } from './parts.js';
 import type { Tracker } from './tracker.js';
 
@@ -29,13 +30,15 @@ interface WatchedAccount {
 
 export class Orphans {
   readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
   readonly #tracker: Tracker;
   readonly #accounts = new Map<string, WatchedAccount>();
   /** The names of the payments whose binding is not chosen. */
   readonly #waiting = new Set<string>();
   #isScheduled = false;
 
-  constructor(parts: PaymentParts, tracker: Tracker) {
+  constructor(parts: PaymentParts, jobs: Jobs, tracker: Tracker) {
+    this.#jobs = jobs;
     this.#parts = parts;
     this.#tracker = tracker;
   }
@@ -86,7 +89,7 @@ export class Orphans {
   }
 
   async #check(): Promise<void> {
-    this.#checkWaiting();
+    await this.#checkWaiting();
     for (const [name, account] of this.#accounts)
       await this.#checkAccount(name, account).catch((cause: unknown) => {
         // A node that is down is asked again in the next check.
@@ -94,17 +97,27 @@ export class Orphans {
       });
   }
 
-  #checkWaiting(): void {
-    const { store, copies } = this.#parts.claims;
-    let orphan: Claim | undefined;
+  async #checkWaiting(): Promise<void> {
+    const { claims, service } = this.#parts;
+    const { self, isUp } = service.context;
+    const byKey = new Map<string, Order[]>();
     for (const name of this.#waiting) {
-      const claim = store.get(name);
-      const holders = claim && !claim.isChosen && bindsOrder(claim) ? copies.holdersOf(claim.order.key) : [];
+      const claim = claims.store.get(name);
+      const isOpen = claim !== undefined && !claim.isChosen && bindsOrder(claim);
+      const holders = isOpen ? claims.copies.holdersOf(claim.order.key) : [];
       if (holders.length === 0) this.#waiting.delete(name);
-      else if (!holders.includes(claim!.promised.party)) orphan ??= claim;
+      if (holders.length === 0 || this.#jobs.get(name) !== undefined) continue;
+      const {
+        order,
+        promised: { party },
+      } = claim!;
+      // A holder that is down continues its payments when it is back.
+      if (party !== self && !isUp(party) && holders.includes(party)) continue;
+      if (!byKey.has(order.key)) byKey.set(order.key, []);
+      byKey.get(order.key)!.push(order);
     }
-    const text = `was at ${orphan?.promised.party}, which no longer holds the key: repeat it here, or cancel it`;
-    this.#show('orphaned payments', orphan, text);
+    const orphans = await Promise.all([...byKey.values()].map((orders) => claims.dropOrphaned(orders)));
+    this.#show('orphaned payments', orphans.flat()[0], ORPHAN_TEXT);
   }
 
   async #checkAccount(name: string, account: WatchedAccount): Promise<void> {
@@ -118,7 +131,7 @@ export class Orphans {
       return boundOf(claim)?.nonce === nonce ? claim : undefined;
     };
     const first = next === undefined ? undefined : boundAt(next);
-    this.#show(`stopped payment ${name}`, boundOf(first)?.stops ? first : undefined, STOPPED_TEXT);
+    this.#show(`stopped payment ${name}`, boundOf(first)?.stops ? first!.order : undefined, STOPPED_TEXT);
     if (first === undefined) return void (account.hasChanged || this.#accounts.delete(name));
     if (account.next === next)
       for (let nonce = next!; boundAt(nonce) && !boundOf(boundAt(nonce))!.stops; nonce += 1)
@@ -126,10 +139,10 @@ export class Orphans {
     account.next = next!;
   }
 
-  #show(name: string, claim: Claim | undefined, text: string): void {
+  #show(name: string, order: Order | undefined, text: string): void {
     const { problems } = transactionsOf(this.#parts.service.context);
-    if (claim === undefined) return void problems.delete(name);
-    const { from, chain, id } = claim.order;
+    if (order === undefined) return void problems.delete(name);
+    const { from, chain, id } = order;
     problems.set(name, `${from} on chain ${chain}: the payment ${idText(id)} ${text}`);
   }
 }

@@ -88,12 +88,15 @@ export class Payments {
     this.#tracker = new Tracker(this.#parts, this.#jobs);
     this.#replacements = new Replacements(this.#parts, this.#tracker, this.#jobs.news);
     this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
-    claims.isLeading = (name) => this.#jobs.get(name)?.stored.nonce !== undefined;
+    claims.isLeading = (name) => {
+      const job = this.#jobs.get(name);
+      return job?.stored.nonce !== undefined && !this.#queues.get(queueNameOf(job.order))?.hasLostNode;
+    };
     claims.rejected = (payment, from, reason) => this.#closeForPeer(nameOf(payment), from, reason);
     service.daemon.initiator.holdWhile(({ content, facts }) => {
       const { payment, path = [] } = (content.operation === 'sign' && content.items[0]) || {};
       const name = payment && nameOf({ key: facts.key!, path: path.join('/'), id: payment.id });
-      return name !== undefined && this.#jobs.get(name)?.isEarly === true;
+      return name !== undefined && this.#jobs.get(name)?.isNext === false;
     });
     service.usePayments({
       run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
@@ -119,7 +122,7 @@ export class Payments {
     }
     this.transactions.resume();
     this.#replacements.resume();
-    new Orphans(this.#parts, this.#tracker).resume();
+    new Orphans(this.#parts, this.#jobs, this.#tracker).resume();
     service.daemon.durable.onEnd(({ facts, key }) => {
       for (const [name, queue] of facts.isPayment ? this.#queues : [])
         if (name.startsWith(key!)) queue.wake();

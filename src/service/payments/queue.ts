@@ -2,7 +2,7 @@
  * Takes the jobs of one account on one chain from their submission to a chosen binding. It works in rounds.
  * Each round looks at the stored state and does what is due, so a restart needs no special steps.
  *
- * Approvers can decide on many payments at once, but each is signed only once every lower nonce is signed.
+ * Many requests can be open at once, but each is signed only once every lower nonce is signed.
  * A signed transaction is claimed only once every lower nonce is on its way to the chain. Until then it has
  * not left this party. So its payment can still move to another nonce, if it loses its own or a gap opens.
  */
@@ -52,6 +52,15 @@ const GATHER_MILLIS = 1_000;
 /** How long a payment must have been held up before `status` shows it. */
 const PROBLEM_MILLIS = 60_000;
 
+/** The lowest nonce that holds up a job. The times are monotonic. */
+interface Blocked {
+  readonly nonce: number;
+  readonly since: number;
+  /** When a payment or a peer's other request was last seen to have the nonce. */
+  takenAt: number;
+  wasOfPeer: boolean;
+}
+
 export class Queue {
   readonly #parts: PaymentParts;
   readonly #store: Jobs;
@@ -72,8 +81,10 @@ export class Queue {
    * The account's transaction count in the node's latest answer, with the transactions that are not mined.
    */
   #pending: number | undefined;
-  /** The lowest nonce that holds up a job, and the monotonic time since which it has. */
-  #blocked: { readonly nonce: number; readonly since: number } | undefined;
+  #blocked: Blocked | undefined;
+  /** The monotonic times of the latest poll, and since which the node has not answered. */
+  #polledAt: number;
+  #nodeDownSince: number | undefined;
 
   constructor(
     parts: PaymentParts,
@@ -88,10 +99,16 @@ export class Queue {
     this.#account = account;
     this.#requests = new JobRequests(parts, store, account, this);
     this.#emptied = emptied;
+    this.#polledAt = parts.service.context.clock.millis();
   }
 
   get jobs(): readonly Job[] {
     return [...this.#jobs];
+  }
+
+  /** Whether the node has been down for so long that peers should not wait for this party's jobs. */
+  get hasLostNode(): boolean {
+    return this.#parts.service.context.clock.millis() >= (this.#nodeDownSince ?? Infinity) + TAKEOVER_MILLIS;
   }
 
   add(job: Job): void {
@@ -141,6 +158,10 @@ export class Queue {
       }
       return;
     }
+    const now = this.#parts.service.context.clock.millis();
+    // Frequent rounds keep the timer from firing.
+    this.#isPollDue ||= now >= this.#polledAt + TICK_MILLIS;
+    if (this.#isPollDue) this.#polledAt = now;
     await this.#requests.readResults();
     await this.#finishChosen();
     this.#gather();
@@ -248,6 +269,7 @@ export class Queue {
         this.#pause(job, `waits for ${claim.promised.party}, which is not connected`, TICK_MILLIS);
       else {
         [job.followedAt, job.seen] = [undefined, claim?.promised];
+        if (!job.stored.isParked) job.reason = undefined;
         job.hasOusted ||= leader !== undefined;
         continue;
       }
@@ -279,10 +301,12 @@ export class Queue {
       this.#pending = Number(await transactionCountOf(node, this.#account.from, 'pending'));
     } catch (error) {
       answers.set(accountOf(this.#account), 'down');
+      this.#nodeDownSince ??= this.#parts.service.context.clock.millis();
       await this.#advanceWithoutNode(jobs);
       throw error;
     }
     answers.delete(accountOf(this.#account));
+    this.#nodeDownSince = undefined;
     const line = new NonceLine(this.#parts, this.#account, this.#pending);
     await line.dropForged();
     for (const job of jobs)
@@ -418,10 +442,18 @@ export class Queue {
     const { claims, service } = this.#parts;
     const now = service.context.clock.millis();
     if (waiting.length === 0 || this.#blocked?.nonce !== nonce)
-      this.#blocked = waiting.length === 0 ? undefined : { nonce, since: now };
-    if (this.#blocked === undefined || now < this.#blocked.since + TICK_MILLIS || !this.#isPollDue) return;
+      this.#blocked =
+        waiting.length === 0 ? undefined : { nonce, since: now, takenAt: now, wasOfPeer: false };
+    const blocked = this.#blocked;
+    if (blocked === undefined) return;
     const holder = claims.holderOf(this.#account, nonce);
+    if (holder !== undefined || line.isOfPeer(nonce)) [blocked.takenAt, blocked.wasOfPeer] = [now, !holder];
+    if (now < blocked.since + TICK_MILLIS || !this.#isPollDue) return;
     if (holder !== undefined) return await this.#dropIfOrphaned(holder);
+    // A move costs approvals. The party that has reserved the nonce may only be restarting, and a peer's
+    // transaction may not have reached this party's node yet.
+    const isDoubtful = blocked.wasOfPeer || claims.store.withNonce(this.#account, nonce).length > 0;
+    if (isDoubtful && now < blocked.takenAt + TAKEOVER_MILLIS) return;
     const last = waiting.reduce((most, job) => (job.stored.nonce! > most.stored.nonce! ? job : most));
     const above = claims.holderOf(this.#account, last.stored.nonce! + 1);
     if (above !== undefined && boundOf(above) === undefined) return await this.#dropIfOrphaned(above);
@@ -441,13 +473,8 @@ export class Queue {
     this.wake();
   }
 
-  /** Ends the reservation of a payment on which no party works, as after the loss of its state folder. */
   async #dropIfOrphaned({ order }: Claim): Promise<void> {
-    const { claims } = this.#parts;
-    if (this.#store.get(nameOf(order)) !== undefined) return;
-    const { missing, each } = await claims.read([order]);
-    if (missing.length === 0 && each[0]!.length === 0 && !claims.store.get(nameOf(order))?.accepted)
-      await claims.lead([{ order }]);
+    if (this.#store.get(nameOf(order)) === undefined) await this.#parts.claims.dropOrphaned([order]);
   }
 
   async #giveUpNonce(job: Job, reason: string): Promise<void> {

@@ -37,8 +37,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an approved payment is signed behind an unsigned one',
-    file: 'service/payments/jobs',
-    edits: [['!this.isNext && !this.needsNobody', 'false']],
+    file: 'service/payments/payments',
+    edits: [['?.isNext === false', '?.isNext === null']],
     test: 'service/payments/payments',
     named: 'signed only after those before it',
   },

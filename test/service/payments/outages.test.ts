@@ -118,6 +118,32 @@ test("an operator's freeze holds up only the payments at that party, and says so
   assert.equal(cluster.daemons.at('bob').daemon.initiator.find(request!)?.request.from, 'bob');
 });
 
+test('the restart of a party costs no approvals at another', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const first = await cluster.pay('alice', 'first', '5');
+  const second = await cluster.pay('bob', 'second', '4');
+  cluster.approve(second.request!);
+  await cluster.pass(40_000);
+  await cluster.kill('alice');
+  await cluster.pass(15_000);
+  await cluster.up('alice');
+  await cluster.pass(5_000);
+  cluster.approve(first.request!);
+  assert.equal((await cluster.reaches('bob', 'second', 'paid')).request, second.request);
+});
+
+test('a party whose node stays down does not keep others from closing a gap, or from taking over', async () => {
+  const cluster = await PayingDaemons.start(three);
+  await cluster.pay('alice', 'gap', '5');
+  await cluster.pay('bob', 'small');
+  await cluster.pay('charlie', 'last', '4');
+  cluster.withoutNode.add('charlie');
+  await cluster.run('alice', 'cancel-payment', { id: 'gap' });
+  await cluster.reaches('bob', 'small', 'paid');
+  cluster.approve((await cluster.pay('alice', 'last', '4')).request!);
+  await cluster.reaches('alice', 'last', 'paid');
+});
+
 test('a waiting payment holds nobody up while its party is down, and moves when that is back', async () => {
   const cluster = await PayingDaemons.start(three);
   await cluster.pay('alice', 'large', '5');
@@ -337,9 +363,9 @@ test('a party that no longer holds the key withdraws its request, and leaves the
   assert.equal((await cluster.run('alice', 'request-state', { id: request })).state, 'cancelled');
   assert.deepEqual([(await cluster.get('bob', 'large')).state, cluster.ends], ['waiting', []]);
   assert.match((await cluster.get('alice', 'large')).reason!, /of which alice is not one any more/);
-  t.mock.method(cluster.daemons.at('bob').daemon.claims.copies, 'holdersOf', () => ['bob', 'charlie']);
   await cluster.pass(60_000);
-  assert.match(cluster.problemsAt('bob'), /"large" was at alice, which no longer holds the key/);
+  assert.match(cluster.problemsAt('bob'), /"large" waits, and no connected party works on it/);
+  assert.equal(claimAt(cluster, 'charlie', 'large')!.reserved, undefined);
 });
 
 test('a forged claim blocks no nonce, and cannot displace a true one', async () => {

@@ -277,6 +277,33 @@ test('a waiting transaction of JSON-RPC moves to the nonce of a payment that fai
   }
 });
 
+test("a payment does not move onto the nonce of a peer's transaction that its node has not seen yet", async () => {
+  const cluster = await start();
+  const { ledger } = cluster;
+  const { address } = await cluster.run('alice', 'balances', {});
+  const { clients, context } = cluster.daemons.at('alice');
+  const alice = cluster.at('alice');
+  const session = new ClientSession(
+    alice.context,
+    clients.add({ name: 'wallet', keys: ['treasury'], may: ['sign'] }),
+  );
+  const sent = alice.payments.transactions.submit(
+    { session, signal: context.signal, arrived: 0, whenTold: () => {} },
+    { address, key: cluster.key, path: undefined, kinds: ['ethereum'], isEnabled: true },
+    { chain: 1, to: ACME, value: 4n * ETHER, data: '0x' } as TransactionParams,
+    true,
+  );
+  sent.catch(() => {});
+  await cluster.pass(5_000);
+  await cluster.pay('bob', 'small');
+  await cluster.pass(40_000);
+  ledger.fails = (method) => (method === 'eth_sendRawTransaction' ? Ledger.DOWN : undefined);
+  await approve(cluster);
+  await cluster.pass(15_000);
+  ledger.fails = () => undefined;
+  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 1);
+});
+
 test('JSON-RPC does not replace a payment of another party, except by a cancellation', async () => {
   const cluster = await start();
   cluster.ledger.isAutomatic = false;
@@ -416,6 +443,39 @@ test('the room in the fee caps of a call does not use up a limit that its usual 
     requests.map(({ verdict }) => verdict.decision),
     ['waiting', 'waiting', 'waiting'],
   );
+});
+
+test('concurrent payments that exceed a limit together use it only for those that are paid', async () => {
+  const cluster = await start([{ ...RULES[0], amount: '3', perDay: '4' }]);
+  await Promise.all(['3', '2', '0.8'].map((amount) => cluster.pay('alice', amount, amount)));
+  await cluster.passUntil(
+    () => cluster.ends.length === 3,
+    () => cluster.ends.join(),
+    5_000,
+  );
+  assert.deepEqual(cluster.ends.toSorted(), ['alice 0.8 paid', 'alice 2 failed', 'alice 3 paid']);
+});
+
+test('a payment that a limit leaves to approvers says so, and the next is not signed before it', async () => {
+  const cluster = await start([{ ...RULES[0], perDay: '1.5' }, RULES[2]!]);
+  await Promise.all(['1', '0.9', '0.2'].map((amount) => cluster.pay('alice', amount, amount)));
+  await cluster.reaches('alice', '1', 'paid');
+  await cluster.pass(5_000);
+  assert.equal((await cluster.get('alice', '0.9')).reason, 'waits for approval');
+  assert.equal(recordsOf(cluster.daemons, 'alice', 'signing').length, 1);
+});
+
+test('a gap is closed while another account of the key keeps paying', async () => {
+  const cluster = await start();
+  await cluster.pay('alice', 'gap', '5');
+  await cluster.pay('alice', 'small');
+  await cluster.run('alice', 'cancel-payment', { id: 'gap' });
+  for (let turn = 0; turn < 6; turn += 1) {
+    const payments = [{ id: `other ${turn}`, amount: '0.1', asset: 'ETH', to: ACME }];
+    await cluster.run('alice', 'pay', { payments, path: '1' });
+    cluster.clock.pass(2_500);
+  }
+  assert.notEqual((await cluster.get('alice', 'small')).state, 'waiting');
 });
 
 test('a speed-up that the balance does not cover is refused', async () => {

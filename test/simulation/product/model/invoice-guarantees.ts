@@ -3,12 +3,10 @@
  * that payments end (G8).
  */
 import type { Check } from './guarantees.js';
+import { OWN } from './payment-trace.js';
 import type { Fact, Message, Trace } from './trace.js';
 
 const IN_FLIGHT_MILLIS = 10_000;
-
-/** The smallest amount, in tenths of an ether, that needs approvers under every plan's rules. */
-const APPROVED_AMOUNT = 30;
 
 /** Returns the transfers that are on the chain at the trace position `end`. */
 const onChain = (trace: Trace, end = Infinity): Fact<'transferred'>[] =>
@@ -70,7 +68,7 @@ export const INVOICE_CHECKS = {
   },
 
   /**
-   * Once it is signed, a payment escapes rejections and new rules. So it must not wait for approvers then.
+   * Once it is signed, a payment escapes rejections and new rules. So it must not wait for another one then.
    */
   *'G3 signed in order'(trace) {
     const transactionsOf = ({ id }: Fact<'signing'>): readonly Message[] => {
@@ -81,12 +79,12 @@ export const INVOICE_CHECKS = {
       ? trace.all('signing')
       : []) {
       const all = transactionsOf(signing);
-      if (all.length === 0 || all.some(({ amount }) => amount < APPROVED_AMOUNT)) continue;
+      if (all.length === 0 || all.some(({ payee }) => payee === OWN)) continue;
       const before = Math.min(...all.map(({ transaction }) => transaction!.nonce)) - 1;
       const signed = trace.all('signing', {}, signing.n).flatMap(transactionsOf);
       const isUsed = before < trace.all('transferred', {}, signing.n).length;
       if (!isUsed && !signed.some(({ transaction }) => transaction!.nonce === before))
-        yield [signing, `an approved payment is signed while the nonce ${before} has no transaction`];
+        yield [signing, `a payment is signed while the nonce ${before} has no transaction`];
     }
   },
 
