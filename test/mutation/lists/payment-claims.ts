@@ -164,7 +164,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'all payments of a shared request fail with it',
     file: 'service/payments/job-requests',
-    edits: [['job.stored.isShared && daemon', 'false && daemon']],
+    edits: [['isByRules && isShared', 'false']],
     test: 'service/payments/payments',
     named: 'a shared request that the rules deny',
   },
