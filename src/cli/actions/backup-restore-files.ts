@@ -65,7 +65,7 @@ export class FileRestorer {
       ),
     };
     this.facts = facts;
-    const overrides = { multiplication: options.multiplication, withoutHosts: true } as const;
+    const overrides = { ...options, withoutHosts: true } as const;
     this.cluster = exists(options.config)
       ? loadCluster(options.config, overrides)
       : parseCluster(configuration.cluster, options.config, overrides);

@@ -381,12 +381,13 @@ export class Queue {
 
   /** Gives the jobs a nonce, unless they have one, and asks the holders for their promises. */
   async #lead(wanted: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
-    const { claims, transactions } = this.#parts;
+    const { claims, transactions, service } = this.#parts;
+    const { self } = service.context;
     if (wanted.length === 0) return;
     // A peer may have got the same payment while the node was asked. The next round then follows that peer.
     const isContested = (job: Job): boolean => {
       const promised = claims.store.get(job.name)?.promised;
-      const isOfPeer = promised !== undefined && promised.party !== this.#parts.service.context.self;
+      const isOfPeer = promised !== undefined && promised.party !== self;
       return isOfPeer && (job.seen === undefined || compareBallots(promised, job.seen) !== 0);
     };
     {
@@ -421,6 +422,14 @@ export class Queue {
         if (signing === undefined || isTaken)
           await this.#giveUpNonce(job, `another payment has taken the nonce ${nonce}`);
         this.#retry(job, missing);
+        // Peers still heed what this party has reserved for a payment that it has forgotten, or has parked.
+        const own = claims.store
+          .withNonce(this.#account, nonce ?? -1)
+          .filter(
+            ({ order, promised }) =>
+              promised.party === self && nameOf(order) !== job.name && !claims.isLeading(nameOf(order)),
+          );
+        if (missing.length === 0) await claims.dropOrphaned(own.map(({ order }) => order));
       }
     }
     // These jobs have a ballot with a binding to adopt, which takes the place of the given one.

@@ -323,12 +323,16 @@ test('of two payments that a lost party may each have bound to one nonce, the ch
   assert.equal(ledger.paid.length, 2);
 });
 
-test('the reservation of a lost state folder blocks no other payment', async () => {
-  const cluster = await PayingDaemons.start(three);
-  await cluster.pay('alice', 'large', '5');
-  await recover(cluster, 'alice');
-  await cluster.pay('bob', 'small');
-  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 0);
+test('the reservation of a lost state folder blocks no other payment, not even at its own party', async () => {
+  for (const self of ['alice', 'bob']) {
+    const cluster = await PayingDaemons.start(three);
+    await cluster.pay('alice', 'large', '5');
+    await recover(cluster, 'alice');
+    await cluster.pay(self, 'small');
+    await cluster.pass(20_000);
+    const { state, nonce } = await cluster.get(self, 'small');
+    assert.deepEqual([state, nonce], ['paid', 0]);
+  }
 });
 
 test('the reservation of a lost state folder does not keep a lower payment from moving into a gap', async () => {
