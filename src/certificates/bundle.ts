@@ -21,9 +21,10 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { evaluateCertificate, fingerprintOf, keyFingerprint, pinOf } from '../network/certificate.js';
 import { displayPath, exists, MAX_FILE_BYTES, PUBLIC, putInPlace, readText } from '../storage/files/files.js';
 import { type ClusterFile, clusterChanges, clusterJsonOf, policyChange } from './cluster-changes.js';
-import { asidePath, certificateIn, nextKeyPath, readCertificate } from './files.js';
+import { asidePath, certificateIn, certifiedKey, nextKeyPath, readCertificate } from './files.js';
 import { certificateAt, type InstalledCertificate, install } from './install.js';
 import { installedBundles, noteInstalled } from './installed-bundles.js';
+import { checkNotReplaced, noteReplaced } from './replaced-keys.js';
 import { unmarkRestored } from './restored.js';
 
 /** The schema of a `NAME.bundle` file. */
@@ -65,7 +66,7 @@ export interface CreatedBundles {
 /**
  * Writes the bundles of all parties into `folder`, and replaces earlier bundles. Writes nothing unless the
  * pins of all parties are known. A pin is known if the certificate is on this machine, or if the cluster file
- * has it.
+ * has it. Throws `CERTIFICATE` rather than pin a key that has been replaced.
  */
 export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType = 'key'): CreatedBundles {
   const ca = readCertificate(cluster, cluster.caCertPath);
@@ -76,6 +77,12 @@ export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType =
       return certificate?.verify(ca.publicKey) ? [[name, certificate] as const] : [];
     }),
   );
+  for (const { name, certPath, publicKey } of cluster.parties) {
+    const certificate = certificates.get(name);
+    const key = certificate === undefined ? publicKey : keyFingerprint(certificate.publicKey);
+    if (key !== undefined)
+      checkNotReplaced(cluster, name, key, displayPath(certificate === undefined ? cluster.path : certPath));
+  }
   const missing = cluster.parties
     .filter((party) => !certificates.has(party.name))
     .filter((party) => (pin === 'key' ? pinOf(party) : party.fingerprint) === undefined)
@@ -211,6 +218,11 @@ export function installBundle(
     { path: issued.path, certificate, authority, mayKeepKey: true },
     now,
   );
+  // Do this while the cluster file still has the old pins, so that an interruption loses none of them.
+  for (const party of installedCluster.parties) {
+    const pinned = cluster.parties.find(({ name }) => name === party.name)?.publicKey;
+    if (pinned !== undefined) noteReplaced(cluster, party.publicKey ?? certifiedKey(party), pinned);
+  }
   const differsBeyondPins = withoutPins(old.text) !== withoutPins(next.text);
   const aside = differsBeyondPins ? asidePath(cluster.path, now) : undefined;
   if (old.text !== next.text) putInPlace(cluster.path, next.text, PUBLIC, aside);

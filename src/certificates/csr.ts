@@ -30,6 +30,7 @@ import {
   caKeyPath,
   certificateDetails,
   certificateError,
+  certifiedKey,
   checkAuthority,
   checkKeyMatches,
   invocation,
@@ -48,6 +49,7 @@ import {
   nameExtension,
   type X509Library,
 } from './issue.js';
+import { checkNotReplaced, noteReplaced, reinstateKey } from './replaced-keys.js';
 import { newKey } from './trial-ca.js';
 
 // The steps on the party's machine
@@ -130,7 +132,7 @@ export interface SignCsrOptions {
   readonly days?: number | undefined;
   /**
    * The expected {@link keyFingerprint} of the key in the CSR. The party's operator sends it separately from
-   * the CSR.
+   * the CSR. A key that has been replaced is only signed if it is named here.
    */
   readonly publicKey?: string | undefined;
 }
@@ -172,6 +174,8 @@ export async function signCsrs(
     const request = await readCsr(cluster, file);
     const { party, key } = request;
     checkKey(cluster, file, key, signer, options.publicKey);
+    if (options.publicKey === undefined)
+      checkNotReplaced(cluster, party.name, keyFingerprint(key), displayPath(resolve(file)));
     if (requests.has(party.name))
       throw certificateError(
         `${displayPath(resolve(file))} is a second CSR of ${party.name}`,
@@ -179,6 +183,12 @@ export async function signCsrs(
       );
     requests.set(party.name, request);
   }
+  // A certificate that is written elsewhere changes no pin.
+  if (options.out === undefined)
+    for (const { party, key } of requests.values()) {
+      noteReplaced(cluster, certifiedKey(party) ?? party.publicKey, keyFingerprint(key));
+      reinstateKey(cluster, keyFingerprint(key));
+    }
   const signed: SignedCertificate[] = [];
   for (const request of requests.values()) signed.push(await sign(request, signer, options, now));
   return signed;

@@ -109,6 +109,15 @@ export function readCertificate(cluster: ClusterConfig, path: string): X509Certi
   return certificateIn(pem, displayPath(path), replaceHint(cluster, path));
 }
 
+/** Returns the fingerprint of the key in the party's certificate, if that is on this machine and readable. */
+export function certifiedKey({ certPath }: ClusterParty): string | undefined {
+  try {
+    return keyFingerprint(new X509Certificate(readPem(certPath)).publicKey);
+  } catch {
+    return undefined;
+  }
+}
+
 /**
  * Parses `pem`, which must contain exactly one certificate. Otherwise throws `CERTIFICATE`. `shown` says
  * where `pem` came from, for the error message.

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -133,6 +133,33 @@ test('ca, request, sign, install and check issue and renew certificates without 
     await says(authority),
     /\nkept certs\/alice-cert\.pem.*\nnot here: certs\/alice-key\.pem\nmade /,
   );
+});
+
+test('sign does not pin a replaced key again, unless --public-key names it', async () => {
+  // alice holds the CA. A copy of the CA replaces the key of bob.
+  const [alice, bob, spare] = [clusterFolder('holder'), join(folder, 'robbed'), join(folder, 'spare')];
+  await says(alice);
+  await says(alice, 'request', '--self', 'alice');
+  const stolen = /SHA-256 (\w+)/.exec(await says(alice, 'request', '--self', 'bob'))![1]!;
+  await says(alice, 'sign', 'certs/alice.csr');
+  await says(alice, 'install', 'alice.bundle');
+  for (const copy of [bob, spare]) cpSync(alice, copy, { recursive: true });
+  await says(bob, 'request', '--self', 'bob', '--new-key');
+  const current = join(bob, 'certs', 'bob.csr');
+  await says(spare, 'sign', current);
+  await says(alice, 'install', join(spare, 'alice.bundle'));
+
+  const refuses = async (cwd: string, csr: string, file: string): Promise<void> => {
+    const { status, stderr } = await command(['certs', 'sign', csr], { cwd });
+    assert.equal(status, 2);
+    assert.ok(stderr.includes(`${file} has a key of bob that has been replaced`), stderr);
+  };
+  await refuses(alice, 'certs/alice.csr', 'certs/bob-cert.pem');
+  for (const cwd of [alice, spare]) await refuses(cwd, 'certs/bob.csr', 'certs/bob.csr');
+  await says(alice, 'sign', current);
+  assert.ok(!readFileSync(join(alice, 'dave.bundle'), 'utf8').includes(stolen));
+  await says(alice, 'sign', 'certs/bob.csr', '--public-key', stolen);
+  assert.ok(readFileSync(join(alice, 'dave.bundle'), 'utf8').includes(stolen));
 });
 
 test('the subcommands of certs print one object each with --json', async () => {

@@ -127,7 +127,7 @@ function signCommand({ signal }: CommandContext): Command {
     )
     .option(
       '--public-key <sha256>',
-      'expected "Public key" fingerprint, as printed by `certs request`',
+      'expected "Public key" fingerprint, as printed by `certs request`; required to sign a replaced key again',
       sha256Option,
     )
     .addOption(

@@ -52,6 +52,27 @@ export const mutants: readonly Mutant[] = [
     named: 'after a new CA, the new hash admits',
   },
   {
+    name: 'a replaced key is pinned from an old certificate',
+    file: 'certificates/bundle',
+    edits: [['key !== undefined', 'false']],
+    test: 'cli/certs',
+    named: 'sign does not pin a replaced key again',
+  },
+  {
+    name: 'a replaced key is signed from an old CSR',
+    file: 'certificates/csr',
+    edits: [['options.publicKey === undefined', 'false']],
+    test: 'cli/certs',
+    named: 'sign does not pin a replaced key again',
+  },
+  {
+    name: 'a replaced key is forgotten when a bundle is installed',
+    file: 'certificates/bundle',
+    edits: [['pinned !== undefined', 'false']],
+    test: 'cli/certs',
+    named: 'sign does not pin a replaced key again',
+  },
+  {
     name: 'a late hello from the earlier name replaces a connection',
     file: 'network/handshake',
     edits: [['isBusy = link.up', 'isBusy = false']],
