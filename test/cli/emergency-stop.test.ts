@@ -79,6 +79,17 @@ test('reaches a running daemon despite any damage to the configuration, even if 
   await succeeds('bob', 'status --settings gone.json');
 });
 
+test("`keys unfreeze --detach` warns that it does not lift the operator's freeze", async () => {
+  const detached = async () => (await daemons.run('alice', 'keys', 'unfreeze', 'k', '--detach')).stderr;
+  await succeeds('alice', 'keys freeze k');
+  assert.match(
+    await detached(),
+    /^warning: the operator's freeze stays; to lift it: .* unfreeze k --self alice$/m,
+  );
+  await succeeds('alice', 'keys unfreeze k');
+  assert.doesNotMatch(await detached(), /warning/);
+});
+
 test('a copy of a state folder does not lead to the daemon of the original', () => {
   copyFileSync(at('state/bob/control.path'), at('run/control.path'));
   assert.deepEqual([...socketsOf(at('state/bob'))], [at('run/bob.sock')]);

@@ -3,7 +3,7 @@
 import type { PartyName } from '../../core/errors.js';
 import type { FrozenDescription } from '../../service/freeze-schemas.js';
 import type { CommandResult } from '../../service/schemas.js';
-import { requireDaemon } from '../daemon.js';
+import { askDaemon, requireDaemon } from '../daemon.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
 import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -60,7 +60,23 @@ export async function unfreeze(
     return await warnOfOtherVersions(options, context);
   }
   await requireDaemon(options, self);
+  // Ignore errors here, such as an unknown key, because the request reports them.
+  if (own === undefined && (await isFrozenByOperator(key, options, context).catch(() => false)))
+    process.stderr.write(
+      `warning: the operator's freeze stays; to lift it: ecdsa-mpc keys unfreeze ${key} --self ${self}\n`,
+    );
   await perform('unfreeze', { key, id }, "✓ Unfrozen: the approver's freeze is lifted", options, context);
+}
+
+async function isFrozenByOperator(
+  key: string,
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<boolean> {
+  const { party, keyId } = await askDaemon('public-key', { key }, options, context);
+  // Keys are listed in the order of their ids, so this page has the key.
+  const { keys } = await askDaemon('keys', { after: keyId.slice(0, -1) }, options, context);
+  return keys.some((each) => each.keyId === keyId && each.frozen?.operators.includes(party));
 }
 
 function unfrozenLines(
