@@ -335,8 +335,8 @@ const STAGES: Record<string, () => Promise<void>> = {
     await installBundles([...FOUNDERS, 'erin'], await signCsrs(['erin']), '--reload');
     await serve('erin');
     await ready();
-    await approved(follow('bob', 'approvals add-party erin'), 'bob', 'alice');
     await follow('erin', 'approvals setup');
+    await approved(follow('bob', 'approvals add-party erin'), 'bob', 'alice');
     await approved(follow('bob', 'reshare --all --add erin'), 'bob', 'alice');
     await assertIntact('erin', 'bob');
   },

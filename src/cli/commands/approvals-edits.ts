@@ -238,7 +238,7 @@ function partyCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-party',
     "add a new party's console to the approval policy",
-    "Add a party's console to the approval policy, or change its URL. A new party then runs `approvals " +
+    "Add a party's console to the approval policy, or change its URL. A new party first runs `approvals " +
       'setup` to get the policy. The cluster file and the keys do not change.',
   )
     .argument('[name]', "the party's name")

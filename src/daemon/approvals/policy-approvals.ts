@@ -20,7 +20,7 @@ import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
-import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
+import { type PartyName, throwIfAborted } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { SigningSession } from '../limits/cluster-limits.js';
@@ -29,7 +29,7 @@ import { type ApprovalRequest, type Decision, rejectionDecision } from './approv
 import { ClusterWarnings } from './cluster-warnings.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { PolicyChanges } from './policy-changes.js';
-import { INSTALL_HINT, PolicyFile } from './policy-file.js';
+import { NoPolicyError, PolicyFile } from './policy-file.js';
 import type { PolicyContext, PolicyState } from './policy-state.js';
 import type { PolicyChange } from './stored-changes.js';
 import { type Verdict, type VerdictInputs, verdictOf } from './verdict.js';
@@ -369,9 +369,7 @@ export class PolicyApprovals {
   #policy(): ApprovalPolicy {
     const { policy } = this.file;
     if (policy !== undefined) return policy;
-    throw new MpcError('CONFIG', `${this.#context.self} has no approval policy`, {
-      hint: INSTALL_HINT,
-    });
+    throw new NoPolicyError(this.#context.self);
   }
 }
 

@@ -163,9 +163,7 @@ export class PolicyFile {
 
   #parsed(text: string): ApprovalPolicy {
     if (this.#policy !== undefined) return parseAcceptedPolicy(text, NEW_POLICY_LABEL);
-    throw new MpcError('CONFIG', `${this.#context.self} has no approval policy that could be changed`, {
-      hint: INSTALL_HINT,
-    });
+    throw new NoPolicyError(this.#context.self);
   }
 
   #checkFollows(policy: ApprovalPolicy): ApprovalPolicy {
@@ -339,3 +337,10 @@ export const outdatedProposalError = (self: PartyName): MpcError =>
   new MpcError('DISAGREEMENT', `the proposal is ${OUTDATED}`, { hint: newDraftHint(self) });
 
 export const INSTALL_HINT = 'install the file that the other parties have: ecdsa-mpc approvals install FILE';
+
+/** Unlike other `CONFIG` errors, this one reveals nothing about the machine, so peers may see its message. */
+export class NoPolicyError extends MpcError {
+  constructor(self: PartyName) {
+    super('CONFIG', `${self} has no approval policy`, { hint: INSTALL_HINT });
+  }
+}

@@ -17,8 +17,8 @@ const MAX_TEXT = 300;
 const MAX_RULES = 3;
 const MAX_FAILURES = 5;
 
-const PROPOSE_HINT =
-  'to change the rules: `ecdsa-mpc approvals init FILE`, edit the file, then `ecdsa-mpc approvals propose FILE`';
+const proposeHint = (self: PartyName): string =>
+  `to change the rules: \`ecdsa-mpc approvals init FILE --self ${self}\`, edit the file, then \`ecdsa-mpc approvals propose FILE\``;
 
 const sameRemedyFor = <F extends string>(remedy: string, ...fields: F[]): Record<F, string> =>
   Object.fromEntries(fields.map((field) => [field, remedy])) as Record<F, string>;
@@ -203,7 +203,7 @@ function hintOf(
   )?.payee;
   const change = unlisted
     ? `to allow the recipient: ecdsa-mpc approvals add-payee ${unlisted.address} NAME --list ${unlisted.list}`
-    : PROPOSE_HINT;
+    : proposeHint(from);
   const remedies = new Set(failures.map(({ field }) => REMEDIES[field]));
   // A hold gives time to notice a fraudulent payee, so the hint must not suggest a way around it.
   if (!remedies.has(REMEDIES.notBefore)) remedies.add(change);

@@ -36,7 +36,8 @@ export const reportsSchema = z.strictObject({
   ignored: z.array(z.string()),
 });
 
-const HINT = 'remove the file; the other parties send their reports again when they connect';
+const HINT =
+  'remove the file; the other parties send their reports again when they connect. If you ignore a party, repeat `approvals ignore-totals`';
 
 export const isLive = ({ entry, latestEnd }: ReportedEntry, time: number): boolean =>
   time < latestEnd && countsAt(entry, time);

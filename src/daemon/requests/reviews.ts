@@ -15,7 +15,7 @@ import { toldOf } from '../../protocol/session/blame.js';
 import { OUTDATED } from '../../storage/audit/proposal.js';
 import { type Decision, rejectionDecision } from '../approvals/approval-request.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
-import { outdatedProposalError } from '../approvals/policy-file.js';
+import { NoPolicyError, outdatedProposalError } from '../approvals/policy-file.js';
 import { previousOf } from '../approvals/stored-changes.js';
 import type { DaemonContext } from '../context.js';
 import { MAX_REASON } from '../control-messages.js';
@@ -81,7 +81,7 @@ interface RequestSource {
 export const failedCheck = (cause: unknown): Decision =>
   rejectionDecision('rule', {
     type: cause instanceof NotHolderError ? 'not-holder' : 'check',
-    reason: toldOf(asMpcError(cause), MAX_REASON),
+    reason: cause instanceof NoPolicyError ? cause.message : toldOf(asMpcError(cause), MAX_REASON),
   });
 
 const ALREADY_LIFTED = rejectionDecision('rule', {

@@ -69,6 +69,20 @@ const inForce = (daemons: Daemons, text: string) =>
     'the new file in force at all parties',
   );
 
+test('a party without an approval policy gives that as its reason to refuse a change', async () => {
+  const { daemons } = await shared.make();
+  const alice = await daemons.start('alice', { policy: FIRST });
+  await daemons.start('bob');
+  const change = approvals.requestOf(
+    { text: nextAt(alice) },
+    { ...alice.context, isUp: (party) => party !== 'charlie' },
+  );
+  const asked = alice.daemon.ask(change, nobody());
+  await assert.rejects(asked, {
+    message: 'bob refused the request: bob has no approval policy',
+  });
+});
+
 test('parses a proposed policy once, but compares it with the policy in force every time', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });

@@ -47,6 +47,19 @@ test('a new party learns of the suspensions issued by a removed party, and of th
   assert.deepEqual(trace.last('reinstated', { party: 'alice', approver: 'bea' })!.uncounted, []);
 });
 
+test('a party can be added while one of three is down', async () => {
+  const trace = await traceOf(
+    at(0, 'carol', { action: 'kill', millis: 40 * SECOND }),
+    at(2, 'alice', { action: 'add-party', ...AT_ONCE }),
+  );
+  const changed = trace.all('policy', { party: 'dave' }).find(({ file }) => 'dave' in file.consoles);
+  assert.ok(
+    changed!.n < trace.last('started', { party: 'carol' })!.n,
+    'the console is added before carol is back',
+  );
+  assert.deepEqual(holdersIn(trace), ['alice', 'bob', 'carol', 'dave']);
+});
+
 test('a key with a holder that has left the cluster file does not block the refresh of other keys', async () => {
   const trace = await traceOf(
     at(0, 'carol', { action: 'remove-party', pause: 0, interruption: { after: 2, millis: 70 * SECOND } }),

@@ -233,15 +233,15 @@ export const addParty = procedure<Step<'add-party'>>(async (operators, cluster, 
   await operators.inTurn(site, (each) => operators.reload(each));
   newcomer.join();
   await operators.pause();
-  await operators.propose(site, (text, hash) =>
-    withConsoles(text, hash, [...Object.keys(JSON.parse(text).consoles), newcomer.name]),
-  );
-  await operators.pause();
   // Simulate `approvals setup`, which installs the other parties' approval policy and switches the daemon to
   // deciding by it.
   await operators.install(newcomer, cluster.agreedPolicy);
   newcomer.approveBy(cluster.plan.approval);
   await operators.reload(newcomer);
+  await operators.pause();
+  await operators.propose(site, (text, hash) =>
+    withConsoles(text, hash, [...Object.keys(JSON.parse(text).consoles), newcomer.name]),
+  );
   await operators.pause();
   // The manual says "A nested policy needs `--policy`", so give the whole signing policy in that case.
   const [first, ...others] = holdersOf(sharingOf(cluster.trace, 'treasury')!.policy);
