@@ -50,7 +50,7 @@ test('a new party learns of the suspensions issued by a removed party, and of th
 test('a party can be added while one of three is down', async () => {
   const trace = await traceOf(
     at(0, 'carol', { action: 'kill', millis: 40 * SECOND }),
-    at(2, 'alice', { action: 'add-party', ...AT_ONCE }),
+    at(2, 'alice', { action: 'add-party', ...AT_ONCE, pause: 2 * SECOND }),
   );
   const changed = trace.all('policy', { party: 'dave' }).find(({ file }) => 'dave' in file.consoles);
   assert.ok(
