@@ -218,7 +218,6 @@ test('recovers from a folder that has shares of version 0.1.0 next to refreshed 
   const { store, left, skipped } = await recovered({ ...realFiles, '0.backup': await backup(first) });
   assertIntact(store, current);
   assert.deepEqual([left, skipped, has(store, first)], [[], [], false]);
-  assertIntact((await recovered(realFiles, holding(first))).store, current);
 });
 
 test('does not mistake a forged backup with the real sharing id for the real backup', async () => {
@@ -236,10 +235,25 @@ test('does not store a backup without a history next to a confirmed share that h
   assert.deepEqual([store.key(keyId)!.sharings.length, state], [1, ['treasury', undefined]]);
 });
 
-test('the manifest of a later sharing replaces the attributes that an old share has signed', async () => {
+test('the manifest of a later sharing replaces the attributes that an old share has signed, once holders confirm it', async () => {
   const { store, state } = await recovered(await forgedFiles(old));
   assert.deepEqual(state, ['petty-cash', 'unverified']);
+  await recovered(realFiles, store);
+  new KeyRing(store, NO_LOG).confirm(current.sharing, current.confirmation!);
   assertIntact((await recovered(realFiles, store)).store, current);
+});
+
+test('the manifest of an abandoned higher epoch erases no share that is confirmed or was made here', async () => {
+  // The cluster went back from epoch 2 to epoch 0 with --epoch, and has reshared since.
+  const abandoned = await forgedFiles(sharingAt(2));
+  const unconfirmed = Keystore.inMemory('alice');
+  unconfirmed.addSharing(shareOf(current), 'reshare', undefined, REAL);
+  for (const filled of [holding(current), (await recovered(realFiles)).store, unconfirmed]) {
+    const { store, skipped } = await recovered(abandoned, filled);
+    assert.ok(has(store, current));
+    if (filled !== unconfirmed) assertIntact(store, current);
+    assert.match(skipped[0]!.reason, /the other holders must confirm/);
+  }
 });
 
 test('a key that waits for its attributes does not take them from the manifest of a superseded share', async () => {
@@ -255,7 +269,7 @@ test('an earlier import with the same chain code does not erase the share of a l
   for (const filled of [holding(imported), (await recovered(files)).store]) {
     const { store, skipped } = await recovered(await forgedFiles(sharingAt(3, { onceWhole: true })), filled);
     assertIntact(store, imported);
-    assert.match(skipped[0]!.reason, /earlier import/);
+    assert.match(skipped[0]!.reason, /the other holders must confirm/);
   }
 });
 

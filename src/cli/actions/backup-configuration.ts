@@ -106,7 +106,7 @@ function whyDoubtful(file: string, keys: readonly KeyBackups[]): string | undefi
     newest.some((each) => epochOf(each) > (manifest?.sharing.epoch ?? Infinity)),
   );
   if (ahead.length === 0) return undefined;
-  return `${displayPath(file)} may be outdated or forged: the folder has later backups than manifests of ${named(ahead)}. A failed refresh explains that; otherwise copy the folder again, and overwrite existing files`;
+  return `${displayPath(file)} may be outdated or forged: the folder has later backups than manifests of ${named(ahead)}. A failed refresh or an earlier recovery with --epoch explains that; otherwise copy the folder again, and overwrite existing files`;
 }
 
 /** Says why a recovery cannot use the configuration. */

@@ -67,13 +67,15 @@ export function whyOverruled(manifest: BackupManifest, key: StoredKey | undefine
     return others.length > 0
       ? 'it is unconfirmed, and the state folder has other shares of its key'
       : undefined;
-  const own = others.find(({ confirmed }) => confirmed);
+  const own = others.find(
+    ({ sharing, confirmed, origin }) =>
+      confirmed || (origin !== 'backup' && sharing.epoch < manifest.sharing.epoch),
+  );
   if (own === undefined) return undefined;
-  if (own.sharing.epoch >= manifest.sharing.epoch || lacksChainCodeOf(manifest.sharing, own.sharing))
+  if (own.sharing.epoch >= manifest.sharing.epoch)
     return `it does not follow the share of epoch ${own.sharing.epoch} in the state folder`;
-  // For an imported key (`onceWhole`), a higher epoch does not prove that the manifest is newer. The key may
-  // have been deleted and imported again. The epochs then start again, and the chain code may be the same.
-  return own.sharing.history?.onceWhole
-    ? 'it may belong to an earlier import of its key, so the other holders must confirm its shares'
-    : undefined;
+  // Using the manifest would erase `own`. But a sharing does not name its predecessor, and a higher epoch
+  // proves nothing: epochs are used again after `backup recover --epoch`, and after a second import of a key.
+  // Dates do not help either, because a clock can be wrong.
+  return `it may be older than the share of epoch ${own.sharing.epoch} in the state folder, so the other holders must confirm its shares`;
 }

@@ -72,8 +72,6 @@ export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string
   const overruled = whyOverruled(manifest, key);
   if (key === undefined || overruled !== undefined) return overruled;
   const isStored = key.sharings.some((info) => isSameSharing(info.sharing, sharing));
-  // Confirm the sharing first. If the stored attributes belong to an earlier sharing, `keys.confirm` marks
-  // them as outdated. That makes `lacksAttributes` true, so the code below replaces them.
   if (isStored && isConfirmed(manifest)) keys.confirm(sharing, confirmation!);
   const lacksAttributes = recoveryStateOf(store).lacksAttributes(printId(keyId));
   if (attributes === null) return undefined;
