@@ -280,6 +280,8 @@ export class KeyRing {
    * the waiting period of the deletion is over.
    */
   erase(keyId: Uint8Array, by: readonly PartyName[] | 'operator'): void {
+    if (recoveryStateOf(this.store).isRecovering(printId(keyId)))
+      manifestsOf(this.store).retire(this.stored(keyId));
     this.#erasing(keyId, () => this.#eraser.deleted(keyId, by));
   }
 

@@ -20,6 +20,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { emptyEntry } from '#src/daemon/statements/prohibition-entry.js';
 import { backupStem } from '#src/party/backups/auto-backup.js';
 import { sha256Of } from '#src/party/backups/configuration-copies.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { manifestName, readManifest } from '#src/party/backups/manifest-file.js';
 import { manifestsOf } from '#src/party/backups/manifests.js';
 import { NO_LOG } from '#src/party/key-log.js';
@@ -213,6 +214,12 @@ test('an invented key cannot vouch for a configuration alone', async () => {
   assert.match(unfolded(ended), new RegExp(`no manifest of the key ${id.slice(0, 8)} vouches for it`));
 });
 
+test('the drill fails if a key does not vouch for the configuration', async (t) => {
+  captureOutput(t);
+  const folder = copyOf('alice', await inventedKey('an earlier file'));
+  await assert.rejects(verifyFolders([folder, live.bob!], {}), /cannot use .*alice.configuration/);
+});
+
 test('--epoch does not bring in a key that does not vouch for the configuration', async () => {
   const forged = read(live.alice!, NAME).replace('"policy"', '"auto"');
   // Without its current backup, the real key is recovered only by the command that the drill prints.
@@ -308,6 +315,45 @@ test('an extra copy keeps its configuration once it lacks the current share of a
     assert.equal(manifests.configurationProblem, undefined);
   }
   for (const folder of [extra, complete]) fs.rmSync(join(folder, basename(file)));
+});
+
+test('the backup folder keeps a configuration that counts if a key cannot vouch, and status names the key', async () => {
+  const [manifests, folder] = [manifestsOf(alice.keystore), live.alice!];
+  const text = read(folder, NAME);
+  const next = text.replace('"9d"', '"8d"');
+  const save = (content: string): unknown[] => {
+    manifests.configuration.use(content);
+    Array.from(manifests.saveConfiguration(folder));
+    return [found(folder).state, read(folder, NAME), manifests.configurationProblem?.includes('invented')];
+  };
+  const add = async (vouchedFor: string): Promise<void> => {
+    for (const [name, content] of Object.entries(await inventedKey(vouchedFor)))
+      fs.writeFileSync(join(folder, name), content);
+  };
+  // The party has no share of this key, as if its file in the state folder were damaged.
+  await add(text);
+  assert.deepEqual(save(next), ['valid', text, true]);
+  // A file that does not count anyway is not worth keeping.
+  await add('an earlier file');
+  assert.deepEqual(save(next), ['unvouched', next, true]);
+  assert.deepEqual(save(next), ['unvouched', next, true]);
+  for (const name of ['invented.backup', 'invented.manifest']) fs.rmSync(join(folder, name));
+  assert.deepEqual(save(text), ['valid', text, undefined]);
+});
+
+test('a recovered key that the operator erases need not vouch for later configurations', async () => {
+  const [store, text] = [Keystore.inMemory('alice'), read(live.alice!, NAME)];
+  const folder = copyOf('alice', await inventedKey(text));
+  const stray = readManifest(join(folder, 'invented.manifest')).sharing.keyId;
+  fs.renameSync(join(folder, 'invented.manifest'), join(folder, manifestName('alice', stray)));
+  await recoverFolder(store, alice.context.cluster, folder, privateKey);
+  recoveryStateOf(store).setSource(folder, false);
+  new KeyRing(store, NO_LOG).erase(stray, 'operator');
+  const manifests = manifestsOf(store);
+  manifests.configuration.use(text.replace('"9d"', '"8d"'));
+  Array.from(manifests.saveConfiguration(folder));
+  assert.deepEqual([found(folder).state, manifests.configurationProblem], ['valid', undefined]);
+  assert.match(read(folder, NAME), /"8d"/);
 });
 
 test('the writer verifies a manifest again only if its text has changed', (t) => {

@@ -261,8 +261,8 @@ function readFolders(folders: readonly string[], run: DrillRun): FoundKey[] {
 }
 
 /**
- * A folder without a configuration still rebuilds its keys, and those of version 0.4 have none. So only a
- * damaged file fails the drill.
+ * A folder without a configuration still rebuilds its keys, and those of version 0.4 have none. So the
+ * drill fails only if the file is there and does not count.
  */
 function checkConfiguration(
   folder: string,
@@ -272,7 +272,8 @@ function checkConfiguration(
 ): ConfigurationResult {
   const saved = findConfiguration(folder, party, found);
   const { file } = saved;
-  if (saved.state === 'damaged') run.problems.set(file, { file, reason: saved.reason });
+  if (saved.state === 'damaged' || saved.state === 'unvouched')
+    run.problems.set(file, { file, reason: saved.reason });
   if (saved.state !== 'valid') return { party, file, restores: false, reason: whyUnusable(saved) };
   const { approval, policyHash, frozen, suspended } = saved.facts;
   return { party, file, restores: true, approval, policyHash, frozen, suspended, warning: saved.warning };

@@ -89,6 +89,14 @@ export class ConfigurationCopies {
     return this.#current !== undefined && this.#hashIn(folder) !== this.#current.hash;
   }
 
+  isCurrentAmong(hashes: readonly string[] = []): boolean {
+    return this.#current === undefined || hashes.includes(this.#current.hash);
+  }
+
+  isFileAmong(folder: string, hashes: readonly string[] = []): boolean {
+    return hashes.includes(this.#hashIn(folder) ?? '');
+  }
+
   write(folder: string): void {
     this.#seen.delete(folder);
     putInPlace(this.fileIn(folder), this.#current!.text, PUBLIC);

@@ -7,7 +7,7 @@
  * later write succeeds.
  */
 
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { equalBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -68,6 +68,8 @@ class BackupManifestWriter {
   readonly #revisions = new Map<string, string>();
   /** The folders with a manifest that could not be updated while the configuration file is being replaced. */
   readonly #lagging = new Set<string>();
+  /** The configured folder, if all of its keys could vouch for the configuration at the last check. */
+  #soundFolder: string | undefined;
   /**
    * The manifest that was last written to each file or verified in it, with the hash of its text. Verifying a
    * manifest costs several times as much as signing one, and a change of the configuration reads all of them.
@@ -84,34 +86,58 @@ class BackupManifestWriter {
    * describes. Yields after each key, so that a daemon can do other work in between. The caller must not
    * change the configuration meanwhile.
    *
-   * Any other folder than the `configured` one is an extra copy, which gets no new backups. It keeps its file
-   * once one of its keys cannot vouch for a new one, because the new file would not count.
+   * A folder keeps its file while one of its keys cannot vouch for a new one, because the new file would not
+   * count. That is a problem only in the `configured` folder. Any other is an extra copy, which gets no new
+   * backups.
    */
   *saveConfiguration(configured: string | undefined): Generator<void> {
     const { configuration } = this;
     const current = this.#store.list().flatMap(currentBackupsOf);
     const folders = this.#foldersOf(current).filter((each) => each === configured || this.#canAllVouch(each));
     const outdated = (): string[] => folders.filter((folder) => configuration.isOutdatedIn(folder));
-    if (configuration.isPending || outdated().length > 0) {
+    const isChanging = configuration.isPending || outdated().length > 0;
+    if (isChanging) {
       this.#lagging.clear();
       yield* this.#updateAll();
       configuration.isPending = false;
     }
-    const toReplace = outdated();
+    // Listing a large folder is slow, so do it only if the result can have changed.
+    const isDue = isChanging || this.#soundFolder !== configured;
+    const stuck = folders.includes(configured!) && isDue ? this.#stuckIn(configured!) : [];
+    const blocking = stuck.find(([, { configurations }]) => !configuration.isCurrentAmong(configurations));
+    this.#soundFolder = folders.includes(configured!) && blocking === undefined ? configured : undefined;
+    // A file that does not count anyway is not worth keeping.
+    const isKept =
+      blocking !== undefined &&
+      stuck.every(([, { configurations }]) => configuration.isFileAmong(configured!, configurations));
+    const toReplace = outdated().filter((folder) => !(isKept && folder === configured));
     const problems = toReplace.flatMap((folder) => this.#replaceConfiguration(folder) ?? []);
-    this.configurationProblem = problems[0];
+    this.configurationProblem = blocking
+      ? `${displayPath(configuration.fileIn(configured!))} ${isKept ? 'was not updated' : 'does not count in a recovery'}, because ${this.#store.party} cannot sign ${basename(blocking[0])} again: recover that key, or move its files out of the folder if it is not in use`
+      : problems[0];
     if (problems.length < toReplace.length) yield* this.#updateAll();
   }
 
-  /** Whether the folder has a backup of the current share of every key that a recovery would take from it. */
   #canAllVouch(folder: string): boolean {
-    const canVouch = (name: string): boolean => {
-      const manifest = validManifest(join(folder, name), (file) => this.#read(file));
-      if (manifest?.party !== this.#store.party || hasLeft(manifest) || isRetired(manifest)) return true;
-      const [key] = this.#store.list([manifest.sharing.keyId]);
-      return key !== undefined && this.#foldersOf(currentBackupsOf(key)).includes(folder);
-    };
-    return unlessFileFails(() => listFolder(folder).filter(isManifestName).every(canVouch)) ?? false;
+    return unlessFileFails(() => this.#stuckIn(folder).length === 0) ?? false;
+  }
+
+  /**
+   * Returns the manifests that must vouch for the folder's configuration, but that this party cannot update:
+   * its share is damaged or gone, or the folder has no backup of the current one. Each comes with its file.
+   */
+  #stuckIn(folder: string): (readonly [string, BackupManifest])[] {
+    return listFolder(folder)
+      .filter(isManifestName)
+      .flatMap((name) => {
+        const file = join(folder, name);
+        const manifest = validManifest(file, () => this.#read(file));
+        if (manifest?.party !== this.#store.party || hasLeft(manifest) || isRetired(manifest)) return [];
+        const [key] = this.#store.list([manifest.sharing.keyId]);
+        return key && this.#foldersOf(currentBackupsOf(key)).includes(folder)
+          ? []
+          : [[file, manifest] as const];
+      });
   }
 
   *#updateAll(): Generator<void> {
@@ -184,6 +210,18 @@ class BackupManifestWriter {
   }
 
   /**
+   * Marks a recovered key as deleted in its manifests, before its share is erased. They may come from before
+   * the deletion, and would then have to vouch for every later configuration.
+   */
+  retire(key: StoredKey): void {
+    const { sharing, confirmation } = inForce(key);
+    const deletedAt = key.terms.deletedAt ?? this.#store.clock.now().toISOString();
+    const attributes = { ...key.terms, state: 'pending-deletion', deletedAt } as const;
+    const content = { sharing, confirmation, attributes, pending: null, siblings: [] };
+    this.#write({ ...key, backups: currentBackupsOf(key) }, content, true);
+  }
+
+  /**
    * Like the function `revisionOf`, but the string also changes when a recovered key gets its real attributes
    * back. Those may equal the placeholder values that the key had until then, and the manifest must still be
    * rewritten.
@@ -195,13 +233,14 @@ class BackupManifestWriter {
   #write(
     key: Pick<StoredKey, 'keyId' | 'terms' | 'backups'>,
     content: Omit<BackupManifest, 'party' | 'written'>,
+    isFinal = false,
   ): void {
     const { party, clock } = this.#store;
     const manifest = { ...content, party, written: clock.now().toISOString() };
     const { keyId } = manifest.sharing;
     for (const folder of this.#foldersOf(key.backups)) {
       try {
-        this.#writeInto(folder, manifest);
+        this.#writeInto(folder, manifest, isFinal);
       } catch (error) {
         if (!(error instanceof MpcError)) throw error;
         this.#lagging.add(folder);
@@ -213,14 +252,16 @@ class BackupManifestWriter {
     }
   }
 
-  #writeInto(folder: string, manifest: BackupManifest): void {
+  /** If `isFinal` is set, the manifest replaces any other of the same sharing. */
+  #writeInto(folder: string, manifest: BackupManifest, isFinal: boolean): void {
     const { party, written, sharing } = manifest;
     const file = join(folder, manifestName(party, sharing.keyId));
     const existing = validManifest(file, () => this.#read(file));
-    const isReplaced = this.#shouldOverwrite(manifest, existing, file);
-    if (hasLeft(manifest)) return void (isReplaced && putInPlace(file, manifestText(manifest), PUBLIC));
     const signedNow =
       existing?.party === party && isSameSharing(existing.sharing, sharing) ? existing : undefined;
+    const isReplaced =
+      (isFinal && signedNow !== undefined) || this.#shouldOverwrite(manifest, existing, file);
+    if (hasLeft(manifest)) return void (isReplaced && putInPlace(file, manifestText(manifest), PUBLIC));
     // A manifest whose content stays must still vouch for the current configuration. That is possible only if
     // it belongs to the current share.
     const content = isReplaced ? manifest : signedNow;

@@ -54,6 +54,27 @@ export const mutants: readonly Mutant[] = [
     named: 'the file counts at every step of its replacement',
   },
   {
+    name: 'a key that cannot vouch spoils the configuration in the backup folder',
+    file: 'party/backups/manifests',
+    edits: [['isKept && folder === configured', 'false']],
+    test,
+    named: 'the backup folder keeps a configuration that counts',
+  },
+  {
+    name: 'a key that cannot vouch for the configuration passes the drill',
+    file: 'cli/actions/backup-drill',
+    edits: [["|| saved.state === 'unvouched'", '']],
+    test,
+    named: 'the drill fails if a key does not vouch',
+  },
+  {
+    name: 'a key that cannot vouch because it was erased is not marked as deleted',
+    file: 'party/key-ring',
+    edits: [['manifestsOf(this.store).retire(this.stored(keyId));', ';']],
+    test,
+    named: 'a recovered key that the operator erases',
+  },
+  {
     name: 'an extra copy gets a configuration that does not count',
     file: 'party/backups/manifests',
     edits: [['|| this.#canAllVouch(each)', '|| true']],
