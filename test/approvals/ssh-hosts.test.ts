@@ -204,3 +204,10 @@ test('policy tests can describe aliases and a shared host key', () => {
   );
   assert.equal(readApprovalPolicy(JSON.stringify({ ...policyFile(), rules, tests }), 'it').tests.length, 2);
 });
+
+test('a clone that is listed with only one type of host key counts for the other keys of its original', async () => {
+  const lines = [...linesOf('web'), `web ${other.line}`];
+  assert.equal(await said({ host: 'web' }, lines), 'approved');
+  assert.match(await said({ host: 'web' }, [...lines, `prod ${other.line}`]), /prod/);
+  assert.equal(await said({ host: ['web', 'prod'] }, [...lines, `prod ${other.line}`]), 'approved');
+});

@@ -5,7 +5,7 @@ import { createCsr } from '../../certificates/csr.js';
 import {
   type ClusterConfig,
   clusterParty,
-  loadCluster,
+  loadParties,
   parseAddress,
   parseCluster,
   partiesOf,
@@ -131,7 +131,7 @@ function existingCluster({ config, parties, threshold }: InitOptions): ClusterCo
     throw new MpcError('USAGE', `${displayPath(config)} names the parties already`, {
       hint: 'leave --parties out, or change the file',
     });
-  const cluster = loadCluster(config);
+  const cluster = loadParties(config);
   const currentThreshold = thresholdOf(cluster.policy);
   if (threshold === undefined || parseThreshold(threshold, cluster.parties.length) === currentThreshold)
     return cluster;

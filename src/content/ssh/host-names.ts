@@ -44,6 +44,26 @@ export function matchesPatternList(name: string, list: string): boolean {
   return fitting.length > 0 && !fitting.some((pattern) => pattern.startsWith('!'));
 }
 
+/** For each line, the fingerprints of the host keys that have it. */
+const keysByLine = memoized((hosts: KnownHosts): ReadonlyMap<string, readonly string[]> => {
+  const keys = new Map<string, string[]>();
+  for (const [fingerprint, lines] of hosts)
+    for (const line of fingerprint.startsWith('@') ? [] : lines.split(' '))
+      if (keys.get(line)?.push(fingerprint) === undefined) keys.set(line, [fingerprint]);
+  return keys;
+});
+
+/**
+ * Returns the further lines that share any host key with one of `lines`. A clone has all keys of its
+ * original, although the file may list it with only one type of key.
+ */
+export function clonesOf(hosts: KnownHosts, lines: readonly string[]): string[] {
+  const keys = new Set(lines.flatMap((line) => keysByLine(hosts).get(line) ?? []));
+  const clones = new Set([...keys].flatMap((fingerprint) => hosts.get(fingerprint)!.split(' ')));
+  for (const line of lines) clones.delete(line);
+  return [...clones];
+}
+
 /** Splits `[HOST]:PORT` into host and port. A name in any other format has no port. */
 function partsOf(name: string): { readonly host: string; readonly port: string | undefined } {
   const [, host = name, port] = /^\[(.+)\]:(\d+)$/.exec(name) ?? [];

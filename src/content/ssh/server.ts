@@ -3,6 +3,7 @@ import { printable, visible } from '../../core/untrusted.js';
 import type { DecodedFields, DisplayField } from '../message-type.js';
 import { issuedCertificate, type SshCertificate, validityText } from './certificate-fields.js';
 import {
+  clonesOf,
   isHashed,
   isHostPattern,
   type KnownHosts,
@@ -36,9 +37,10 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: KnownHosts =
   const fingerprint = fingerprintOf(key);
   const certified = certificate === undefined ? [] : certifiedNames(certificate, hosts);
   const lines = hosts.get(fingerprint)?.split(' ') ?? [];
-  const entries = certified.length === 0 ? lines : [...lines, certified.join()];
+  const others = [...clonesOf(hosts, lines), ...(certified.length === 0 ? [] : [certified.join()])];
+  const entries = [...lines, ...others];
   const known =
-    lines.length > 0 && certified.length === 0 ? serversOfKey(hosts, fingerprint) : serversOf(entries);
+    lines.length > 0 && others.length === 0 ? serversOfKey(hosts, fingerprint) : serversOf(entries);
   const servers = hosts.has(`@revoked ${fingerprint}`) ? [] : known;
   const texts = servers.map((names) => (names.every(isHashed) ? HASHED : names.join()));
   const keyFields: readonly DisplayField[] = [

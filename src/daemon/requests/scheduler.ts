@@ -10,9 +10,11 @@
  * - If the signers of a failed attempt have stored their partial signatures on disk, the next session uses
  *   them to finish that attempt.
  */
+
 import { pause } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
+import { agreedEvent } from '../../party/key-ring.js';
 import type { OperationOutcome, PresignatureTarget } from '../../party/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { BusyError } from '../busy-error.js';
@@ -349,6 +351,10 @@ export class Scheduler {
             turn?.[Symbol.dispose]();
             next();
           };
+          // The refill has agreed on the sharing in the session's place. Callers expect that event all the
+          // same.
+          if (isPoolEmpty && ready() > 0)
+            for (const { caller, self } of group) caller.emit(agreedEvent(self, participants.sharing!));
           const outcomes = beginAttempt(this.#context, group, mode, { presigned });
           this.#began(group);
           if (maxParallelSessions > 1) next();
