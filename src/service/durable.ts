@@ -3,7 +3,13 @@
  * `lasting-requests`.
  */
 
-import { describeError, INTERNAL_ERROR_MESSAGE, MpcError, type PartyName } from '../core/errors.js';
+import {
+  asMpcError,
+  describeError,
+  INTERNAL_ERROR_MESSAGE,
+  MpcError,
+  type PartyName,
+} from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import {
   contentOf,
@@ -203,12 +209,9 @@ export async function cancel(
   const { client } = user;
   const why =
     client === undefined ? reason : `the client ${client} has withdrawn it${reason ? `: ${reason}` : ''}`;
-  try {
-    await cancelWithSuccessors(parts, id, why);
-  } catch (error) {
-    const isSigned = parts.daemon.durable.entry(id)?.state === 'done';
-    if (!isSigned || !(await parts.payments?.cancelSigned(id, user))) throw error;
-  }
+  const refusal = await cancelWithSuccessors(parts, id, why).catch(asMpcError);
+  const hasPayments = await parts.payments?.cancelFor(id, user);
+  if (refusal !== undefined && !hasPayments) throw refusal;
   return { event: 'cancelled', party: parts.context.self, id, state: 'cancelled' };
 }
 

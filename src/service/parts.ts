@@ -44,10 +44,10 @@ export interface PaymentCommands {
   /** Checks the permissions of `user.client` itself, because only the payment knows its account. */
   run<N extends PaymentCommand>(name: N, params: PaymentParams<N>, user: User): Promise<PaymentResult<N>>;
   /**
-   * Cancels the payments of a request that is already signed. Resolves to whether that has made them all
-   * fail. Those that are sent can only be stopped, and it then throws `USAGE`.
+   * Cancels the payments of a request that is already signed, or that later requests have replaced. Resolves
+   * to whether there were any. Those that are sent can only be stopped, and it then throws `USAGE`.
    */
-  cancelSigned(request: string, user: User): Promise<boolean>;
+  cancelFor(request: string, user: User): Promise<boolean>;
 }
 
 /** The parts that endpoints, such as the REST API, may use. They give no access to the shares. */

@@ -24,11 +24,13 @@ type Answer = (call: Call, signal: AbortSignal) => object | Promise<object>;
 
 let answers: Answer[] = [];
 let calls: Call[] = [];
+let paymentIdProblems: object[] = [];
 const listen = (): Promise<ControlServer> =>
   ControlServer.listen({
     path: join(cwd, 'state', 'alice', 'control.sock'),
     party: 'alice',
     handle: async (call, { signal }) => {
+      if ((call as Call).do === 'status') return { event: 'status', paymentIdProblems };
       calls.push(call as Call);
       return { party: 'alice', ...(await answers.shift()!(call as Call, signal)) };
     },
@@ -156,4 +158,11 @@ test('`payments` reaches the id "cancel", and a cancellation succeeds only if th
   assert.match((await run('payments cancel a --wait', found('sent'), found('paid'))).stderr, /too late/);
   await run('payments --state Sent', () => ({ event: 'payments', payments: [] }));
   assert.deepEqual(calls, [{ do: 'payments', state: 'sent' }]);
+});
+
+test('`pay` warns if payment ids may have been lost', async () => {
+  paymentIdProblems = [{ kind: 'lost', key: 'k', message: 'ids may be lost' }];
+  const { stderr } = await run(PAY, submitted('paid'));
+  paymentIdProblems = [];
+  assert.match(stderr, /warning: ids may be lost/);
 });

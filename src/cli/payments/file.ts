@@ -97,7 +97,8 @@ export function readPaymentFile(
   // Sorting a sheet can move its header below some payments, which must not be taken for a title.
   const problems: RowProblem[] = filled
     .filter(
-      ({ row, cells }) => row <= headerAt && cell(cells, 'to') && /^[\d.,]+$/.test(cell(cells, 'amount')),
+      ({ row, cells }) =>
+        row <= headerAt && cell(cells, 'to') && /^\d[\d.,\s'’]*$/.test(cell(cells, 'amount')),
     )
     .map(({ row }) => ({ row, message: 'a payment is above the header: move the header to the top' }));
   const rowOfId = new Map<string, number>();

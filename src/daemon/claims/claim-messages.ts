@@ -27,6 +27,8 @@ const voteSchema = z.strictObject({
   rival: claimSchema.optional(),
   /** Whether the sender is working on the payment. */
   isLeading: z.boolean(),
+  /** In the answer to `read`: set if the sender is connected to the leader of its claim. */
+  seesLeader: z.literal(true).optional(),
 });
 export type Vote = z.output<typeof voteSchema>;
 

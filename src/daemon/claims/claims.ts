@@ -63,6 +63,9 @@ export interface Proposal {
  */
 export type Leadership = 'leading' | 'bound' | 'refused' | Order;
 
+/** For this long, a leader counts as running after a peer has said so. */
+const SEEN_MILLIS = 15_000;
+
 /**
  * An ordinary race for a nonce is over after this many ballots, and its loser then moves to another nonce.
  */
@@ -79,6 +82,9 @@ export class Claims implements Disposable {
   readonly #context: ClaimsContext;
   /** The ballots that a majority has promised, and under which this party has not proposed anything yet. */
   readonly #unused = new Map<string, { readonly ballot: Ballot; readonly adopted: Binding | undefined }>();
+
+  /** The monotonic time at which a peer has last heeded a leader that this party is not connected to. */
+  readonly #seenAt = new Map<PartyName, number>();
 
   readonly #cachedProofOf = memoized((claim: Claim) => this.#proofOf(claim));
 
@@ -133,10 +139,15 @@ export class Claims implements Disposable {
             .every(({ claim }) => !claim || claim.isChosen || !awaited.has(claim.promised.party)),
       );
       const peers = [...votes].filter(([party]) => this.#canGoOn(party, key));
-      return {
-        votes,
-        each: refs.map((_, at) => peers.flatMap(([party, all]) => (all[at]!.isLeading ? party : []))),
+      const leadersOf = (at: number): PartyName[] => {
+        const { self, isUp } = this.#context;
+        const { party = self } = this.store.get(nameOf(refs[at]!))?.promised ?? {};
+        // A leader that only peers can reach cannot be asked, so it is taken to be working.
+        const isRemote = party !== self && !isUp(party) && votesOn(votes, at).some((each) => each.seesLeader);
+        const asked = peers.flatMap(([peer, all]) => (all[at]!.isLeading ? peer : []));
+        return isRemote ? [...asked, party] : asked;
       };
+      return { votes, each: refs.map((_, at) => leadersOf(at)) };
     });
   }
 
@@ -276,15 +287,22 @@ export class Claims implements Disposable {
     this.copies[Symbol.dispose]();
   }
 
-  /** Whether a peer can get its payments signed. While this party is frozen too, nobody is passed over. */
+  /**
+   * Whether a peer can get its payments signed. It may be connected only to other holders, as during the
+   * change of a TLS key. While this party is frozen too, nobody is passed over for a freeze.
+   */
   #canGoOn(peer: PartyName, key: string): boolean {
-    const freezes = freezesOf(this.#context.store);
-    return this.#context.isUp(peer) && (!freezes.isByPeer(peer, key) || freezes.isFrozen(key));
+    const { store, isUp, clock } = this.#context;
+    const freezes = freezesOf(store);
+    const isRunning = isUp(peer) || clock.millis() < (this.#seenAt.get(peer) ?? -Infinity) + SEEN_MILLIS;
+    return isRunning && (!freezes.isByPeer(peer, key) || freezes.isFrozen(key));
   }
 
   #read(payment: PaymentRef): Vote {
     const name = nameOf(payment);
-    return { agrees: true, claim: this.store.get(name), isLeading: this.isLeading(name) };
+    const claim = this.store.get(name);
+    const seesLeader = (claim && !claim.isChosen && this.#context.isUp(claim.promised.party)) || undefined;
+    return { agrees: true, claim, isLeading: this.isLeading(name), seesLeader };
   }
 
   /** Applies a step of the leader `from`, which may be this party. */
@@ -353,10 +371,18 @@ export class Claims implements Disposable {
 
   /** Makes a call, and stores copies of the claims in the votes. */
   async #call(call: Call, own: readonly Vote[], isEnough: Parameters<Calls['make']>[2]): Promise<Votes> {
+    const { self, isUp, clock } = this.#context;
     const votes = await this.calls.make(call, own, isEnough);
     for (const [party, all] of votes)
-      for (const { claim, rival } of party === this.#context.self ? [] : all)
+      for (const { claim, rival, seesLeader } of party === self ? [] : all) {
+        // A holder names a reservation as a rival only if it is connected to the leader.
+        for (const each of [seesLeader && claim, rival?.accepted ? undefined : rival]) {
+          const leader = each?.promised.party;
+          if (leader && leader !== self && call.holders.includes(leader) && !isUp(leader))
+            this.#seenAt.set(leader, clock.millis());
+        }
         for (const copy of [claim, rival]) if (copy?.order.key === call.key) await this.#take(copy, party);
+      }
     return votes;
   }
 

@@ -70,7 +70,7 @@ export interface TransactionsOptions {
 /** What the outbox needs to know about the transaction of a payment. */
 export type PaymentTransaction = Pick<
   TransactionHead,
-  'owner' | 'chain' | 'from' | 'key' | 'path' | 'nonce' | 'request' | 'paymentId'
+  'owner' | 'chain' | 'from' | 'key' | 'path' | 'nonce' | 'request' | 'paymentId' | 'predecessors'
 >;
 
 /** A caller that waits for the result of a transaction. All calls of a JSON-RPC batch share one caller. */
@@ -329,9 +329,10 @@ export class Transactions {
       throw new MpcError('UNREACHABLE', `the client has ${most} open transactions of this account`, {
         hint: 'ask again when some have ended, or cancel some',
       });
-    if (sends && params.nonce !== undefined && !isCancellation) {
-      const isOfPayment = this.#options.isReserved(asked, Number(params.nonce));
-      checkReplacement(asked, params.nonce, this.#store.withNonce(account, params.nonce), isOfPayment);
+    if (sends && fixed !== undefined && !isCancellation) {
+      // For a nonce that the caller has not given, the retry detector has checked the rivals.
+      const rivals = params.nonce === undefined ? [] : this.#store.withNonce(account, fixed);
+      checkReplacement(asked, fixed, rivals, this.#options.isReserved(asked, Number(fixed)));
     }
     if (fixed === undefined) await giveHeadStart(all, clock, signal);
     const [nonce, gas, fees] = await Promise.all([

@@ -26,6 +26,9 @@ export const behindText = ({ nonce, payment }: NonNullable<Payment['behind']>): 
 
 export const ORPHAN_TEXT = 'waits, and no connected party works on it: repeat the payment, or cancel it';
 
+export const WITHDRAWN_TEXT =
+  'waits, because it needs no approvers, and another payment of its file has failed: repeat it to pay it, or cancel it';
+
 export const STOPPED_TEXT =
   'is stopped: no party sends its transaction, but a node may have it. Cancel it on the chain, or speed it up to pay after all';
 
@@ -135,7 +138,11 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
     return behind === undefined ? atLeaderText(leader) : behindText(behind);
   };
   const here = (job: Job): string => {
+    const { isParked, isWithdrawn, closing } = job.stored;
+    if (isParked && !closing)
+      return isWithdrawn ? WITHDRAWN_TEXT : 'waits until the rest of its file is approved';
     const held = heldBehind(parts, job);
+    if (request === undefined && job.reason === undefined && !held) return 'is being prepared';
     const needsNobody = job.needsNobody && !(request && context.policyApprovals.isWaiting(request));
     return job.reason ?? (held ? behindText(held) : needsNobody ? 'is being signed' : 'waits for approval');
   };

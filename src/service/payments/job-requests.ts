@@ -9,6 +9,7 @@ import type { PaymentTag } from '../../party/payment-fields.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
+import { WITHDRAWN_TEXT } from './describe.js';
 import {
   currentFees,
   type Draft,
@@ -18,7 +19,7 @@ import {
   estimateGas,
   verdictOn,
 } from './drafts.js';
-import type { Job, Jobs } from './jobs.js';
+import { type Job, type Jobs, mustPark } from './jobs.js';
 import type { ChainAccount, NonceLine } from './nonce-line.js';
 import type { PaymentParts } from './parts.js';
 import { type PlannedRequest, planRequests, totalsOf } from './plan.js';
@@ -30,10 +31,7 @@ const LASTING_ERRORS: readonly ErrorCode[] = ['CONTENT', 'FORBIDDEN'];
 /** For this long, the fees that the node has named at a submission are used without asking it again. */
 const QUOTE_MILLIS = 2_000;
 
-const PARKED_TEXT =
-  'waits, because it would need no approvers without the other payments of its request: repeat it to pay it, or cancel it';
-
-function groupsOf(jobs: readonly Job[], keyOf: (job: Job) => string): Job[][] {
+export function groupsOf(jobs: readonly Job[], keyOf: (job: Job) => string): Job[][] {
   const groups = new Map<string, Job[]>();
   for (const job of jobs) {
     if (!groups.has(keyOf(job))) groups.set(keyOf(job), []);
@@ -42,7 +40,7 @@ function groupsOf(jobs: readonly Job[], keyOf: (job: Job) => string): Job[][] {
   return [...groups.values()];
 }
 
-const callOf = ({ stored }: Job): string => stored.call;
+export const callOf = ({ stored }: Job): string => stored.call;
 
 const isOfSeveralCalls = (jobs: readonly Job[]): boolean => new Set(jobs.map(callOf)).size > 1;
 
@@ -87,10 +85,10 @@ export class JobRequests {
       } else if (request === undefined) {
         if (signing !== undefined) this.#store.change(job, { signing: undefined });
         job.signed = undefined;
-        if (job.stored.isParked) job.reason = PARKED_TEXT;
+        const reason = job.stored.isParked && job.stored.isWithdrawn ? WITHDRAWN_TEXT : job.reason;
         const isOld = boundsOf(context.clock).settled > since + context.settings.requestTimeoutMillis;
-        if (isOld && job.followedAt === undefined && job.reason !== undefined)
-          this.#store.change(job, { closing: `it has expired: it ${job.reason}` });
+        if (isOld && job.followedAt === undefined && reason !== undefined)
+          this.#store.change(job, { closing: `it has expired: it ${reason}` });
       } else if (job.signed === undefined && !daemon.durable.isOpen(request)) {
         const result = await resultOf(parts, request, signing!);
         job.behind = undefined;
@@ -102,15 +100,16 @@ export class JobRequests {
 
   /** Decides which payments fail with the request of `job`, and which are asked for again. */
   async #failed(job: Job, request: string, failure: string): Promise<void> {
-    const { signing, isShared, call } = job.stored;
+    const { signing, isShared } = job.stored;
     const isByRules = this.#parts.service.daemon.durable.find(request)?.end?.isByRules;
     // Other payments have used up a limit meanwhile. This one may still fit by itself.
     if (isByRules && isShared) {
       await this.leave(job, failure);
       return this.#store.change(job, { isShared: false });
     }
-    const open = this.#queue.jobs.filter(({ stored }) => stored.closing === undefined);
-    const all = open.filter(({ stored }) => stored.signing?.ticket === signing!.ticket);
+    const all = this.#queue.jobs.filter(
+      ({ stored }) => stored.closing === undefined && stored.signing?.ticket === signing!.ticket,
+    );
     const denied: Job[] = [];
     // A change of the rules, such as the removal of a payee, may concern only some of the payments.
     for (const each of isByRules && all.length > 1 ? all : [])
@@ -121,11 +120,6 @@ export class JobRequests {
         await this.leave(each, failure);
         this.#store.change(each, { nonce: undefined });
       }
-    // Whoever rejects or cancels a request of a file does not want its other rows to be paid unseen.
-    const state = this.#parts.service.daemon.durable.entry(request)?.state;
-    if (isByRules || isShared || call === '' || (state !== 'rejected' && state !== 'cancelled')) return;
-    for (const each of open.filter(({ stored }) => stored.call === call && stored.signing === undefined))
-      this.#store.change(each, { closing: `another request of the same call has ended: ${failure}` });
   }
 
   async #isDeniedAlone(job: Job): Promise<boolean> {
@@ -166,9 +160,9 @@ export class JobRequests {
     const groups = new Map<readonly Job[], Drafted>();
     for (const alike of groupsOf(due, ({ stored, order }) => `${stored.owner} ${order.token}`)) {
       const doubtful = firstDoubtful(alike);
+      const isParking = mustPark(this.#queue.jobs);
       const jobs = alike.filter(
-        ({ stored }) =>
-          stored.nonce! < doubtful && stored.isShared !== false && stored.unapprovedAmong === undefined,
+        (job) => job.stored.nonce! < doubtful && job.stored.isShared !== false && !isParking(job),
       );
       for (const [group, drafted] of await this.#draftShared(jobs, node, usual)) {
         for (const job of group) [job.needsNobody, job.reason] = [true, undefined];
@@ -190,21 +184,34 @@ export class JobRequests {
         }),
       ),
     );
+    await this.#park(groups);
     const doubtful = firstDoubtful();
     // If a limit has room for only some, the lowest nonces should get it. Otherwise they would leave a gap.
     const inOrder = [...groups].sort(([[a]], [[b]]) => a!.stored.nonce! - b!.stored.nonce!);
     const requests = inOrder.map(async ([group, drafted]) => {
-      const isRest = group.some(({ stored }) => group.length < (stored.unapprovedAmong ?? 0));
-      if (isRest && drafted.needsNobody)
-        for (const job of group) {
-          this.#store.change(job, { nonce: undefined, isParked: true });
-          job.reason = PARKED_TEXT;
-        }
-      else if (isDue(group, doubtful))
-        await this.unlessFailing(group, () => this.#requestGroup(group, drafted));
+      if (isDue(group, doubtful))
+        await this.unlessFailing(group, () => this.#requestGroup(group, drafted.messages));
       for (const job of group) job.isPlaced = true;
     });
     await Promise.all(requests);
+  }
+
+  /** Takes the jobs that must wait for the rest of their call out of `groups`, and releases their nonces. */
+  async #park(groups: Map<readonly Job[], Drafted>): Promise<void> {
+    for (const [group, { needsNobody, verdict }] of groups) {
+      const needsApprovers = (!needsNobody && verdict?.is !== 'deny') || undefined;
+      for (const job of group)
+        if (job.stored.needsApprovers !== needsApprovers) this.#store.change(job, { needsApprovers });
+    }
+    const isParking = mustPark(this.#queue.jobs);
+    const parked = [...groups].flatMap(([group, { needsNobody }]) =>
+      needsNobody && group.some(isParking) && groups.delete(group) ? group : [],
+    );
+    for (const job of parked) {
+      this.#store.change(job, { nonce: undefined, isParked: true });
+      [job.needsNobody, job.behind, job.isPlaced] = [false, undefined, true];
+    }
+    await this.#parts.claims.lead(parked.map(({ order }) => ({ order })));
   }
 
   /**
@@ -255,7 +262,7 @@ export class JobRequests {
     }
   }
 
-  async #requestGroup(group: readonly Job[], { messages, needsNobody }: Drafted): Promise<void> {
+  async #requestGroup(group: readonly Job[], messages: readonly Uint8Array[]): Promise<void> {
     const [{ stored: first }] = group as [Job];
     const signings = signingsOf(this.#parts, first.owner, messages);
     const tags = group.map(
@@ -272,7 +279,6 @@ export class JobRequests {
     for (const [at, job] of group.entries())
       this.#store.change(job, {
         signing: signings[at],
-        unapprovedAmong: needsNobody ? undefined : group.length,
         isShared: job.stored.isShared === false ? false : isShared || undefined,
       });
     const note = group.length === 1 ? first.order.note : undefined;
@@ -323,7 +329,6 @@ export class JobRequests {
     const { signing } = job.stored;
     const request = signing && requestOf(parts, signing);
     const wasOpen = request !== undefined && parts.service.daemon.durable.isOpen(request);
-    const wasApproved = wasOpen && parts.service.daemon.initiator.holdOf(request) !== undefined;
     const isCancelled = wasOpen && (await withdraw(parts, request, reason));
     const leaving = isCancelled
       ? this.#queue.jobs.filter(({ stored }) => stored.signing?.ticket === signing!.ticket)
@@ -331,8 +336,7 @@ export class JobRequests {
     for (const each of request === undefined ? [] : leaving) {
       const predecessors = [...(each.stored.predecessors ?? []), request!].slice(-MAX_PREDECESSORS);
       const nonce = each === job ? job.stored.nonce : undefined;
-      const unapprovedAmong = wasApproved ? undefined : each.stored.unapprovedAmong;
-      this.#store.change(each, { signing: undefined, predecessors, nonce, unapprovedAmong });
+      this.#store.change(each, { signing: undefined, predecessors, nonce });
       [each.signed, each.behind] = [undefined, undefined];
     }
     if (isCancelled) this.#queue.wake();

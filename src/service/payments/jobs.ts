@@ -29,12 +29,11 @@ export const jobSchema = z.strictObject({
    * True while its request has the jobs of several calls. False once the rules have denied such a request.
    */
   isShared: z.boolean().optional(),
-  /** The number of payments in its latest request, if that needed approvers and has not got them. */
-  unapprovedAmong: z.int().optional(),
-  /**
-   * Set if the rest of such a request would need no approvers. Cancelling the rows of a file one by one would
-   * then pay the last of them. So the job has no nonce, and waits until a caller repeats the payment.
-   */
+  /** Set if its latest request, at whichever party, has needed approvers. */
+  needsApprovers: z.literal(true).optional(),
+  /** Set if such a payment of the same call has failed, and the call has not been repeated since. */
+  isWithdrawn: z.literal(true).optional(),
+  /** Set while the job has no nonce because of {@link mustPark}. */
   isParked: z.literal(true).optional(),
   /** The ids of earlier requests, with other nonces. */
   predecessors: z.array(z.string()).optional(),
@@ -91,6 +90,18 @@ export class Job {
     const { signing, closing } = this.stored;
     return this.needsNobody && signing !== undefined && closing === undefined && this.signed === undefined;
   }
+}
+
+/**
+ * Returns a test for whether a payment that needs no approvers must wait for the rest of its call. Whoever
+ * rejects or cancels a part of a file does not expect its small rows to be paid. So those wait until the rows
+ * that need approvers are signed, and if one of these fails, until the call is repeated.
+ */
+export function mustPark(jobs: readonly Job[]): (job: Job) => boolean {
+  const undecided = new Set(
+    jobs.flatMap(({ stored, signed }) => (stored.needsApprovers && signed === undefined ? stored.call : [])),
+  );
+  return ({ stored }) => stored.isWithdrawn === true || undecided.has(stored.call);
 }
 
 const nonceNameOf = ({ key, chain, from }: KeyAccount, nonce: number): string =>

@@ -57,11 +57,15 @@ export class NonceLine {
     return (await this.#freeFrom(node, nonce)) === nonce;
   }
 
-  /** Returns the lowest free nonce that this object has not returned yet. */
-  async takeFree(node: ChainNode): Promise<number> {
-    const nonce = await this.#freeFrom(node, this.#next);
-    this.#next = nonce + 1;
-    return nonce;
+  /** Returns the first of the lowest `count` free nonces in a row that this object has not returned yet. */
+  async takeFree(node: ChainNode, count: number): Promise<number> {
+    let first = await this.#freeFrom(node, this.#next);
+    for (let found = 1; found < count; found += 1) {
+      const nonce = await this.#freeFrom(node, first + found);
+      if (nonce !== first + found) [first, found] = [nonce, 0];
+    }
+    this.#next = first + count;
+    return first;
   }
 
   /** Whether a connected peer has an open request for the nonce that is not a payment's. */

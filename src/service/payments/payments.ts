@@ -90,7 +90,8 @@ export class Payments {
     this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
     claims.isLeading = (name) => {
       const job = this.#jobs.get(name);
-      return job?.stored.nonce !== undefined && !this.#queues.get(queueNameOf(job.order))?.hasLostNode;
+      if (job === undefined || this.#queues.get(queueNameOf(job.order))?.hasLostNode) return false;
+      return job.stored.isParked ? !job.stored.isWithdrawn : job.stored.nonce !== undefined;
     };
     claims.rejected = (payment, from, reason) => this.#closeForPeer(nameOf(payment), from, reason);
     service.daemon.initiator.holdWhile(({ content, facts }) => {
@@ -100,7 +101,7 @@ export class Payments {
     });
     service.usePayments({
       run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
-      cancelSigned: (request, user) => this.#cancelSigned(request, new Payer(service, user), user.signal),
+      cancelFor: (request, user) => this.#cancelFor(request, new Payer(service, user), user.signal),
     });
   }
 
@@ -241,7 +242,7 @@ export class Payments {
       this.#jobs.get(nameOf(order)) ??
       this.#jobs.add({ order, owner: payer.owner, by: payer.by, since, call, gas: gas?.toString() });
     if (job.stored.isForPeer) this.#jobs.change(job, { owner: payer.owner, isForPeer: undefined });
-    if (job.stored.isParked) this.#jobs.change(job, { isParked: undefined, unapprovedAmong: undefined });
+    if (job.stored.isWithdrawn) this.#jobs.change(job, { isWithdrawn: undefined });
     // A caller that repeats a payment does not wait for an absent peer to come back.
     [job.pausedUntil, job.followedAt, job.quote] = [0, undefined, quote];
     this.#queueOf(order).add(job);
@@ -333,16 +334,21 @@ export class Payments {
     this.#queueOf(order).add(job);
   }
 
-  /** See {@link PaymentCommands.cancelSigned}. */
-  async #cancelSigned(request: string, payer: Payer, signal: AbortSignal): Promise<boolean> {
+  /** See {@link PaymentCommands.cancelFor}. */
+  async #cancelFor(request: string, payer: Payer, signal: AbortSignal): Promise<boolean> {
     const parts = this.#parts;
+    if (!parts.service.daemon.durable.find(request)?.facts.isPayment) return false;
+    const isSigned = parts.service.daemon.durable.entry(request)?.state === 'done';
     const jobs = this.#jobs.all.filter(
-      ({ stored }) => stored.signing && requestOf(parts, stored.signing) === request,
+      ({ stored: { signing, predecessors } }) =>
+        predecessors?.includes(request) || (isSigned && signing && requestOf(parts, signing) === request),
     );
     const closed = await Promise.all(jobs.map(({ name }) => this.#close(name, payer, signal)));
-    const unmined = transactionsOf(parts.service.context).all.filter(
-      (each) => each.head.paymentId !== undefined && each.request === request && isPending(each),
+    const sent = transactionsOf(parts.service.context).all.filter(
+      ({ head }) =>
+        head.paymentId !== undefined && (head.request === request || head.predecessors?.includes(request)),
     );
+    const unmined = sent.filter(isPending);
     const stops = unmined.map(({ head }) => this.#replacements.stop(nameOfHead(head)));
     const missing = [...new Set((await Promise.all(stops)).flat())];
     if (unmined.length > 0)
@@ -356,7 +362,12 @@ export class Payments {
           hint: 'to keep a payment from being mined: ecdsa-mpc payments cancel ID',
         },
       );
-    return closed.length > 0 && closed.every(({ state }) => state === 'failed');
+    const other = sent[0]?.head.paymentId ?? closed.find(({ state }) => state !== 'failed')?.id;
+    if (other !== undefined)
+      throw new MpcError('USAGE', `the cancellation has not ended the payment ${idText(other)}`, {
+        hint: 'look at it before you pay again: ecdsa-mpc payments ID',
+      });
+    return closed.length > 0;
   }
 
   #queueOf(order: Order): Queue {

@@ -24,8 +24,8 @@ import { transactionCountOf } from '../ethereum/chain-queries.js';
 import { accountOf, transactionsOf } from '../ethereum/transaction-store.js';
 import { atLeaderText, behindText, heldBehind, peerRequests } from './describe.js';
 import { currentFees } from './drafts.js';
-import { JobRequests } from './job-requests.js';
-import type { Job, Jobs } from './jobs.js';
+import { callOf, groupsOf, JobRequests } from './job-requests.js';
+import { type Job, type Jobs, mustPark } from './jobs.js';
 import { type ChainAccount, NonceLine } from './nonce-line.js';
 import { otherOrderError } from './orders.js';
 import { idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
@@ -165,6 +165,9 @@ export class Queue {
     await this.#requests.readResults();
     await this.#finishChosen();
     this.#gather();
+    const isParking = mustPark(this.jobs);
+    for (const job of this.#jobs)
+      if (job.stored.isParked && !isParking(job)) this.#store.change(job, { isParked: undefined });
     const ready = await this.#notFollowing();
     await this.#close(ready.filter((job) => job.stored.closing !== undefined));
     const active = ready.filter(
@@ -208,6 +211,10 @@ export class Queue {
       if (!claim?.isChosen) continue;
       const binding = boundOf(claim);
       const isOwn = binding !== undefined && binding.transaction === job.signed;
+      const { call, needsApprovers, predecessors } = job.stored;
+      for (const other of binding === undefined && needsApprovers ? this.#jobs : [])
+        if (other.stored.call === call && !other.stored.isWithdrawn)
+          this.#store.change(other, { isWithdrawn: true });
       if (!isOwn)
         await this.#requests.leave(
           job,
@@ -218,7 +225,7 @@ export class Queue {
         continue;
       }
       if (binding !== undefined && !job.stored.isForPeer)
-        await this.#tracker.send(claim, job.stored.owner, isOwn);
+        await this.#tracker.send(claim, job.stored.owner, isOwn, predecessors);
       // A forged claim has just been deleted.
       if (claims.store.get(job.name) === undefined) continue;
       if (!job.stored.isForPeer)
@@ -227,6 +234,8 @@ export class Queue {
         });
       await this.#tracker.report(job.name);
       this.remove(job);
+      // Parked jobs may have waited for this one.
+      if (needsApprovers) this.wake();
     }
   }
 
@@ -235,7 +244,8 @@ export class Queue {
    */
   async #notFollowing(): Promise<Job[]> {
     const { claims, service } = this.#parts;
-    const { self, clock } = service.context;
+    const { self, clock, policyApprovals } = service.context;
+    const peerRequestOf = peerRequests(this.#parts);
     const due = this.jobs.filter(
       (job) => claims.hasBallot(job.name) || (job.pausedUntil <= clock.millis() && !this.#gathered.has(job)),
     );
@@ -262,14 +272,16 @@ export class Queue {
         this.#disagree(job, claim.order);
       } else if (yields) {
         await this.#requests.leave(job, `${leader} has taken the payment over`);
-        this.#store.change(job, { nonce: undefined, closing: undefined });
+        const request = peerRequestOf(job.order);
+        const needsApprovers = (request && policyApprovals.isWaiting(request)) || job.stored.needsApprovers;
+        this.#store.change(job, { nonce: undefined, closing: undefined, needsApprovers });
         job.followedAt = clock.millis();
         this.#pause(job, atLeaderText(leader), TICK_MILLIS);
       } else if (isRecent && isAbsent && job.stored.closing === undefined)
         this.#pause(job, `waits for ${claim.promised.party}, which is not connected`, TICK_MILLIS);
       else {
         [job.followedAt, job.seen] = [undefined, claim?.promised];
-        if (!job.stored.isParked) job.reason = undefined;
+        job.reason = undefined;
         job.hasOusted ||= leader !== undefined;
         continue;
       }
@@ -394,8 +406,11 @@ export class Queue {
       using _turn = await transactions.lockAccount(accountOf(this.#account));
       // A job's earlier reservation counts again as soon as the job has a nonce. So find all nonces first.
       const nonces = new Map<Job, number>();
-      for (const job of wanted)
-        if (job.stored.nonce === undefined && !isContested(job)) nonces.set(job, await line.takeFree(node));
+      const needy = wanted.filter((job) => job.stored.nonce === undefined && !isContested(job));
+      for (const jobs of groupsOf(needy, callOf)) {
+        const first = await line.takeFree(node, jobs.length);
+        for (const [at, job] of jobs.entries()) nonces.set(job, first + at);
+      }
       for (const [job, nonce] of nonces) this.#store.change(job, { nonce });
     }
     for (const job of wanted.filter(isContested)) {
@@ -445,7 +460,7 @@ export class Queue {
 
   /**
    * Acts on `nonce`, for which the `waiting` jobs wait, once it has done so for a while. If nothing has the
-   * nonce, the job with the highest one moves there, with the others of its request.
+   * nonce, jobs move there.
    */
   async #unblock(waiting: readonly Job[], nonce: number, line: NonceLine, node: ChainNode): Promise<void> {
     const { claims, service } = this.#parts;
@@ -461,25 +476,53 @@ export class Queue {
     if (holder !== undefined) return await this.#dropIfOrphaned(holder);
     // A move costs approvals. The party that has reserved the nonce may only be restarting, and a peer's
     // transaction may not have reached this party's node yet.
-    const isDoubtful = blocked.wasOfPeer || claims.store.withNonce(this.#account, nonce).length > 0;
+    const reserved = claims.store.withNonce(this.#account, nonce).map(({ order }) => order);
+    // The other holders may still be connected to that party.
+    await claims.read(reserved.filter(({ key }) => key === this.#account.key));
+    const isDoubtful = blocked.wasOfPeer || reserved.length > 0;
     if (isDoubtful && now < blocked.takenAt + TAKEOVER_MILLIS) return;
-    const last = waiting.reduce((most, job) => (job.stored.nonce! > most.stored.nonce! ? job : most));
-    const above = claims.holderOf(this.#account, last.stored.nonce! + 1);
-    if (above !== undefined && boundOf(above) === undefined) return await this.#dropIfOrphaned(above);
     if (!(await line.isFree(node, nonce))) return;
-    // A signed transaction has counted against the limits, and would count again. Rather wait than fail.
-    if (last.signed !== undefined) {
-      const [moved] = await this.#requests.plan([last], node, await currentFees(node), nonce);
-      if (moved!.drafted.verdict?.is === 'deny') return;
+    const movers = await this.#moversInto(nonce, waiting, now >= blocked.takenAt + TAKEOVER_MILLIS);
+    for (const job of movers) {
+      // A signed transaction has counted against the limits, and would count again. Rather wait than fail.
+      const [moved] = job.signed
+        ? await this.#requests.plan([job], node, await currentFees(node), nonce)
+        : [];
+      const request = job.stored.signing && requestOf(this.#parts, job.stored.signing);
+      const entry = request === undefined ? undefined : service.daemon.durable.entry(request);
+      if (
+        moved?.drafted.verdict?.is === 'deny' ||
+        (entry && service.daemon.durable.stateOf(entry) === 'running')
+      )
+        return;
     }
-    const request = last.stored.signing && requestOf(this.#parts, last.stored.signing);
-    const entry = request === undefined ? undefined : service.daemon.durable.entry(request);
-    if (entry !== undefined && service.daemon.durable.stateOf(entry) === 'running') return;
-    await this.#giveUpNonce(last, `it asks again with the nonce ${nonce}, which has become free`);
+    if (movers.length === 0) return;
     // A job without a request loses nothing by moving, too.
     for (const job of waiting)
-      if (job.stored.signing === undefined) this.#store.change(job, { nonce: undefined });
+      if (movers.includes(job) || job.stored.signing === undefined)
+        await this.#giveUpNonce(job, `it asks again, because the nonce ${nonce} has become free`);
     this.wake();
+  }
+
+  /**
+   * Returns the jobs that close the gap at `nonce`. A move costs approvals, so the last request in line is
+   * preferred, at whichever party it is. But it must not be split, because its parts might then need no
+   * approvers. If it is too large, the party that is right behind the gap moves all its jobs. That party
+   * cannot see the size of a peer's request, and so acts once the gap `isOld`.
+   */
+  async #moversInto(nonce: number, waiting: readonly Job[], isOld: boolean): Promise<readonly Job[]> {
+    const { claims } = this.#parts;
+    const nonces = waiting.map(({ stored }) => stored.nonce!);
+    const [lowest, highest] = [Math.min(...nonces), Math.max(...nonces)];
+    let end = nonce;
+    while (end < lowest && claims.holderOf(this.#account, end) === undefined) end += 1;
+    const above = claims.holderOf(this.#account, highest + 1);
+    const isLast = above === undefined || boundOf(above) !== undefined;
+    if (!isLast) await this.#dropIfOrphaned(above);
+    const partOf = ({ stored }: Job): string => stored.signing?.ticket ?? stored.call;
+    const last = waiting.filter((job) => partOf(job) === partOf(waiting[nonces.indexOf(highest)]!));
+    if (isLast && last.length <= end - nonce) return last;
+    return end === lowest && (isLast || isOld) ? waiting : [];
   }
 
   async #dropIfOrphaned({ order }: Claim): Promise<void> {

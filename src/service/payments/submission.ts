@@ -177,12 +177,22 @@ export class Submission {
     for (const [at, params] of this.#params.entries())
       await this.#about(params, async () => {
         const earlier = known[at];
-        if (earlier !== undefined && repeats(params, earlier)) return;
-        const order = await orderOf(this.#parts, this.#account, params, this.#payer).catch(
-          (error: unknown) => {
-            throw earlier === undefined ? error : otherOrderError(earlier);
-          },
-        );
+        const isRepeated = earlier !== undefined && repeats(params, earlier);
+        // The address of a payee may have been corrected. That must be noticed while the payment still waits.
+        if (
+          isRepeated &&
+          (params.to.startsWith('0x') || this.#parts.claims.store.get(this.names[at]!)?.isChosen)
+        )
+          return;
+        const order = await orderOf(
+          this.#parts,
+          this.#account,
+          { ...params, chain: params.chain ?? earlier?.chain },
+          this.#payer,
+        ).catch((error: unknown) => {
+          if (isRepeated) return earlier;
+          throw earlier === undefined ? error : otherOrderError(earlier);
+        });
         if (earlier === undefined) fresh.push(order);
         else if (!isSameOrder(earlier, order)) throw otherOrderError(earlier);
       });
@@ -275,14 +285,18 @@ export class Submission {
     const all = [...orders.map(({ order }) => ({ order, maxFee: 0n })), ...this.#openOrders(onChain)];
     const needs = needsOf(all).get('')!;
     const options = { account, client: this.#payer.client?.name, committed: () => needs };
-    const drafts: DraftedOrder[] = [];
-    for (const each of orders)
-      drafts.push({ ...each, content: contentOf(each.order), nonce: await line.takeFree(node) });
-    const sorted = (await sortedByRules(parts, drafts, fees, options)).map((each, at) => ({
-      ...each,
-      nonce: drafts[at]!.nonce,
-    }));
-    return { ...onChain, orders: sorted, requests: await planRequests(parts, sorted, fees, options) };
+    const first = await line.takeFree(node, orders.length);
+    const numbered = (list: readonly NewOrder[]): DraftedOrder[] =>
+      list.map((each, at) => ({ ...each, content: contentOf(each.order), nonce: first + at }));
+    const sorted = numbered(await sortedByRules(parts, numbered(orders), fees, options));
+    const requests = await planRequests(parts, sorted, fees, options);
+    // Payments that need no approvers wait for the others (see `mustPark`), so they must come last.
+    const inTurn = requests.toSorted((a, b) => Number(a.drafted.needsNobody) - Number(b.drafted.needsNobody));
+    const isDenied = requests.some(({ drafted }) => drafted.verdict?.is === 'deny');
+    if (isDenied || inTurn.every((each, at) => each === requests[at]))
+      return { ...onChain, orders: sorted, requests };
+    const reordered = numbered(inTurn.flatMap(({ drafts }) => drafts));
+    return { ...onChain, orders: reordered, requests: await planRequests(parts, reordered, fees, options) };
   }
 
   async #checkRules(): Promise<void> {

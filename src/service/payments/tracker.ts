@@ -84,7 +84,7 @@ export class Tracker {
    * Hands the transaction of a chosen claim to the outbox. Unless `isOwn` says that this party has just had
    * it signed, it is checked first.
    */
-  async send(claim: Claim, owner: string, isOwn = false): Promise<void> {
+  async send(claim: Claim, owner: string, isOwn = false, predecessors?: string[]): Promise<void> {
     const { claims, transactions } = this.#parts;
     const { id: paymentId, chain, from, key, path } = claim.order;
     const { nonce, transaction, request, stops } = boundOf(claim)!;
@@ -93,7 +93,17 @@ export class Tracker {
     if (isKnown && stops && tracked?.stopped) return;
     if (!isKnown && (await claims.prove(claim)) === undefined) return;
     await transactions.send(
-      { owner, chain, from, key, path: path || undefined, nonce: String(nonce), request, paymentId },
+      {
+        owner,
+        chain,
+        from,
+        key,
+        path: path || undefined,
+        nonce: String(nonce),
+        request,
+        paymentId,
+        predecessors,
+      },
       transaction,
       isOwn,
     );

@@ -50,7 +50,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}) {
       if (chain.isDown) throw new MpcError('UNREACHABLE', 'the node is down');
       return { payments: chain.payments, balances: [], requests: [] } as never;
     },
-    cancelSigned: async () => false,
+    cancelFor: async () => false,
   });
   const call = async <T>(route: string, person?: string, input: object = {}, params = {}): Promise<T> =>
     (await ROUTES.get(route)!({

@@ -118,6 +118,27 @@ test("an operator's freeze holds up only the payments at that party, and says so
   assert.equal(cluster.daemons.at('bob').daemon.initiator.find(request!)?.request.from, 'bob');
 });
 
+test("two parties that reach each other only through the third do not take each other's nonces", async (t) => {
+  const cluster = await PayingDaemons.start(three);
+  const first = await cluster.pay('bob', 'first', '5');
+  const second = await cluster.pay('alice', 'second', '4');
+  cluster.drops = ({ from, to }) => ![from, to].includes('charlie');
+  for (const [self, peer] of [
+    ['alice', 'bob'],
+    ['bob', 'alice'],
+  ] as const)
+    t.mock.method(
+      cluster.daemons.at(self).context,
+      'isUp',
+      (name: string) => ![self, peer].includes(name as never),
+    );
+  await cluster.pay('alice', 'third', '3');
+  await cluster.pass(70_000);
+  const all = await Promise.all(['first', 'second', 'third'].map((id) => cluster.get('charlie', id)));
+  assert.deepEqual([all[0]!.request, all[1]!.request], [first.request, second.request]);
+  assert.deepEqual(all.map(({ nonce }) => nonce).sort(), [0, 1, 2]);
+});
+
 test('the restart of a party costs no approvals at another', async () => {
   const cluster = await PayingDaemons.start(three);
   const first = await cluster.pay('alice', 'first', '5');

@@ -379,19 +379,37 @@ test('the payments of a request move into a gap together, and count once against
   assert.equal(cluster.ledger.paid.length, 3);
 });
 
-test('the payments of a call get separate requests if another payment stands between their nonces', async () => {
+test('the payments of a call keep consecutive nonces, and are not split to fill a gap', async () => {
   const cluster = await start([{ ...RULES[1], approvals: 2 }]);
-  for (const id of ['gap', 'between']) await cluster.pay('alice', id, '9', { asset: 'USDC' });
-  await cluster.run('alice', 'cancel-payment', { id: 'gap' });
-  const { payments } = await cluster.run('alice', 'pay', { payments: rows('1', '2', '3') });
-  assert.deepEqual(
-    payments.map(({ nonce, request }) => [nonce, request === payments[2]!.request]),
-    [
-      [0, false],
-      [2, true],
-      [3, true],
-    ],
-  );
+  for (const id of ['gap', 'between']) await cluster.pay('bob', id, '9', { asset: 'USDC' });
+  await cluster.run('bob', 'cancel-payment', { id: 'gap' });
+  await cluster.run('alice', 'pay', { payments: rows('1', '2', '3') });
+  const line = async (): Promise<string> => {
+    const all = await Promise.all(['between', 'row-0', 'row-2'].map((id) => cluster.get('alice', id)));
+    return `${all.map(({ nonce }) => nonce)} ${new Set(all.map(({ request }) => request)).size}`;
+  };
+  assert.equal(await line(), '1,2,4 2');
+  await cluster.passUntil(async () => (await line()).startsWith('0,'), 'the first move', 5_000);
+  cluster.approve((await cluster.get('bob', 'between')).request!);
+  await cluster.passUntil(async () => (await line()) === '0,1,3 2', 'the second move', 5_000);
+});
+
+test('cancelling a request also ends the one that has replaced it', async () => {
+  const cluster = await start();
+  const [first, second] = [await cluster.pay('alice', 'a', '5'), await cluster.pay('alice', 'b', '4')];
+  await cluster.run('alice', 'cancel', { id: first.request });
+  await cluster.passUntil(async () => (await cluster.get('alice', 'b')).nonce === 0, 'the move', 5_000);
+  await cluster.run('alice', 'cancel', { id: second.request });
+  assert.equal((await cluster.get('bob', 'b')).state, 'failed');
+});
+
+test("a repeated payment that still waits is refused if its payee's address has changed", async () => {
+  const cluster = await start();
+  await cluster.pay('alice', 'salary', '5', { to: 'Acme Ltd' });
+  assert.equal((await cluster.pay('alice', 'salary', '5', { to: 'Acme Ltd' })).state, 'waiting');
+  const policy = paymentsPolicy().replace(ACME, `0x${'36'.repeat(20)}`);
+  cluster.daemons.at('alice').context.policyApprovals.install(policy);
+  await assert.rejects(cluster.pay('alice', 'salary', '5', { to: 'Acme Ltd' }), { code: 'DISAGREEMENT' });
 });
 
 /** Up to 1.5 USDC need nobody, and more needs approvers. */
@@ -403,24 +421,33 @@ const PETTY = [
 test('cancelling rows one by one does not pay the rest without approvers, until it is repeated', async () => {
   const cluster = await start(PETTY);
   const payments = rows('1', '1');
-  await cluster.run('alice', 'pay', { payments });
+  for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
   await cluster.run('alice', 'cancel-payment', { id: 'row-0' });
+  await cluster.pass(40_000);
   await cluster.pay('bob', 'other', '0.5', { asset: 'USDC' });
   await cluster.reaches('bob', 'other', 'paid');
-  assert.match((await cluster.get('alice', 'row-1')).reason!, /would need no approvers/);
+  assert.match((await cluster.get('alice', 'row-1')).reason!, /repeat (it|the payment)/);
   await cluster.run('alice', 'pay', { payments });
   await cluster.reaches('alice', 'row-1', 'paid');
 });
 
-test('a rejection also ends the payments of the call that would need no approvers', async () => {
-  const cluster = await start(PETTY);
-  const { request } = (await cluster.run('alice', 'pay', { payments: rows('4', '1') })).payments[0]!;
-  const bob = cluster.daemons.at('bob');
-  bob.context.statements.decide(request!, decisionAt(bob, 'ann', request!, { decision: 'rejected' }));
-  assert.match(
-    (await cluster.reaches('alice', 'row-1', 'failed')).reason!,
-    /^another request of the same call/,
-  );
+test('the rows of a call that need no approvers share the fate of the others, at any party', async () => {
+  for (const decision of ['approved', 'rejected'] as const) {
+    const cluster = await start(PETTY);
+    const payments = rows('1', '4');
+    await cluster.run('alice', 'pay', { payments });
+    await cluster.kill('alice');
+    const [small] = (await cluster.run('charlie', 'pay', { payments })).payments;
+    assert.equal(small!.reason, 'waits until the rest of its file is approved');
+    await cluster.up('alice');
+    await cluster.pass(10_000);
+    const bob = cluster.daemons.at('bob');
+    const request = (await cluster.get('charlie', 'row-1')).request!;
+    if (decision === 'approved') cluster.approve(request);
+    else bob.context.statements.decide(request, decisionAt(bob, 'ann', request, { decision }));
+    await cluster.pass(45_000);
+    assert.equal(cluster.ledger.paid.length, decision === 'approved' ? 2 : 0);
+  }
 });
 
 test('the removal of a payee makes only its own payment of a request fail', async () => {
