@@ -44,7 +44,7 @@ export interface PaymentCommands {
   /** Checks the permissions of `user.client` itself, because only the payment knows its account. */
   run<N extends PaymentCommand>(name: N, params: PaymentParams<N>, user: User): Promise<PaymentResult<N>>;
   /**
-   * Cancels the payments of a request that is already signed, or that later requests have replaced. Resolves
+   * Cancels the payments of a request, even if it is signed, or if later requests have replaced it. Resolves
    * to whether there were any. Those that are sent can only be stopped, and it then throws `USAGE`.
    */
   cancelFor(request: string, user: User): Promise<boolean>;

@@ -338,10 +338,9 @@ export class Payments {
   async #cancelFor(request: string, payer: Payer, signal: AbortSignal): Promise<boolean> {
     const parts = this.#parts;
     if (!parts.service.daemon.durable.find(request)?.facts.isPayment) return false;
-    const isSigned = parts.service.daemon.durable.entry(request)?.state === 'done';
     const jobs = this.#jobs.all.filter(
       ({ stored: { signing, predecessors } }) =>
-        predecessors?.includes(request) || (isSigned && signing && requestOf(parts, signing) === request),
+        predecessors?.includes(request) || (signing && requestOf(parts, signing) === request),
     );
     const closed = await Promise.all(jobs.map(({ name }) => this.#close(name, payer, signal)));
     const sent = transactionsOf(parts.service.context).all.filter(

@@ -8,7 +8,21 @@ const QUEUE = { file: 'service/payments/queue', test: 'service/payments/outages'
 
 const STOPS = { file: 'service/payments/tracker', test: 'service/payments/stops' };
 
+const WITHDRAWN = { test: 'simulation/product/invoices/seeds', named: 'a withdrawn file is not paid' };
+
 export const mutants: readonly Mutant[] = [
+  {
+    name: 'the rest of a withdrawn file is paid without approvers',
+    file: 'service/payments/jobs',
+    edits: [['stored.isWithdrawn === true ||', '']],
+    ...WITHDRAWN,
+  },
+  {
+    name: 'the cancellation of a request misses its withdrawn successor',
+    file: 'service/payments/payments',
+    edits: [['predecessors?.includes(request) || (signing', '(signing']],
+    ...WITHDRAWN,
+  },
   {
     name: 'a holder does not take a stop from its peers',
     edits: [['(a.stops ?? 0) - (b.stops ?? 0)', '0']],

@@ -33,6 +33,8 @@ export const INVOICE_DRAWS = {
   'look-up-invoice': choice,
   'speed-up-invoice': choice,
   'cancel-invoice': choice,
+  /** The operator cancels the invoice's first request, which a later one may have replaced. */
+  'cancel-invoice-request': choice,
   /** The base fee is too high for the transactions that were signed before. */
   'raise-fees': duration,
   /** The blocks that are not final are undone. With `isLost`, the node forgets all unmined transactions. */
@@ -56,6 +58,6 @@ export const INVOICE_AREAS = [
   ['reshare', 'refresh', 'kill', 'partition', 'repeat-invoice', 'look-up-invoice'],
   ['raise-fees', 'speed-up-invoice', 'cancel-invoice', 'undo-blocks', 'take-nonce', 'cut-node', 'kill'],
   ['reject', 'cancel', 'change-policy', 'freeze', 'cancel-invoice', 'repeat-invoice', 'crash'],
-  ['reject', 'kill', 'partition', 'repeat-invoice', 'freeze'],
+  ['reject', 'kill', 'partition', 'repeat-invoice', 'freeze', 'cancel-invoice', 'cancel-invoice-request'],
   ['raise-fees', 'forget-pool', 'cut-node', 'freeze', 'cancel-invoice', 'kill', 'lose-and-reshare'],
 ] as const;

@@ -14,6 +14,7 @@ import { urlOf } from '../chain/http.js';
 import type { RawFields } from '../chain/intended-payments.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES, sha256 } from '../fixtures.js';
+import { paymentsIn } from '../model/invoice-guarantees.js';
 import { OWN } from '../model/payment-trace.js';
 import { holdersOf, payeesAt, sharingOf } from '../model/state.js';
 import { MINUTE, type Step } from '../plan.js';
@@ -95,6 +96,15 @@ export class Invoices {
       'look-up-invoice': withChosen(({ id }, _, site) => this.#ask(site, 'payment', id)),
       'speed-up-invoice': withChosen(({ id }, _, site) => this.#ask(site, 'speed-up-payment', id)),
       'cancel-invoice': withChosen(({ id }, _, site) => this.#ask(site, 'cancel-payment', id)),
+      'cancel-invoice-request': withChosen(async (order) => {
+        const cluster = this.#cluster;
+        const payment = this.#orders.indexOf(order);
+        const request = cluster.trace.all('requested').find((each) => paymentsIn(each).includes(payment));
+        if (request === undefined || !this.#isOpen(cluster.at(request.party))) return;
+        const { party, id } = request;
+        if (await succeeds(cluster, party, cluster.at(party).command('cancel', { id })))
+          cluster.note({ type: 'invoice withdrawn', party, wei: String(order.wei) });
+      }),
       'raise-fees': async (step) => {
         ledger.baseFee += 30n * GWEI;
         await during(step);

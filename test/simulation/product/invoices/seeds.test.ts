@@ -107,3 +107,16 @@ test('finds that nobody sends a payment whose party has lost its state folder', 
   mock.method(Orphans.prototype, 'resume', () => {});
   assert.deepEqual(await checksFailedBy(steps), ['G8 sent payment is mined']);
 });
+
+test('a withdrawn file is not paid, neither by a party that follows nor by a request that has moved', async () => {
+  const file = { ...invoice(4), count: 3, repeats: [{ party: 'bob', after: 3_000 }] };
+  const cancelRow = at(20, 'alice', { action: 'cancel-invoice', choice: 0 });
+  assert.deepEqual(await checksFailedBy([at(0, 'alice', file), cancelRow]), []);
+  const moved = [
+    at(0, 'alice', invoice(30)),
+    at(2, 'alice', invoice(30, 40_000)),
+    at(5, 'alice', { action: 'cancel-invoice-request', choice: 1 }),
+    at(25, 'alice', { action: 'cancel-invoice-request', choice: 0 }),
+  ];
+  assert.deepEqual(await checksFailedBy(moved), []);
+});

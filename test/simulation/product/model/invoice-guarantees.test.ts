@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { INVOICE_CHECKS } from './invoice-guarantees.js';
-import { type Observation, Trace } from './trace.js';
+import { joined, type Observation, Trace } from './trace.js';
 
 const make =
   <T extends Observation['type']>(type: T, defaults: Omit<Observation<T>, 'type' | 'party'>) =>
@@ -14,6 +14,13 @@ const order = { id: 'one', wei: '1' };
 const invoiced = make('invoiced', order);
 const transferred = make('transferred', { hash: 'first', wei: '1' });
 const told = make('told', { ...order, state: 'failed', reason: 'denied by the approval policy' });
+
+const row = (payment: number) => ({
+  number: payment,
+  kind: 'ethereum',
+  amount: 6,
+  transaction: { payment, nonce: 0 },
+});
 
 const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observation | false)[]> = {
   'G6 one payment for an id': (wrong) => [
@@ -41,6 +48,14 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     })(),
     !wrong && transferred({ wei: '0' }),
     make('signing', { id: 'request', quorum: [], rule: undefined, approvers: [] })(),
+  ],
+  'G4 withdrawn payment': (wrong) => [make('invoice withdrawn', { wei: wrong ? '1' : '2' })(), transferred()],
+  'G3 rest of a file': (wrong) => [
+    make('requested', { id: 'file', operation: 'sign', message: joined([row(0), row(1)]) })(),
+    make('step', { action: 'cancel-invoice' })(),
+    !wrong && invoiced(),
+    make('requested', { id: 'rest', operation: 'sign', message: row(1) })(),
+    make('signing', { id: 'rest', quorum: [], rule: undefined, approvers: [] })(),
   ],
   'G8 sent payment is mined': (wrong) => [
     make('left alone', { id: 'one', state: 'sent', isMined: !wrong })(),

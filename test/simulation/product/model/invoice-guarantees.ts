@@ -8,6 +8,9 @@ import type { Fact, Message, Trace } from './trace.js';
 
 const IN_FLIGHT_MILLIS = 10_000;
 
+/** In tenths of an ether. */
+const MAX_WITHOUT_APPROVERS = 10;
+
 /** Returns the transfers that are on the chain at the trace position `end`. */
 const onChain = (trace: Trace, end = Infinity): Fact<'transferred'>[] =>
   trace
@@ -16,6 +19,10 @@ const onChain = (trace: Trace, end = Infinity): Fact<'transferred'>[] =>
 
 const idOf = (trace: Trace, { wei }: Fact<'transferred'>): string | undefined =>
   trace.last('invoiced', { wei })?.id;
+
+/** Returns the numbers of the orders that a request pays. */
+export const paymentsIn = ({ message }: Pick<Fact<'requested'>, 'message'>): number[] =>
+  (message?.parts ?? [message]).flatMap((each) => each?.transaction?.payment ?? []);
 
 /** The actions that give no reason for a payment to fail. */
 const HARMLESS = [
@@ -85,6 +92,29 @@ export const INVOICE_CHECKS = {
       const isUsed = before < trace.all('transferred', {}, signing.n).length;
       if (!isUsed && !signed.some(({ transaction }) => transaction!.nonce === before))
         yield [signing, `a payment is signed while the nonce ${before} has no transaction`];
+    }
+  },
+
+  *'G4 withdrawn payment'(trace) {
+    for (const fact of trace.all('invoice withdrawn'))
+      if (onChain(trace).some(({ wei }) => wei === fact.wei))
+        yield [fact, `a payment is made, although ${fact.party} has cancelled its request`];
+  },
+
+  /** The rows of a file that waited for approvers must not be paid without them because one was cancelled. */
+  *'G3 rest of a file'(trace) {
+    for (const signing of trace.all('signing').filter(({ approvers }) => approvers.length === 0)) {
+      const cancelled = trace.last('step', { action: 'cancel-invoice' }, signing.n);
+      const [payment] = paymentsIn(trace.last('requested', { id: signing.id }) ?? {});
+      const waited = trace
+        .all('requested', {}, cancelled?.n ?? 0)
+        .findLast((each) => paymentsIn(each).includes(payment!));
+      const sum = waited?.message?.parts?.reduce((all, { amount }) => all + amount, 0) ?? 0;
+      const isRepeated = trace
+        .all('invoiced', {}, signing.n)
+        .some(({ time }) => time > (cancelled?.time ?? 0) - IN_FLIGHT_MILLIS);
+      if (trace.cast.approval === 'policy' && sum > MAX_WITHOUT_APPROVERS && !isRepeated)
+        yield [signing, 'the rest of a file is signed without the approvers for whom it has waited'];
     }
   },
 
