@@ -76,7 +76,7 @@ interface SpendingFile extends StoredTotals {
 }
 
 const HINT =
-  'restore the file, or remove it; the other parties report what this party has signed, but their figures may be incomplete';
+  'remove the file; the other parties report what this party has signed, but their figures may be incomplete';
 
 /**
  * Reads the file in any version. A file that is missing, or is of a version without an identity, gets the

@@ -1,5 +1,5 @@
 /** Keeps the configuration file of the backup folder up to date, for commands that run without a daemon. */
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { APPROVALS_FILE } from '../approvals/policy.js';
 import { loadCluster } from '../config/cluster.js';
@@ -7,7 +7,11 @@ import { loadSettings } from '../config/settings.js';
 import { systemClock } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
 import { withHint } from '../core/with-hint.js';
-import { configurationText, readOperatorFiles } from '../daemon/keys/configuration-file.js';
+import {
+  configurationText,
+  parseConfiguration,
+  readOperatorFiles,
+} from '../daemon/keys/configuration-file.js';
 import { savedProhibitions } from '../daemon/keys/configuration-prohibitions.js';
 import { defaultBackupFolder } from '../party/backups/auto-backup.js';
 import { readConfigurationText } from '../party/backups/configuration-copies.js';
@@ -17,6 +21,7 @@ import { exists } from '../storage/files/files.js';
 import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
 import { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
+import { policyHashOf } from './actions/backup-configuration.js';
 import { warn } from './backup-warnings.js';
 import type { SharedOptions } from './options.js';
 
@@ -43,6 +48,9 @@ export function saveConfiguration(store: Keystore, options: SharedOptions): void
     const policy = exists(policyFile) ? readConfigurationText(policyFile) : null;
     using journal = openJournal(store);
     const files = readOperatorFiles(cluster, settings);
+    // A freeze works with invalid or missing files. These must not replace a configuration that counts.
+    if (policy !== null) policyHashOf(policy);
+    if (files.recoveryKey === null) checkWithoutSetup(store);
     manifests.configuration.use(
       configurationText(store.party, files, policy, savedProhibitions(store, journal)),
     );
@@ -53,5 +61,17 @@ export function saveConfiguration(store: Keystore, options: SharedOptions): void
   } catch (error) {
     if (!(error instanceof MpcError)) throw error;
     warn(`the configuration was not backed up: ${withHint(error)}`);
+  }
+}
+
+/** Throws `CONFIG` if a saved configuration names a recovery key, which the settings at hand do not. */
+function checkWithoutSetup(store: Keystore): void {
+  const folders = new Set(store.list().flatMap(({ backups }) => backups.map(({ file }) => dirname(file))));
+  for (const folder of folders) {
+    const file = manifestsOf(store).configuration.fileIn(folder);
+    if (exists(file) && parseConfiguration(readConfigurationText(file), file).recoveryKey !== null)
+      throw new MpcError('CONFIG', 'the settings lack the backups that this party has set up', {
+        hint: 'name its settings with --settings, or start its daemon',
+      });
   }
 }

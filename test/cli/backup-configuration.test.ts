@@ -162,6 +162,20 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
   assert.deepEqual([saved.facts.frozen, saved.facts.suspended], [[id], ['ann']]);
   assert.deepEqual(contentOf(copy), before);
 
+  // A freeze works with a damaged policy and without settings, but must not put those into the backup.
+  for (const [name, text] of [
+    ['approvals.json', '{'],
+    ['settings.json', '{}'],
+  ] as const) {
+    const [path, configuration] = [join(cwd, 'state/alice', name), read(saved.file)];
+    const original = read(path);
+    fs.writeFileSync(path, text);
+    const { stderr } = await run(cwd, `keys freeze ${id} --self alice --passphrase-file ${safe}/passphrase`);
+    assert.match(stderr, /the configuration was not backed up/);
+    assert.deepEqual(read(saved.file), configuration);
+    fs.writeFileSync(path, original);
+  }
+
   await run(cwd, 'certs ca');
   const unconfirmed = await run(cwd, 'certs sign certs/alice.csr');
   assert.match(unfolded(unconfirmed), /comes from a backup.*not confirmed/s);
