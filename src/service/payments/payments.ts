@@ -350,11 +350,12 @@ export class Payments {
     const unmined = sent.filter(isPending);
     const stops = unmined.map(({ head }) => this.#replacements.stop(nameOfHead(head)));
     const missing = [...new Set((await Promise.all(stops)).flat())];
-    if (unmined.length > 0)
+    const stopped = unmined.filter(({ head }) => boundOf(parts.claims.store.get(nameOfHead(head)))?.stops);
+    if (stopped.length > 0)
       throw new MpcError(
         'USAGE',
         `the cancellation is too late: ${stoppedText(
-          unmined.map(({ head }) => head.paymentId!),
+          stopped.map(({ head }) => head.paymentId!),
           missing,
         )}`,
         {
