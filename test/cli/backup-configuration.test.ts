@@ -167,7 +167,8 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
     ['approvals.json', '{'],
     ['settings.json', '{}'],
   ] as const) {
-    const [path, configuration] = [join(cwd, 'state/alice', name), read(saved.file)];
+    const path = join(cwd, 'state/alice', name);
+    const configuration: string = read(saved.file);
     const original = read(path);
     fs.writeFileSync(path, text);
     const { stderr } = await run(cwd, `keys freeze ${id} --self alice --passphrase-file ${safe}/passphrase`);
