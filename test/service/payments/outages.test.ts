@@ -146,7 +146,7 @@ test('the restart of a party costs no approvals at another', async () => {
   cluster.approve(second.request!);
   await cluster.pass(40_000);
   await cluster.kill('alice');
-  await cluster.pass(15_000);
+  await cluster.pass(5_000);
   await cluster.up('alice');
   await cluster.pass(5_000);
   cluster.approve(first.request!);
@@ -161,7 +161,10 @@ test('a party whose node stays down does not keep others from closing a gap, or 
   cluster.withoutNode.add('charlie');
   await cluster.run('alice', 'cancel-payment', { id: 'gap' });
   await cluster.reaches('bob', 'small', 'paid');
-  cluster.approve((await cluster.pay('alice', 'last', '4')).request!);
+  await cluster.pay('alice', 'last', '4');
+  const { initiator } = cluster.daemons.at('alice').daemon;
+  await cluster.passUntil(() => initiator.list().length > 0, 'the takeover', 5_000);
+  cluster.approve(initiator.list()[0]!.request.id);
   await cluster.reaches('alice', 'last', 'paid');
 });
 

@@ -299,7 +299,7 @@ test("a payment does not move onto the nonce of a peer's transaction that its no
   await cluster.pass(40_000);
   ledger.fails = (method) => (method === 'eth_sendRawTransaction' ? Ledger.DOWN : undefined);
   await approve(cluster);
-  await cluster.pass(15_000);
+  await cluster.pass(5_000);
   ledger.fails = () => undefined;
   assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 1);
 });
