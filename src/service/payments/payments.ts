@@ -101,7 +101,7 @@ export class Payments {
     });
     service.usePayments({
       run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
-      cancelFor: (request, user) => this.#cancelFor(request, new Payer(service, user), user.signal),
+      cancelFor: (request, user) => this.#cancelFor(request, user),
     });
   }
 
@@ -335,14 +335,15 @@ export class Payments {
   }
 
   /** See {@link PaymentCommands.cancelFor}. */
-  async #cancelFor(request: string, payer: Payer, signal: AbortSignal): Promise<boolean> {
+  async #cancelFor(request: string, user: User): Promise<boolean> {
     const parts = this.#parts;
     if (!parts.service.daemon.durable.find(request)?.facts.isPayment) return false;
+    const payer = new Payer(parts.service, user);
     const jobs = this.#jobs.all.filter(
       ({ stored: { signing, predecessors } }) =>
         predecessors?.includes(request) || (signing && requestOf(parts, signing) === request),
     );
-    const closed = await Promise.all(jobs.map(({ name }) => this.#close(name, payer, signal)));
+    const closed = await Promise.all(jobs.map(({ name }) => this.#close(name, payer, user.signal)));
     const sent = transactionsOf(parts.service.context).all.filter(
       ({ head }) =>
         head.paymentId !== undefined && (head.request === request || head.predecessors?.includes(request)),
