@@ -284,6 +284,7 @@ export class Daemon implements Disposable {
       this.confirmations.linkUp(peer);
       this.deletions.linkUp(peer);
       this.claims.copies.linkUp(peer);
+      this.claims.otherNonces.linkUp(peer);
       this.initiator.answers.linkUp(peer);
       this.durable.linkUp();
       this.participant.linkUp(peer);
@@ -303,6 +304,7 @@ export class Daemon implements Disposable {
       this.#options.context.statements.reports.lost(peer);
       this.epochs.lost(peer);
       this.claims.calls.lost(peer);
+      this.claims.otherNonces.lost(peer);
       this.#options.context.pool.dropPeer(peer);
       this.initiator.answers.lost(peer, error);
       this.participant.lost(peer, error);
@@ -421,6 +423,7 @@ export class Daemon implements Disposable {
     'claims-held': (from, body) => this.claims.copies.held(from, body),
     'claims-wanted': (from, body) => this.claims.copies.serve(from, body),
     claims: (from, body) => this.claims.copies.received(from, body),
+    nonces: (from, body) => this.claims.otherNonces.received(from, body),
     begin: async (from, body) => {
       // The message names presignatures. This party may still be computing its parts of them, so wait until
       // it has finished.

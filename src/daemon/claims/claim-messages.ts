@@ -10,6 +10,9 @@ export const MAX_BATCH = 64;
 /** The maximum number of keys in one message. */
 export const MAX_KEYS = 1_000;
 
+/** The maximum number of nonces in one message. */
+export const MAX_NONCES = 1_000;
+
 /** The maximum number of resharings of a key in a row after which a holder has not finished copying. */
 const MAX_HANDOVERS = 256;
 
@@ -78,6 +81,14 @@ export const CLAIM_SCHEMAS = {
       .array(z.strictObject({ key, upTo: timeField, standing: standingSchema.optional() }))
       .max(MAX_KEYS)
       .optional(),
+  }),
+  /**
+   * Nonces of the sender's transactions other than payments, each as `KEY CHAIN ADDRESS NONCE`. With `all`,
+   * the list replaces the earlier ones.
+   */
+  nonces: z.strictObject({
+    names: z.array(z.string().max(200)).max(MAX_NONCES),
+    are: z.enum(['all', 'used', 'free']),
   }),
 } as const;
 

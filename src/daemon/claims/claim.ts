@@ -130,3 +130,9 @@ export const noncesOf = (claim: Claim): number[] =>
   [...new Set([boundOf(claim)?.nonce, claim.isChosen ? undefined : claim.reserved])].filter(
     (each) => each !== undefined,
   );
+
+/** An account on one chain, with its key. */
+export type KeyAccount = Pick<Order, 'key' | 'chain' | 'from'>;
+
+export const nonceNameOf = ({ key, chain, from }: KeyAccount, nonce: number | string): string =>
+  `${key} ${chain} ${from} ${nonce}`;

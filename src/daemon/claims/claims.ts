@@ -14,6 +14,7 @@
  *   `progress.ts` defines what a party stores beside a claim, for itself.
  * - `calls.ts` collects votes, with the messages of `claim-messages.ts`. `proof.ts` checks transactions.
  * - `copies.ts` and `standing.ts` bring a holder up to date, after an outage, a loss or a resharing.
+ * - `other-nonces.ts` keeps payments off the nonces of the holders' other transactions.
  *
  * This file has both roles, that of a leader and that of a voter. service/payments decides what to propose.
  */
@@ -29,19 +30,18 @@ import {
   type Claim,
   compareBallots,
   isSameOrder,
+  type KeyAccount,
   type NonceBinding,
   nameOf,
   type Order,
   type PaymentRef,
 } from './claim.js';
 import { type ClaimMessage, MAX_BATCH, type Vote } from './claim-messages.js';
-import { type ChainAccount, ClaimStore } from './claim-store.js';
+import { ClaimStore } from './claim-store.js';
 import { type ClaimsContext, Copies } from './copies.js';
+import { OtherNonces } from './other-nonces.js';
 import { addressOf, type ProvenTransaction, proofOf } from './proof.js';
 import { accept, bindingToAdopt, bindsOrder, isSameValue, majorityOf, merge, promise } from './votes.js';
-
-/** An account on one chain, with its key. */
-export type KeyAccount = ChainAccount & Pick<Order, 'key'>;
 
 /** `missing` names the holders that are waited for. It is empty if a majority has answered. */
 export interface Outcomes<T> {
@@ -75,6 +75,7 @@ export class Claims implements Disposable {
   readonly store: ClaimStore;
   readonly copies: Copies;
   readonly calls: Calls;
+  readonly otherNonces: OtherNonces;
   /** Whether this party is working on the payment with this name. */
   isLeading: (name: string) => boolean = () => false;
   /** Called when an approver has rejected a request of the peer `from` for this payment. */
@@ -93,6 +94,7 @@ export class Claims implements Disposable {
     this.store = new ClaimStore(context.journal, context.clock);
     this.calls = new Calls(context);
     this.copies = new Copies(context, this.store, (claim, from) => this.#take(claim, from));
+    this.otherNonces = new OtherNonces(context, (key) => this.copies.holdersOf(key));
     this.store.watchers.add((name, { promised, isChosen }) => {
       const ballot = this.#unused.get(name)?.ballot;
       if (ballot && (isChosen || compareBallots(ballot, promised) !== 0)) this.#unused.delete(name);

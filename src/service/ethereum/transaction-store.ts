@@ -205,6 +205,8 @@ export class TransactionStore {
   readonly problems = new Map<string, string>();
   /** Called when the transaction of a payment has changed. `before` is its previous head. */
   paymentChanged: (tracked: TrackedTransaction, before: TransactionHead) => void = () => {};
+  /** Called when a transaction other than a payment's may have taken or released the nonce in `head`. */
+  nonceChanged: (head: TransactionHead) => void = () => {};
   readonly #context: PublicContext;
   readonly #table: JournalTable<z.output<typeof storedSchema>>;
   /**
@@ -339,6 +341,7 @@ export class TransactionStore {
     const before = tracked.head;
     tracked.head = head;
     this.#updateIndexes(tracked, true);
+    if (head.nonce !== before.nonce) this.nonceChanged(before);
     this.#track(tracked);
     if (head.paymentId !== undefined) this.paymentChanged(tracked, before);
     else if (hasStateChanged && head.state !== undefined)
@@ -428,6 +431,7 @@ export class TransactionStore {
     setMembership(this.#byNonce, nonceOf(tracked.head), tracked, isKept);
     setMembership(this.#byPayment, paymentOf(tracked.head), tracked, isKept && tracked.head.sends);
     this.#updateLateIndex(tracked, isKept);
+    if (tracked.head.paymentId === undefined) this.nonceChanged(tracked.head);
   }
 
   #updateLateIndex(tracked: TrackedTransaction, isKept: boolean): void {

@@ -23,7 +23,7 @@ import { boundsOf, pause } from '../../core/clock.js';
 import { Semaphore } from '../../core/condition.js';
 import { asMpcError, INTERNAL_ERROR_MESSAGE, MpcError } from '../../core/errors.js';
 import { behindText } from '../../core/sent-transaction.js';
-import type { KeyAccount } from '../../daemon/claims/claims.js';
+import type { KeyAccount } from '../../daemon/claims/claim.js';
 import { afterStorageFailure } from '../../daemon/requests/request-errors.js';
 import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import { ClientSession, type ClientsContext } from '../clients/session.js';
@@ -33,7 +33,7 @@ import type { EthereumAccount } from './accounts.js';
 import type { ChainNode, SharedNode } from './chain-node.js';
 import { transactionCountOf } from './chain-queries.js';
 import { feesOf, gasOf, nodeFor, type TransactionParams } from './fill.js';
-import { checkReplacement, freeNonce, giveHeadStart } from './nonces.js';
+import { checkReplacement, excludesPayments, freeNonce, giveHeadStart, isCommitted } from './nonces.js';
 import { type NonceUse, TICK_MILLIS, TransactionOutbox } from './outbox.js';
 import { type PaymentIdentity, type RetryDecision, RetryDetector, wasRefused } from './retries.js';
 import { RequestError, signCallParams, signedBy, stillOpen, stillQueued } from './signing.js';
@@ -114,11 +114,20 @@ export class Transactions {
     this.#retryDetector = new RetryDetector(this.#store, this.#service.context.clock, ({ head }, node) =>
       this.#outboxOf(head).settle(BigInt(head.nonce), node),
     );
+    this.#store.nonceChanged = (head) => this.#announceNonce(head);
   }
 
   /** Continues the transactions that are stored in the journal. */
   resume(): void {
-    for (const tracked of this.#store.all) this.#resume(tracked);
+    for (const tracked of this.#store.all) {
+      this.#announceNonce(tracked.head);
+      this.#resume(tracked);
+    }
+  }
+
+  #announceNonce(head: TransactionHead): void {
+    const isUsed = this.#store.withNonce(accountOf(head), BigInt(head.nonce)).some(excludesPayments);
+    this.#service.daemon.claims.otherNonces.set(head, head.nonce, isUsed);
   }
 
   #resume(tracked: TrackedTransaction): void {
@@ -198,8 +207,7 @@ export class Transactions {
    */
   nextNonce(node: ChainNode, from: string, pending: bigint, keys: readonly string[]): Promise<bigint> {
     const account = accountOf({ chain: node.chain, from: from.toLowerCase() });
-    const counts = ({ head }: TrackedTransaction): boolean =>
-      keys.includes(head.key) && (head.nonceIs !== 'given' || head.state !== undefined);
+    const counts = (each: TrackedTransaction): boolean => keys.includes(each.head.key) && isCommitted(each);
     const withNonce = (nonce: bigint): TrackedTransaction[] =>
       this.#store.withNonce(account, nonce).filter(counts);
     const isReserved = (nonce: bigint): boolean =>

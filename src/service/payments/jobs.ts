@@ -7,8 +7,8 @@ import type { Fees } from '../../content/ethereum/unsigned.js';
 import { Condition } from '../../core/condition.js';
 import type { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
-import { type Ballot, nameOf, type Order, orderSchema } from '../../daemon/claims/claim.js';
-import type { KeyAccount } from '../../daemon/claims/claims.js';
+import type { KeyAccount } from '../../daemon/claims/claim.js';
+import { type Ballot, nameOf, nonceNameOf, type Order, orderSchema } from '../../daemon/claims/claim.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { signingSchema } from './signing.js';
@@ -103,9 +103,6 @@ export function mustPark(jobs: readonly Job[]): (job: Job) => boolean {
   );
   return ({ stored }) => stored.isWithdrawn === true || undecided.has(stored.call);
 }
-
-const nonceNameOf = ({ key, chain, from }: KeyAccount, nonce: number): string =>
-  `${key} ${chain} ${from} ${nonce}`;
 
 export class Jobs {
   /** Changes whenever a caller may see something new about any payment. */

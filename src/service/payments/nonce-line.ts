@@ -68,15 +68,18 @@ export class NonceLine {
     return first;
   }
 
-  /** Whether a connected peer has an open request for the nonce that is not a payment's. */
+  /** Whether a connected peer has an open request or a transaction with the nonce, other than a payment's. */
   isOfPeer(nonce: number): boolean {
     this.#ofPeers ??= this.#noncesOfPeers();
-    return this.#ofPeers.has(nonce);
+    return this.#ofPeers.has(nonce) || this.#parts.claims.otherNonces.isUsedByPeer(this.#account, nonce);
   }
 
   async #freeFrom(node: ChainNode, lowest: number): Promise<number> {
-    const nonce = Number(await this.#parts.transactions.freeNonce(node, this.#account, BigInt(lowest)));
-    return this.isOfPeer(nonce) ? await this.#freeFrom(node, nonce + 1) : nonce;
+    for (let from = lowest; ; ) {
+      const nonce = Number(await this.#parts.transactions.freeNonce(node, this.#account, BigInt(from)));
+      if (!this.isOfPeer(nonce)) return nonce;
+      from = nonce + 1;
+    }
   }
 
   /** The nonces of connected peers' open requests, other than those for payments, which have claims. */

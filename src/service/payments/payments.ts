@@ -14,8 +14,8 @@
 import { toHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
+import type { KeyAccount } from '../../daemon/claims/claim.js';
 import { boundOf, nameOf, type Order } from '../../daemon/claims/claim.js';
-import type { KeyAccount } from '../../daemon/claims/claims.js';
 import { storedName } from '../../party/choose-key.js';
 import type { ClientsContext } from '../clients/session.js';
 import { accountOf, isPending, transactionsOf } from '../ethereum/transaction-store.js';

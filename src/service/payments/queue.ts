@@ -321,9 +321,13 @@ export class Queue {
     this.#nodeDownSince = undefined;
     const line = new NonceLine(this.#parts, this.#account, this.#pending);
     await line.dropForged();
-    for (const job of jobs)
-      if (job.stored.nonce !== undefined && line.isLost(job.stored.nonce, job.name))
-        await this.#giveUpNonce(job, `another transaction has taken the nonce ${job.stored.nonce}`);
+    for (const job of jobs) {
+      const { nonce } = job.stored;
+      if (nonce === undefined) continue;
+      // If a peer has chosen the nonce at the same moment, the payment gives way, because it can move.
+      if (line.isLost(nonce, job.name) || claims.otherNonces.isUsedByPeer(this.#account, nonce))
+        await this.#giveUpNonce(job, `another transaction has taken the nonce ${nonce}`);
+    }
     await this.#lead(
       jobs.filter((job) => !claims.hasBallot(job.name) || job.stored.nonce === undefined),
       node,

@@ -5,8 +5,8 @@
 import { transactionHash } from '../../content/ethereum/unsigned.js';
 import { asMpcError, type PartyName } from '../../core/errors.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
+import type { KeyAccount } from '../../daemon/claims/claim.js';
 import { boundOf, type Claim, chosenOf, nameOf, type Order } from '../../daemon/claims/claim.js';
-import type { KeyAccount } from '../../daemon/claims/claims.js';
 import { paymentRecord } from '../../storage/audit/payment-record.js';
 import type { Receipt } from '../ethereum/chain-queries.js';
 import {

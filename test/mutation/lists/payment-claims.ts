@@ -60,7 +60,7 @@ export const mutants: readonly Mutant[] = [
     name: 'JSON-RPC replaces a payment of another party',
     file: 'service/ethereum/nonces',
     edits: [['isOfPayment || (', '(']],
-    test: 'service/payments/payments',
+    test: 'service/payments/json-rpc',
     named: 'does not replace a payment of another party',
   },
   {
@@ -165,7 +165,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a failed payment leaves a gap before a transaction of JSON-RPC',
     file: 'service/payments/payments',
     edits: [['this.transactions.closeGap(order)', 'Promise.resolve()']],
-    test: 'service/payments/payments',
+    test: 'service/payments/json-rpc',
     named: 'a waiting transaction of JSON-RPC moves',
   },
   {
@@ -234,5 +234,31 @@ export const mutants: readonly Mutant[] = [
     ...QUEUE,
     edits: [['holdersOf(this.#account.key).length === 0', 'holdersOf === undefined']],
     named: 'no longer holds the key',
+  },
+  {
+    name: "a payment takes the nonce of a peer's transaction",
+    file: 'daemon/claims/other-nonces',
+    edits: [['names.has(name) &&', 'false &&']],
+    test: 'service/payments/json-rpc',
+    named: 'also after restarts',
+  },
+  {
+    name: "a payment keeps a nonce that a peer's transaction has got at the same time",
+    file: 'service/payments/queue',
+    edits: [['claims.otherNonces.isUsedByPeer(', 'false && claims.otherNonces.isUsedByPeer(']],
+    test: 'service/payments/json-rpc',
+    named: 'gives way',
+  },
+  {
+    name: 'the retry of a refused transaction replaces a payment',
+    file: 'service/ethereum/transactions',
+    edits: [
+      [
+        'this.#options.isReserved(asked, Number(fixed))',
+        'params.nonce !== undefined && this.#options.isReserved(asked, Number(fixed))',
+      ],
+    ],
+    test: 'service/payments/json-rpc',
+    named: 'the retry of a transaction that the node has refused',
   },
 ];

@@ -6,10 +6,8 @@ import { stateLines } from '#src/cli/payments/text.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
-import { ClientSession } from '#src/service/clients/session.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isInFinalBlock } from '#src/service/ethereum/chain-queries.js';
-import type { TransactionParams } from '#src/service/ethereum/fill.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { approveAt, decisionAt } from '../../support/approvals/people.js';
@@ -248,92 +246,6 @@ test('a denied or rejected payment has failed for good, and the one behind it mo
     [ledger.offered.length, cluster.ends],
     [1, ['alice denied failed', 'alice rejected failed', 'bob small paid']],
   );
-});
-
-test('a waiting transaction of JSON-RPC moves to the nonce of a payment that fails, at any party', async () => {
-  for (const payer of ['alice', 'bob']) {
-    const cluster = await start();
-    const { from } = await cluster.pay(payer, 'large', '5');
-    const { clients, context } = cluster.daemons.at('alice');
-    const wallet = clients.add({ name: 'wallet', keys: ['treasury'], may: ['sign'] });
-    const alice = cluster.at('alice');
-    const session = new ClientSession(alice.context, wallet);
-    const sent = alice.payments.transactions.submit(
-      { session, signal: context.signal, arrived: 0, whenTold: () => {} },
-      { address: from, key: cluster.key, path: undefined, kinds: ['ethereum'], isEnabled: true },
-      { chain: 1, to: ACME, value: 4n * ETHER, data: '0x' } as TransactionParams,
-      true,
-    );
-    const nonces = (): string =>
-      transactionsOf(context)
-        .all.map(({ head }) => head.nonce)
-        .join();
-    await cluster.passUntil(() => nonces() === '1', 'the transaction');
-    await cluster.run(payer, 'cancel-payment', { id: 'large' });
-    await cluster.passUntil(() => nonces() === '0', 'its move');
-    await approve(cluster);
-    await cluster.passUntil(() => cluster.ledger.mined.length > 0, 'its block');
-    assert.equal(await sent, cluster.ledger.mined[0]!.hash);
-  }
-});
-
-test("a payment does not move onto the nonce of a peer's transaction that its node has not seen yet", async () => {
-  const cluster = await start();
-  const { ledger } = cluster;
-  const { address } = await cluster.run('alice', 'balances', {});
-  const { clients, context } = cluster.daemons.at('alice');
-  const alice = cluster.at('alice');
-  const session = new ClientSession(
-    alice.context,
-    clients.add({ name: 'wallet', keys: ['treasury'], may: ['sign'] }),
-  );
-  const sent = alice.payments.transactions.submit(
-    { session, signal: context.signal, arrived: 0, whenTold: () => {} },
-    { address, key: cluster.key, path: undefined, kinds: ['ethereum'], isEnabled: true },
-    { chain: 1, to: ACME, value: 4n * ETHER, data: '0x' } as TransactionParams,
-    true,
-  );
-  sent.catch(() => {});
-  await cluster.pass(5_000);
-  await cluster.pay('bob', 'small');
-  await cluster.pass(40_000);
-  ledger.fails = (method) => (method === 'eth_sendRawTransaction' ? Ledger.DOWN : undefined);
-  await approve(cluster);
-  await cluster.pass(5_000);
-  ledger.fails = () => undefined;
-  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 1);
-});
-
-test('JSON-RPC does not replace a payment of another party, except by a cancellation', async () => {
-  const cluster = await start();
-  cluster.ledger.isAutomatic = false;
-  const { from } = await cluster.pay('alice', 'invoice');
-  await cluster.reaches('alice', 'invoice', 'sent');
-  const { clients, context } = cluster.daemons.at('bob');
-  const bob = cluster.at('bob');
-  const session = new ClientSession(
-    bob.context,
-    clients.add({ name: 'tool', keys: ['treasury'], may: ['sign'] }),
-  );
-  const send = (to: string, value: bigint): Promise<string> =>
-    bob.payments.transactions.submit(
-      { session, signal: context.signal, arrived: 0, whenTold: () => {} },
-      { address: from, key: cluster.key, path: undefined, kinds: ['ethereum'], isEnabled: true },
-      {
-        chain: 1,
-        to,
-        value,
-        data: '0x',
-        nonce: 0n,
-        maxFeePerGas: 99n * GWEI,
-        maxPriorityFeePerGas: 9n * GWEI,
-      } as TransactionParams,
-      true,
-    );
-  await assert.rejects(send(ACME, ETHER), /another payment has the nonce 0/);
-  const cancelled = send(from, 0n);
-  await cluster.passUntil(() => cluster.ledger.pool[0]!.value === 0n, 'the cancellation');
-  await cancelled;
 });
 
 test('an approved payment is signed only after those before it, and can be rejected until then', async () => {

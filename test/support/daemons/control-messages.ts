@@ -7,7 +7,7 @@ import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
-import type { Claim } from '#src/daemon/claims/claim.js';
+import { type Claim, nonceNameOf } from '#src/daemon/claims/claim.js';
 import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';
 import type { Statement, StatementOf } from '#src/daemon/statements/statement.js';
 import type { OperationName, OperationRequest } from '#src/party/operations/table.js';
@@ -213,6 +213,7 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   'claim-call': { step: 'accept', call: 1, ...claimKey, holders: ['alice', 'bob'], claims: [CLAIM] },
   'claim-votes': { call: 1, votes: [{ agrees: false, claim: CLAIM, rival: CLAIM, isLeading: false }] },
   'claims-held': { keys: [CLAIM.order.key] },
+  nonces: { names: [nonceNameOf(CLAIM.order, 7)], are: 'all' },
   'claims-wanted': { keys: [{ ...claimKey, after: 0 }] },
   claims: {
     claims: [CLAIM],

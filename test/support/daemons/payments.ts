@@ -6,7 +6,8 @@ import type { Payment, PaymentState } from '#src/core/payment.js';
 import { printId } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
-import type { ClientsContext } from '#src/service/clients/session.js';
+import { ClientSession, type ClientsContext } from '#src/service/clients/session.js';
+import type { TransactionParams } from '#src/service/ethereum/fill.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import type { User } from '#src/service/parts.js';
 import type { OrderParams } from '#src/service/payment-schemas.js';
@@ -15,7 +16,7 @@ import { COMMANDS, type CommandName, type CommandResult } from '#src/service/sch
 import { Service } from '#src/service/service.js';
 import { policyFile } from '../approvals/approvals.js';
 import { decisionAt } from '../approvals/people.js';
-import { Ledger, TOKEN } from '../network/ledger.js';
+import { ETHER, Ledger, TOKEN } from '../network/ledger.js';
 import { TestClock } from './clock.js';
 import { type DaemonSettings, type Daemons, type DaemonsWithKey, nobody, settled } from './daemons.js';
 import type { Sent } from './stored-partials.js';
@@ -166,6 +167,25 @@ export class PayingDaemons {
   ): Promise<Payment> {
     const payments = [{ id, amount, asset: 'ETH', to: ACME, ...more }];
     return (await this.run(self, 'pay', { payments }, user)).payments[0]!;
+  }
+
+  /** Returns a function with which a new client of that party calls `eth_sendTransaction`. */
+  async toolAt(self: PartyName): Promise<(fields: Partial<TransactionParams>) => Promise<string>> {
+    const { address } = await this.run(self, 'balances', {});
+    const { clients } = this.daemons.at(self);
+    const { accessKeyId } = clients.add({ name: 'tool', keys: ['treasury'], may: ['sign'] });
+    return (fields) => {
+      const { context, payments } = this.at(self);
+      const session = new ClientSession(context, context.service.clients.withId(accessKeyId)!);
+      const sent = payments.transactions.submit(
+        { session, signal: context.service.context.signal, arrived: 0, whenTold: (act) => act() },
+        { address, key: this.key, path: undefined, kinds: ['ethereum'], isEnabled: true },
+        { chain: 1, to: ACME, value: ETHER, data: '0x', ...fields } as TransactionParams,
+        true,
+      );
+      sent.catch(() => {});
+      return sent;
+    };
   }
 
   async get(self: PartyName, id: string): Promise<Payment> {

@@ -56,6 +56,8 @@ export class Ledger implements SharedNode {
   /** What each account had at the start. */
   funds = { coin: 100n * ETHER, token: 1_000_000_000n };
   isAutomatic = true;
+  /** Whether the transaction count for `pending` includes the unmined transactions. */
+  showsPool = true;
   /** What the token does on a transfer. `silent` succeeds without an event. */
   token: 'transfers' | 'reverts' | 'silent' = 'transfers';
   /** What the token's `decimals()` gives. It reverts if this is undefined. */
@@ -164,8 +166,8 @@ export class Ledger implements SharedNode {
         return hexOf(GWEI);
       case 'eth_getTransactionCount': {
         let count = this.#count(first, second.startsWith('0x') ? Number(second) : this.height);
-        while (second === 'pending' && this.pool.some(({ from, nonce }) => from === first && nonce === count))
-          count += 1;
+        const pool = second === 'pending' && this.showsPool ? this.pool : [];
+        while (pool.some(({ from, nonce }) => from === first && nonce === count)) count += 1;
         return hexOf(count);
       }
       case 'eth_getBlockByNumber': {

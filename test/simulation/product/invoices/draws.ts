@@ -6,6 +6,7 @@
  * This file draws their actions. It imports only types from the plan's module, which imports this file.
  */
 import type { Dice } from '../../world.js';
+import { endpointOf } from '../chain/draws.js';
 import type { Setup } from '../plan.js';
 
 export const FIRST_INVOICE_SEED = 1_000_001;
@@ -35,6 +36,14 @@ export const INVOICE_DRAWS = {
   'cancel-invoice': choice,
   /** The operator cancels the invoice's first request, which a later one may have replaced. */
   'cancel-invoice-request': choice,
+  /** A tool sends a transaction without an id from the same account, through one party's JSON-RPC. */
+  transact: (dice: Dice, setup: Setup) => ({
+    party: endpointOf(setup),
+    amount: dice.pick([1, 1, 30]),
+    approveAfter: dice.pick([500, 4_000, 40_000]),
+  }),
+  /** No node counts unmined transactions, as on a chain without a public pool. */
+  'hide-pool': duration,
   /** The base fee is too high for the transactions that were signed before. */
   'raise-fees': duration,
   /** The blocks that are not final are undone. With `isLost`, the node forgets all unmined transactions. */
@@ -60,4 +69,6 @@ export const INVOICE_AREAS = [
   ['reject', 'cancel', 'change-policy', 'freeze', 'cancel-invoice', 'repeat-invoice', 'crash'],
   ['reject', 'kill', 'partition', 'repeat-invoice', 'freeze', 'cancel-invoice', 'cancel-invoice-request'],
   ['raise-fees', 'forget-pool', 'cut-node', 'freeze', 'cancel-invoice', 'kill', 'lose-and-reshare'],
+  ['transact', 'hide-pool', 'raise-fees', 'repeat-invoice'],
+  ['transact', 'hide-pool', 'kill', 'partition', 'cut-node', 'reject'],
 ] as const;

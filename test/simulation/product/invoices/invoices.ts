@@ -5,6 +5,7 @@ import { decimal } from '#src/content/amount.js';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
 import { hasEnded, type Payment } from '#src/core/payment.js';
 import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
+import type { TransactionParams } from '#src/service/ethereum/fill.js';
 import { STOPPED_TEXT } from '#src/service/payments/describe.js';
 import { Payments } from '#src/service/payments/payments.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
@@ -24,6 +25,7 @@ import { Network } from './network.js';
 
 /** What a caller wants paid. The value in wei is unique, so it identifies the order on the chain. */
 interface Order {
+  /** It is empty for a transaction through JSON-RPC. */
   readonly id: string;
   readonly wei: bigint;
   readonly amount: number;
@@ -39,7 +41,7 @@ export class Invoices {
   readonly #network: Network;
   readonly #orders: Order[] = [];
   /** The daemons whose payment service has started. */
-  readonly #open = new WeakSet<Running>();
+  readonly #open = new WeakMap<Running, Payments>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -76,7 +78,7 @@ export class Invoices {
     const withChosen =
       <S extends { readonly choice: number }>(act: (order: Order, step: S, site: Site) => Promise<unknown>) =>
       (step: S, site: Site): false | Promise<unknown> => {
-        const order = this.#orders.at(-1 - (step.choice % this.#orders.length));
+        const order = this.#withIds.at(-1 - (step.choice % this.#withIds.length));
         return order !== undefined && act(order, step, site);
       };
     return {
@@ -105,6 +107,12 @@ export class Invoices {
         if (await succeeds(cluster, party, cluster.at(party).command('cancel', { id })))
           cluster.note({ type: 'invoice withdrawn', party, wei: String(order.wei) });
       }),
+      transact: ({ amount, approveAfter }, site) => this.#transact(site, this.#add('', amount, approveAfter)),
+      'hide-pool': async (step) => {
+        ledger.showsPool = false;
+        await during(step);
+        ledger.showsPool = true;
+      },
       'raise-fees': async (step) => {
         ledger.baseFee += 30n * GWEI;
         await during(step);
@@ -140,7 +148,7 @@ export class Invoices {
     const cluster = this.#cluster;
     const { trace, world } = cluster;
     const holders = holdersOf(sharingOf(trace, 'treasury')!.policy).map((name) => cluster.at(name));
-    const ids = [...new Set(this.#orders.map(({ id }) => id))];
+    const ids = [...new Set(this.#withIds.map(({ id }) => id))];
     await world.sleep(4 * MINUTE);
     for (const id of ids) {
       const site = world.dice.pick(holders);
@@ -226,6 +234,30 @@ export class Invoices {
     await succeeds(cluster, party, call);
   }
 
+  async #transact(site: Site, order: Order): Promise<void> {
+    const cluster = this.#cluster;
+    const { running, name: party } = site;
+    const [payments, session] = [running && this.#open.get(running), running?.client()];
+    if (!running || !payments || !session) return;
+    cluster.note({ type: 'transacted', party, payment: this.#orders.indexOf(order) });
+    const key = cluster.idOf('treasury');
+    const submit = async (): Promise<string> => {
+      const { address } = await site.command('balances', { key });
+      return await payments.transactions.submit(
+        {
+          session,
+          signal: running.end.signal,
+          arrived: running.service.context.clock.millis(),
+          whenTold: () => {},
+        },
+        { address, key, path: undefined, kinds: ['ethereum'], isEnabled: true },
+        { chain: 1, to: PAYEES[0], value: order.wei, data: '0x' } as TransactionParams,
+        true,
+      );
+    };
+    await succeeds(cluster, party, site.call(submit));
+  }
+
   async #ask(
     site: Site,
     command: 'payment' | 'speed-up-payment' | 'cancel-payment',
@@ -245,6 +277,10 @@ export class Invoices {
       cluster.note({ type: 'invoice stopped', party, id });
     this.#told(site.name, payment);
     return payment;
+  }
+
+  get #withIds(): Order[] {
+    return this.#orders.filter(({ id }) => id !== '');
   }
 
   #isOpen({ running }: Site): boolean {
@@ -289,7 +325,7 @@ export class Invoices {
       const payments = new Payments({ context: { service, requests, announcements }, nodes, warn });
       payments.onEnd((payment) => void (end.signal.aborted || this.#told(party, payment)));
       payments.resume();
-      this.#open.add(running);
+      this.#open.set(running, payments);
     } catch (error) {
       if (!end.signal.aborted) cluster.at(party).exit('does not start', error);
     }

@@ -74,12 +74,10 @@ export class Network {
     const [cut, stuck] = [...this.cuts].find(([each]) => each.party === party) ?? [];
     const how = cut?.how;
     if (how === 'down') return { code: 'ECONNREFUSED' };
-    if (method === 'eth_sendRawTransaction')
-      this.#cluster.note({
-        type: 'offered',
-        party,
-        wei: String(Transaction.fromHex(params[0] as string).raw.value),
-      });
+    if (method === 'eth_sendRawTransaction') {
+      const { value, nonce } = Transaction.fromHex(params[0] as string).raw;
+      this.#cluster.note({ type: 'offered', party, wei: String(value), nonce: Number(nonce) });
+    }
     const isStuck =
       how === 'stuck' && method !== 'eth_sendRawTransaction' && this.#cluster.world.dice.oneIn(2);
     let answer: object;

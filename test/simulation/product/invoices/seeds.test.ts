@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Calls } from '#src/daemon/claims/calls.js';
+import { OtherNonces } from '#src/daemon/claims/other-nonces.js';
 import { Initiator } from '#src/daemon/requests/initiator.js';
 import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
 import { Orphans } from '#src/service/payments/orphans.js';
@@ -98,6 +99,23 @@ test('finds that an approved payment is signed behind one that still waits', asy
   assert.deepEqual(await checksFailedBy(steps), []);
   mock.method(Initiator.prototype, 'holdWhile', () => {});
   assert.deepEqual(await checksFailedBy(steps), ['G3 signed in order']);
+});
+
+test("finds that a payment takes the nonce of a peer's transaction that its node does not show", async ({
+  mock,
+}) => {
+  const transact = { action: 'transact', amount: 1, approveAfter: 500 } as const;
+  const steps = [
+    at(0, 'bob', { action: 'hide-pool', millis: 150_000 }),
+    at(1, 'alice', transact),
+    at(2, 'alice', { action: 'raise-fees', millis: 40_000 }),
+    at(3, 'bob', invoice(1)),
+    at(100, 'alice', transact),
+    at(100, 'carol', invoice(1)),
+  ];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(OtherNonces.prototype, 'received', () => {});
+  assert.deepEqual(await checksFailedBy(steps), ['G8 payment beside JSON-RPC']);
 });
 
 test('finds that nobody sends a payment whose party has lost its state folder', async ({ mock }) => {

@@ -39,7 +39,7 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
   'G5 stopped payment': (wrong) => [
     make('invoice stopped', { id: 'one' })(),
     !wrong && make('invoice sped up', { id: 'one' })(),
-    make('offered', { wei: '1' })(),
+    make('offered', { wei: '1', nonce: 0 })(),
   ],
   'G3 signed in order': (wrong) => [
     make('requested', {
@@ -61,6 +61,10 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     make('left alone', { id: 'one', state: 'sent', isMined: !wrong })(),
   ],
   'G8 payment ends': (wrong) => [make('closed books', { id: 'one', state: wrong ? 'waiting' : 'failed' })()],
+  'G8 payment beside JSON-RPC': (wrong) => [
+    make('offered', { wei: '1', nonce: 0 })(),
+    make('offered', { wei: '2', nonce: wrong ? 0 : 1 })(),
+  ],
   'G8 payment without obstacle': (wrong) => [
     make('step', { action: wrong ? 'kill' : 'cancel-invoice' })(),
     told({ reason: 'it was cancelled' }),

@@ -30,6 +30,9 @@ const HARMLESS = [
   ...['forget-pool', 'cut-node', 'kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay', 'refresh'],
 ];
 
+/** The actions during which every party hears of the nonces that the others use. */
+const CONNECTED = ['invoice', 'repeat-invoice', 'look-up-invoice', 'transact', 'hide-pool', 'raise-fees'];
+
 export const INVOICE_CHECKS = {
   *'G6 one payment for an id'(trace) {
     for (const transfer of trace.all('transferred')) {
@@ -86,7 +89,9 @@ export const INVOICE_CHECKS = {
       ? trace.all('signing')
       : []) {
       const all = transactionsOf(signing);
-      if (all.length === 0 || all.some(({ payee }) => payee === OWN)) continue;
+      const isPayment = ({ payee, transaction }: Message): boolean =>
+        payee !== OWN && !trace.last('transacted', { payment: transaction!.payment });
+      if (all.length === 0 || !all.every(isPayment)) continue;
       const before = Math.min(...all.map(({ transaction }) => transaction!.nonce)) - 1;
       const signed = trace.all('signing', {}, signing.n).flatMap(transactionsOf);
       const isUsed = before < trace.all('transferred', {}, signing.n).length;
@@ -133,6 +138,13 @@ export const INVOICE_CHECKS = {
       if (isPaid ? state !== 'paid' : state !== 'failed' && !isUnknown)
         yield [fact, `${id} is ${isPaid ? '' : 'not '}on the chain, and ${party} shows ${state}: ${reason}`];
     }
+  },
+
+  *'G8 payment beside JSON-RPC'(trace) {
+    if (!trace.actions().every((action) => CONNECTED.includes(action))) return;
+    for (const offer of trace.all('offered'))
+      if (trace.all('offered', { nonce: offer.nonce }, offer.n).some(({ wei }) => wei !== offer.wei))
+        yield [offer, `${offer.party} sends another transaction with the nonce ${offer.nonce}`];
   },
 
   *'G8 payment without obstacle'(trace) {

@@ -17,7 +17,9 @@ export interface InvoiceObservations {
   /** A caller asks for a speed-up, which also undoes a stop. */
   'invoice sped up': { id: string };
   /** The party sends a transaction to its node. */
-  offered: { wei: string };
+  offered: { wei: string; nonce: number };
+  /** A tool submits the order with this number through JSON-RPC, without an id. */
+  transacted: { payment: number };
   /** The state at a holder minutes after all failures have stopped, before callers repeat their payments. */
   'left alone': { id: string; state: string; isMined: boolean; reason?: string | undefined };
   /** The transaction is in a block. */

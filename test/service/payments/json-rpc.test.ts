@@ -1,0 +1,134 @@
+// Tests an account that makes payments, and also sends transactions through JSON-RPC.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
+import { approveAt } from '../../support/approvals/people.js';
+import { DaemonsWithKey } from '../../support/daemons/daemons.js';
+import { ACME, PayingDaemons } from '../../support/daemons/payments.js';
+import { ETHER, GWEI, Ledger } from '../../support/network/ledger.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+const approve = ({ daemons }: PayingDaemons): Promise<void> =>
+  approveAt(daemons.at('alice'), daemons.at('bob'));
+const headsAt = ({ daemons }: PayingDaemons, self: string) =>
+  transactionsOf(daemons.at(self).context).all.map(({ head }) => head);
+
+/** Starts a cluster in which alice has sent a transaction with the nonce 0, which no node counts. */
+async function withHiddenTransaction(): Promise<PayingDaemons> {
+  const cluster = await PayingDaemons.start(shared);
+  const { ledger } = cluster;
+  [ledger.isAutomatic, ledger.showsPool] = [false, false];
+  await (await cluster.toolAt('alice'))({});
+  return cluster;
+}
+
+test('a waiting transaction of JSON-RPC moves to the nonce of a payment that fails, at any party', async () => {
+  for (const payer of ['alice', 'bob']) {
+    const cluster = await PayingDaemons.start(shared);
+    await cluster.pay(payer, 'large', '5');
+    const sent = (await cluster.toolAt('alice'))({ value: 4n * ETHER });
+    const hasNonce = (nonce: string) => () => headsAt(cluster, 'alice')[0]?.nonce === nonce;
+    await cluster.passUntil(hasNonce('1'), 'the transaction');
+    await cluster.run(payer, 'cancel-payment', { id: 'large' });
+    await cluster.passUntil(hasNonce('0'), 'its move');
+    await approve(cluster);
+    await cluster.passUntil(() => cluster.ledger.mined.length > 0, 'its block');
+    assert.equal(await sent, cluster.ledger.mined[0]!.hash);
+    await cluster.pay('bob', 'next');
+    assert.equal((await cluster.reaches('bob', 'next', 'paid')).nonce, 1);
+  }
+});
+
+test("a payment does not move onto the nonce of a peer's transaction that its node has not seen yet", async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const { ledger } = cluster;
+  void (await cluster.toolAt('alice'))({ value: 4n * ETHER });
+  await cluster.pass(5_000);
+  await cluster.pay('bob', 'small');
+  await cluster.pass(40_000);
+  ledger.fails = (method) => (method === 'eth_sendRawTransaction' ? Ledger.DOWN : undefined);
+  await approve(cluster);
+  await cluster.pass(60_000);
+  ledger.fails = () => undefined;
+  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 1);
+});
+
+test("a payment keeps off the nonce of a peer's unmined transaction, also after restarts", async () => {
+  for (const restarted of [[], ['alice'], ['bob']]) {
+    const cluster = await withHiddenTransaction();
+    for (const self of restarted) {
+      await cluster.kill(self);
+      await cluster.up(self);
+    }
+    await cluster.pay('bob', 'equal');
+    await cluster.pass(60_000);
+    assert.deepEqual((await cluster.get('bob', 'equal')).behind, { nonce: 0 });
+    cluster.ledger.isAutomatic = true;
+    cluster.ledger.mine();
+    await cluster.reaches('bob', 'equal', 'paid');
+    assert.deepEqual(cluster.ledger.paid, [
+      [ACME, ETHER],
+      [ACME, ETHER],
+    ]);
+  }
+});
+
+test("a peer's transaction holds no payment up once it is stopped, or its party is down or ignored", async () => {
+  const endings: ((cluster: PayingDaemons) => Promise<unknown>)[] = [
+    (cluster) =>
+      cluster.run('alice', 'cancel', { id: headsAt(cluster, 'alice')[0]!.request }).catch(() => {}),
+    (cluster) => cluster.kill('alice'),
+    (cluster) => cluster.run('bob', 'ignore-totals', { peer: 'alice', on: true }),
+  ];
+  for (const end of endings) {
+    const cluster = await withHiddenTransaction();
+    await end(cluster);
+    await cluster.pass(1_000);
+    assert.equal((await cluster.pay('bob', 'next')).nonce, 0);
+  }
+});
+
+test('a payment gives way to a transaction that has got its nonce while the parties did not hear each other', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const { ledger } = cluster;
+  [ledger.isAutomatic, ledger.showsPool] = [false, false];
+  const send = await cluster.toolAt('alice');
+  cluster.drops = ({ to, frame }) =>
+    to === 'alice' && 'subject' in frame && frame.subject.startsWith('claim');
+  assert.equal((await cluster.pay('bob', 'large', '5')).nonce, 0);
+  await send({});
+  await cluster.passUntil(async () => (await cluster.get('bob', 'large')).nonce === 1, 'the move', 5_000);
+});
+
+test('JSON-RPC does not replace a payment of another party, except by a cancellation', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  cluster.ledger.isAutomatic = false;
+  const { from } = await cluster.pay('alice', 'invoice');
+  await cluster.reaches('alice', 'invoice', 'sent');
+  const send = await cluster.toolAt('bob');
+  const replacing = { nonce: 0n, maxFeePerGas: 99n * GWEI, maxPriorityFeePerGas: 9n * GWEI };
+  await assert.rejects(send(replacing), /another payment has the nonce 0/);
+  const cancelled = send({ ...replacing, to: from, value: 0n });
+  await cluster.passUntil(() => cluster.ledger.pool[0]!.value === 0n, 'the cancellation');
+  await cancelled;
+});
+
+test('the retry of a transaction that the node has refused does not replace the payment that has its nonce', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  const send = await cluster.toolAt('alice');
+  const refusal = new NodeRefusal(-32000, 'insufficient funds for gas * price + value', undefined);
+  ledger.fails = (method) => (method === 'eth_sendRawTransaction' ? refusal : undefined);
+  const refused = send({});
+  await cluster.passUntil(() => headsAt(cluster, 'alice')[0]?.state === 'refused', 'the refusal', 5_000);
+  await assert.rejects(refused, /the node refuses it/);
+  ledger.fails = () => undefined;
+  assert.equal((await cluster.pay('bob', 'invoice', '5')).nonce, 0);
+  await assert.rejects(send({}), /another payment has the nonce 0/);
+});
