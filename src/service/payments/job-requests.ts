@@ -46,7 +46,7 @@ const isOfSeveralCalls = (jobs: readonly Job[]): boolean => new Set(jobs.map(cal
 
 type JobDraft = Draft & { readonly job: Job };
 
-interface JobQueue {
+export interface JobQueue {
   readonly jobs: readonly Job[];
   remove(job: Job): void;
   wake(): void;
@@ -116,10 +116,7 @@ export class JobRequests {
       if (await this.#isDeniedAlone(each)) denied.push(each);
     for (const each of all)
       if (denied.length === 0 || denied.includes(each)) this.#store.change(each, { closing: failure });
-      else {
-        await this.leave(each, failure);
-        this.#store.change(each, { nonce: undefined });
-      }
+      else await this.giveUpNonce(each, failure);
   }
 
   async #isDeniedAlone(job: Job): Promise<boolean> {
@@ -340,6 +337,11 @@ export class JobRequests {
       [each.signed, each.behind] = [undefined, undefined];
     }
     if (isCancelled) this.#queue.wake();
+  }
+
+  async giveUpNonce(job: Job, reason: string): Promise<void> {
+    await this.leave(job, reason);
+    this.#store.change(job, { nonce: undefined });
   }
 
   /** Runs `act`. If it fails for a reason other than a bug, the jobs wait, and show that reason. */

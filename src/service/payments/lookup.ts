@@ -27,6 +27,9 @@ const MAX_SCANNED = 2_000;
 
 const PARALLEL_CHECKS = 4;
 
+/** How long a call waits for the first outcome of its work, such as the holders' promises. */
+export const ANSWER_MILLIS = 8_000;
+
 export class Lookup {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;

@@ -35,8 +35,16 @@ export class NonceLine {
     }
   }
 
+  /**
+   * Whether the payment `name` must give up its nonce. If a peer has chosen that for another transaction at
+   * the same moment, the payment gives way, because it can move.
+   */
+  mustLeave(nonce: number, name: string): boolean {
+    return this.#isLost(nonce, name) || this.#parts.claims.otherNonces.isUsedByPeer(this.#account, nonce);
+  }
+
   /** Whether a signed transaction has the nonce, other than that of the payment `except`. */
-  isLost(nonce: number, except?: string): boolean {
+  #isLost(nonce: number, except?: string): boolean {
     const { service, claims } = this.#parts;
     const tracked = transactionsOf(service.context).withNonce(accountOf(this.#account), BigInt(nonce));
     return (
@@ -49,7 +57,7 @@ export class NonceLine {
   /** Returns the lowest nonce without a signed transaction. `signed` are the nonces of this party's jobs. */
   firstUnsigned(signed: ReadonlySet<number>): number {
     let nonce = this.#pending;
-    while (signed.has(nonce) || this.isLost(nonce)) nonce += 1;
+    while (signed.has(nonce) || this.#isLost(nonce)) nonce += 1;
     return nonce;
   }
 

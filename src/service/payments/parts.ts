@@ -7,6 +7,14 @@ import type { SharedNode } from '../ethereum/chain-node.js';
 import type { Transactions } from '../ethereum/transactions.js';
 import type { Service } from '../service.js';
 
+/** The time between two rounds of a queue if nothing happens. */
+export const TICK_MILLIS = 5_000;
+
+/**
+ * How long a peer that has led a payment may be silent before this party takes over. A restart is shorter.
+ */
+export const TAKEOVER_MILLIS = 30_000;
+
 /** The nodes of the settings. Both members can change while the daemon runs. */
 export interface ChainNodes {
   readonly chains: readonly number[];

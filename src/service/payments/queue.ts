@@ -6,42 +6,20 @@
  * A signed transaction is claimed only once every lower nonce is on its way to the chain. Until then it has
  * not left this party. So its payment can still move to another nonce, if it loses its own or a gap opens.
  */
-import { bytesToBigint } from '../../core/bytes.js';
 import { legible } from '../../core/untrusted.js';
-import {
-  type Binding,
-  boundOf,
-  type Claim,
-  compareBallots,
-  isSameOrder,
-  MAX_REASON,
-  nameOf,
-  type Order,
-} from '../../daemon/claims/claim.js';
-import { bindsOrder } from '../../daemon/claims/votes.js';
+import { type Binding, boundOf, isSameOrder, MAX_REASON } from '../../daemon/claims/claim.js';
 import type { ChainNode } from '../ethereum/chain-node.js';
 import { transactionCountOf } from '../ethereum/chain-queries.js';
 import { accountOf, transactionsOf } from '../ethereum/transaction-store.js';
-import { atLeaderText, behindText, heldBehind, peerRequests } from './describe.js';
-import { currentFees } from './drafts.js';
-import { callOf, groupsOf, JobRequests } from './job-requests.js';
+import { behindText, heldBehind, peerRequests } from './describe.js';
+import { Gaps } from './gaps.js';
+import { JobRequests } from './job-requests.js';
 import { type Job, type Jobs, mustPark } from './jobs.js';
+import { Leading } from './leading.js';
 import { type ChainAccount, NonceLine } from './nonce-line.js';
-import { otherOrderError } from './orders.js';
-import { idText, nodeOf, type PaymentParts, waitsForText } from './parts.js';
+import { idText, nodeOf, type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS } from './parts.js';
 import { requestOf } from './signing.js';
 import type { Tracker } from './tracker.js';
-
-/** The time between two rounds if nothing happens. */
-export const TICK_MILLIS = 5_000;
-
-/** The longest random pause after a peer has won a nonce or a ballot. */
-const BACKOFF_MILLIS = 250;
-
-/**
- * How long a peer that has led a payment may be silent before this party takes over. A restart is shorter.
- */
-export const TAKEOVER_MILLIS = 30_000;
 
 /**
  * While a request that needs no approvers is being signed, new jobs wait for its end, but no longer than
@@ -52,21 +30,14 @@ const GATHER_MILLIS = 1_000;
 /** How long a payment must have been held up before `status` shows it. */
 const PROBLEM_MILLIS = 60_000;
 
-/** The lowest nonce that holds up a job. The times are monotonic. */
-interface Blocked {
-  readonly nonce: number;
-  readonly since: number;
-  /** When a payment or a peer's other request was last seen to have the nonce. */
-  takenAt: number;
-  wasOfPeer: boolean;
-}
-
 export class Queue {
   readonly #parts: PaymentParts;
   readonly #store: Jobs;
   readonly #tracker: Tracker;
   readonly #account: ChainAccount;
   readonly #requests: JobRequests;
+  readonly #leading: Leading;
+  readonly #gaps: Gaps;
   readonly #emptied: () => void;
   readonly #jobs = new Set<Job>();
   /** The new jobs that no round has worked on. */
@@ -81,7 +52,6 @@ export class Queue {
    * The account's transaction count in the node's latest answer, with the transactions that are not mined.
    */
   #pending: number | undefined;
-  #blocked: Blocked | undefined;
   /** The monotonic times of the latest poll, and since which the node has not answered. */
   #polledAt: number;
   #nodeDownSince: number | undefined;
@@ -98,6 +68,8 @@ export class Queue {
     this.#tracker = tracker;
     this.#account = account;
     this.#requests = new JobRequests(parts, store, account, this);
+    this.#leading = new Leading(parts, store, account, this.#requests, this);
+    this.#gaps = new Gaps(parts, store, account, this.#requests, this);
     this.#emptied = emptied;
     this.#polledAt = parts.service.context.clock.millis();
   }
@@ -168,7 +140,9 @@ export class Queue {
     const isParking = mustPark(this.jobs);
     for (const job of this.#jobs)
       if (job.stored.isParked && !isParking(job)) this.#store.change(job, { isParked: undefined });
-    const ready = await this.#notFollowing();
+    const ready = await this.#leading.notFollowing(
+      this.jobs.filter((job) => this.#parts.claims.hasBallot(job.name) || !this.#gathered.has(job)),
+    );
     await this.#close(ready.filter((job) => job.stored.closing !== undefined));
     const active = ready.filter(
       (job) => this.#jobs.has(job) && job.stored.closing === undefined && !job.stored.isParked,
@@ -221,7 +195,7 @@ export class Queue {
           binding ? 'another party has made the payment' : `the payment ${idText(job.order.id)} has failed`,
         );
       if (!isSameOrder(claim.order, job.order)) {
-        this.#disagree(job, claim.order);
+        this.#leading.disagree(job, claim.order);
         continue;
       }
       if (binding !== undefined && !job.stored.isForPeer)
@@ -237,57 +211,6 @@ export class Queue {
       // Parked jobs may have waited for this one.
       if (needsApprovers) this.wake();
     }
-  }
-
-  /**
-   * Returns the jobs that this party leads or may try to lead. It leaves a job to a peer that works on it.
-   */
-  async #notFollowing(): Promise<Job[]> {
-    const { claims, service } = this.#parts;
-    const { self, clock, policyApprovals } = service.context;
-    const peerRequestOf = peerRequests(this.#parts);
-    const due = this.jobs.filter(
-      (job) => claims.hasBallot(job.name) || (job.pausedUntil <= clock.millis() && !this.#gathered.has(job)),
-    );
-    const known = due.filter(
-      (job) => !claims.hasBallot(job.name) && claims.store.get(job.name) !== undefined,
-    );
-    const { missing, each: leaders } = await claims.read(known.map(({ order }) => order));
-    const skipped = new Set<Job>();
-    for (const [at, job] of known.entries()) {
-      const [claim, [leader]] = [claims.store.get(job.name), leaders[at]!];
-      const hasRequest = job.stored.signing !== undefined;
-      // A signed transaction wins over a peer's request. If the peer has one too, the names decide.
-      const isOutranked = job.hasOusted && leader !== undefined && leader < self;
-      const isOwn =
-        (job.signed !== undefined && !isOutranked) || (hasRequest && claim?.promised.party === self);
-      const yields = leader !== undefined && !isOwn && !job.stored.isCancelled;
-      const isRecent = clock.millis() < (job.followedAt ?? Number.NEGATIVE_INFINITY) + TAKEOVER_MILLIS;
-      const isAbsent =
-        claim !== undefined && claim.promised.party !== self && !service.context.isUp(claim.promised.party);
-      if (claim?.isChosen) skipped.add(job);
-      else if (missing.length > 0) this.#pause(job, waitsForText(missing), TICK_MILLIS);
-      else if (yields && claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order)) {
-        await this.#requests.leave(job, 'the id belongs to another payment');
-        this.#disagree(job, claim.order);
-      } else if (yields) {
-        await this.#requests.leave(job, `${leader} has taken the payment over`);
-        const request = peerRequestOf(job.order);
-        const needsApprovers = (request && policyApprovals.isWaiting(request)) || job.stored.needsApprovers;
-        this.#store.change(job, { nonce: undefined, closing: undefined, needsApprovers });
-        job.followedAt = clock.millis();
-        this.#pause(job, atLeaderText(leader), TICK_MILLIS);
-      } else if (isRecent && isAbsent && job.stored.closing === undefined)
-        this.#pause(job, `waits for ${claim.promised.party}, which is not connected`, TICK_MILLIS);
-      else {
-        [job.followedAt, job.seen] = [undefined, claim?.promised];
-        job.reason = undefined;
-        job.hasOusted ||= leader !== undefined;
-        continue;
-      }
-      skipped.add(job);
-    }
-    return due.filter((job) => !skipped.has(job));
   }
 
   async #close(jobs: readonly Job[]): Promise<void> {
@@ -321,25 +244,24 @@ export class Queue {
     this.#nodeDownSince = undefined;
     const line = new NonceLine(this.#parts, this.#account, this.#pending);
     await line.dropForged();
-    for (const job of jobs) {
-      const { nonce } = job.stored;
-      if (nonce === undefined) continue;
-      // If a peer has chosen the nonce at the same moment, the payment gives way, because it can move.
-      if (line.isLost(nonce, job.name) || claims.otherNonces.isUsedByPeer(this.#account, nonce))
-        await this.#giveUpNonce(job, `another transaction has taken the nonce ${nonce}`);
-    }
-    await this.#lead(
+    for (const job of jobs)
+      if (job.stored.nonce !== undefined && line.mustLeave(job.stored.nonce, job.name))
+        await this.#requests.giveUpNonce(job, `another transaction has taken the nonce ${job.stored.nonce}`);
+    const bound = await this.#leading.lead(
       jobs.filter((job) => !claims.hasBallot(job.name) || job.stored.nonce === undefined),
       node,
       line,
     );
+    // The binding that these jobs adopt takes the place of the given one.
+    await this.#decide(new Map(bound.map((job) => [job, { closed: 'it has not been signed' }])));
     const { led, next } = await this.#claimSigned(jobs, line);
     await this.#requests.requestDue(led, node, line);
-    await this.#unblock(
+    await this.#gaps.unblock(
       led.filter((job) => job.behind !== undefined),
       next,
       line,
       node,
+      this.#isPollDue,
     );
   }
 
@@ -354,7 +276,7 @@ export class Queue {
     if (this.#pending === undefined) return;
     const line = new NonceLine(this.#parts, this.#account, this.#pending);
     await this.#claimSigned(
-      jobs.filter(({ name, stored: { nonce } }) => nonce !== undefined && !line.isLost(nonce, name)),
+      jobs.filter(({ name, stored: { nonce } }) => nonce !== undefined && !line.mustLeave(nonce, name)),
       line,
     );
   }
@@ -395,165 +317,12 @@ export class Queue {
     };
   }
 
-  /** Gives the jobs a nonce, unless they have one, and asks the holders for their promises. */
-  async #lead(wanted: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
-    const { claims, transactions, service } = this.#parts;
-    const { self } = service.context;
-    if (wanted.length === 0) return;
-    // A peer may have got the same payment while the node was asked. The next round then follows that peer.
-    const isContested = (job: Job): boolean => {
-      const promised = claims.store.get(job.name)?.promised;
-      const isOfPeer = promised !== undefined && promised.party !== self;
-      return isOfPeer && (job.seen === undefined || compareBallots(promised, job.seen) !== 0);
-    };
-    {
-      using _turn = await transactions.lockAccount(accountOf(this.#account));
-      // A job's earlier reservation counts again as soon as the job has a nonce. So find all nonces first.
-      const nonces = new Map<Job, number>();
-      const needy = wanted.filter((job) => job.stored.nonce === undefined && !isContested(job));
-      for (const jobs of groupsOf(needy, callOf)) {
-        const first = await line.takeFree(node, jobs.length);
-        for (const [at, job] of jobs.entries()) nonces.set(job, first + at);
-      }
-      for (const [job, nonce] of nonces) this.#store.change(job, { nonce });
-    }
-    for (const job of wanted.filter(isContested)) {
-      if (job.stored.signing === undefined) this.#store.change(job, { nonce: undefined });
-      this.wake();
-    }
-    const jobs = wanted.filter((job) => !isContested(job) && job.stored.nonce !== undefined);
-    const { missing, each } = await claims.lead(
-      jobs.map(({ order, stored }) => ({ order, reserved: stored.nonce })),
-    );
-    const bound = new Map<Job, Binding>();
-    for (const [at, job] of jobs.entries()) {
-      const leadership = each[at]!;
-      const { nonce, signing } = job.stored;
-      job.reason = undefined;
-      if (leadership === 'leading') continue;
-      if (leadership === 'bound') bound.set(job, { closed: 'it has not been signed' });
-      else if (leadership !== 'refused' && signing === undefined) {
-        claims.abandon(job.order);
-        this.#disagree(job, leadership);
-      } else {
-        const isTaken =
-          missing.length === 0 && claims.holderOf(this.#account, nonce!, job.name) !== undefined;
-        if (signing === undefined || isTaken)
-          await this.#giveUpNonce(job, `another payment has taken the nonce ${nonce}`);
-        this.#retry(job, missing);
-        // Peers still heed what this party has reserved for a payment that it has forgotten, or has parked.
-        const own = claims.store
-          .withNonce(this.#account, nonce ?? -1)
-          .filter(
-            ({ order, promised }) =>
-              promised.party === self && nameOf(order) !== job.name && !claims.isLeading(nameOf(order)),
-          );
-        if (missing.length === 0) await claims.dropOrphaned(own.map(({ order }) => order));
-      }
-    }
-    // These jobs have a ballot with a binding to adopt, which takes the place of the given one.
-    await this.#decide(new Map([...bound].filter(([job]) => claims.hasBallot(job.name))));
-  }
-
   async #decide(wishes: ReadonlyMap<Job, Binding>): Promise<void> {
     const { claims } = this.#parts;
     const missing = await claims.decide(Array.from(wishes, ([{ order }, binding]) => ({ order, binding })));
-    for (const job of wishes.keys()) if (!claims.store.get(job.name)?.isChosen) this.#retry(job, missing);
+    for (const job of wishes.keys())
+      if (!claims.store.get(job.name)?.isChosen) this.#leading.retry(job, missing);
     if (wishes.size > 0) await this.#finishChosen();
-  }
-
-  /**
-   * Acts on `nonce`, for which the `waiting` jobs wait, once it has done so for a while. If nothing has the
-   * nonce, jobs move there.
-   */
-  async #unblock(waiting: readonly Job[], nonce: number, line: NonceLine, node: ChainNode): Promise<void> {
-    const { claims, service } = this.#parts;
-    const now = service.context.clock.millis();
-    if (waiting.length === 0 || this.#blocked?.nonce !== nonce)
-      this.#blocked =
-        waiting.length === 0 ? undefined : { nonce, since: now, takenAt: now, wasOfPeer: false };
-    const blocked = this.#blocked;
-    if (blocked === undefined) return;
-    const holder = claims.holderOf(this.#account, nonce);
-    if (holder !== undefined || line.isOfPeer(nonce)) [blocked.takenAt, blocked.wasOfPeer] = [now, !holder];
-    if (now < blocked.since + TICK_MILLIS || !this.#isPollDue) return;
-    if (holder !== undefined) return await this.#dropIfOrphaned(holder);
-    // A move costs approvals. The party that has reserved the nonce may only be restarting, and a peer's
-    // transaction may not have reached this party's node yet.
-    const reserved = claims.store.withNonce(this.#account, nonce).map(({ order }) => order);
-    // The other holders may still be connected to that party.
-    await claims.read(reserved.filter(({ key }) => key === this.#account.key));
-    const isDoubtful = blocked.wasOfPeer || reserved.length > 0;
-    if (isDoubtful && now < blocked.takenAt + TAKEOVER_MILLIS) return;
-    if (!(await line.isFree(node, nonce))) return;
-    const movers = await this.#moversInto(nonce, waiting, now >= blocked.takenAt + TAKEOVER_MILLIS);
-    for (const job of movers) {
-      // A signed transaction has counted against the limits, and would count again. Rather wait than fail.
-      const [moved] = job.signed
-        ? await this.#requests.plan([job], node, await currentFees(node), nonce)
-        : [];
-      const request = job.stored.signing && requestOf(this.#parts, job.stored.signing);
-      const entry = request === undefined ? undefined : service.daemon.durable.entry(request);
-      if (
-        moved?.drafted.verdict?.is === 'deny' ||
-        (entry && service.daemon.durable.stateOf(entry) === 'running')
-      )
-        return;
-    }
-    if (movers.length === 0) return;
-    // A job without a request loses nothing by moving, too.
-    for (const job of waiting)
-      if (movers.includes(job) || job.stored.signing === undefined)
-        await this.#giveUpNonce(job, `it asks again, because the nonce ${nonce} has become free`);
-    this.wake();
-  }
-
-  /**
-   * Returns the jobs that close the gap at `nonce`. A move costs approvals, so the last request in line is
-   * preferred, at whichever party it is. But it must not be split, because its parts might then need no
-   * approvers. If it is too large, the party that is right behind the gap moves all its jobs. That party
-   * cannot see the size of a peer's request, and so acts once the gap `isOld`.
-   */
-  async #moversInto(nonce: number, waiting: readonly Job[], isOld: boolean): Promise<readonly Job[]> {
-    const { claims } = this.#parts;
-    const nonces = waiting.map(({ stored }) => stored.nonce!);
-    const [lowest, highest] = [Math.min(...nonces), Math.max(...nonces)];
-    let end = nonce;
-    while (end < lowest && claims.holderOf(this.#account, end) === undefined) end += 1;
-    const above = claims.holderOf(this.#account, highest + 1);
-    const isLast = above === undefined || boundOf(above) !== undefined;
-    if (!isLast) await this.#dropIfOrphaned(above);
-    const partOf = ({ stored }: Job): string => stored.signing?.ticket ?? stored.call;
-    const last = waiting.filter((job) => partOf(job) === partOf(waiting[nonces.indexOf(highest)]!));
-    if (isLast && last.length <= end - nonce) return last;
-    return end === lowest && (isLast || isOld) ? waiting : [];
-  }
-
-  async #dropIfOrphaned({ order }: Claim): Promise<void> {
-    if (this.#store.get(nameOf(order)) === undefined) await this.#parts.claims.dropOrphaned([order]);
-  }
-
-  async #giveUpNonce(job: Job, reason: string): Promise<void> {
-    await this.#requests.leave(job, reason);
-    this.#store.change(job, { nonce: undefined });
-  }
-
-  #retry(job: Job, missing: readonly string[]): void {
-    const { clock, random } = this.#parts.service.context;
-    if (missing.length > 0) this.#pause(job, waitsForText(missing), TICK_MILLIS);
-    else job.pausedUntil = clock.millis() + 1 + (Number(bytesToBigint(random(2))) % BACKOFF_MILLIS);
-  }
-
-  #pause(job: Job, reason: string, millis: number): void {
-    job.pausedUntil = this.#parts.service.context.clock.millis() + millis;
-    [job.reason, job.isPlaced] = [reason, true];
-  }
-
-  #disagree(job: Job, order: Order): void {
-    job.error = otherOrderError(order);
-    // No failure is reported, because a caller would then pay under a new id what the other order pays.
-    if (job.isPlaced) this.#parts.warn(job.error);
-    this.remove(job);
   }
 
   remove(job: Job): void {
@@ -569,10 +338,9 @@ export class Queue {
     const stalled = this.jobs.find(
       (job) => job.reason !== undefined && job.followedAt === undefined && isOld(job),
     );
-    const blocked =
-      this.#blocked && isLong(this.#blocked.since)
-        ? this.jobs.find((job) => heldBehind(this.#parts, job))
-        : undefined;
+    const blocked = isLong(this.#gaps.blockedSince ?? Infinity)
+      ? this.jobs.find((job) => heldBehind(this.#parts, job))
+      : undefined;
     const [job, name] = [stalled ?? blocked, `payments ${accountOf(this.#account)}`];
     if (job === undefined) return void problems.delete(name);
     const { from, chain, id } = job.order;

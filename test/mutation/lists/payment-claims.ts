@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the cancellation of a request misses its withdrawn successor',
-    file: 'service/payments/payments',
+    file: 'service/payments/changes',
     edits: [['predecessors?.includes(request) || (signing', '(signing']],
     ...WITHDRAWN,
   },
@@ -226,6 +226,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an orphaned reservation above the waiting payments blocks them',
     ...QUEUE,
+    file: 'service/payments/gaps',
     edits: [['this.#dropIfOrphaned(above)', 'undefined']],
     named: 'from moving into a gap',
   },
@@ -244,8 +245,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a payment keeps a nonce that a peer's transaction has got at the same time",
-    file: 'service/payments/queue',
-    edits: [['claims.otherNonces.isUsedByPeer(', 'false && claims.otherNonces.isUsedByPeer(']],
+    file: 'service/payments/nonce-line',
+    edits: [['this.#isLost(nonce, name) ||', 'this.#isLost(nonce, name) || false &&']],
     test: 'service/payments/json-rpc',
     named: 'gives way',
   },

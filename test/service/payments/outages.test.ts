@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { boundOf, type Claim, nameOf } from '#src/daemon/claims/claim.js';
-import { TAKEOVER_MILLIS } from '#src/service/payments/queue.js';
+import { TAKEOVER_MILLIS } from '#src/service/payments/parts.js';
 import { approveAt, decisionAt } from '../../support/approvals/people.js';
 import { DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';

@@ -1,0 +1,161 @@
+/** Changes a payment after its submission: a caller cancels it or speeds it up, or an approver rejects it. */
+import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
+import type { Payment } from '../../core/payment.js';
+import { boundOf } from '../../daemon/claims/claim.js';
+import { isPending, transactionsOf } from '../ethereum/transaction-store.js';
+import type { User } from '../parts.js';
+import type { PaymentParams } from '../payment-schemas.js';
+import type { Jobs } from './jobs.js';
+import { ANSWER_MILLIS, type Lookup } from './lookup.js';
+import { idText, type PaymentParts, TAKEOVER_MILLIS, waitsForText } from './parts.js';
+import { Payer } from './payer.js';
+import type { Queues } from './queues.js';
+import type { ReplacementKind, Replacements } from './replacements.js';
+import { requestOf } from './signing.js';
+import { nameOfHead } from './tracker.js';
+
+/** How long a speed-up or a cancellation waits for its request, in case no approver is needed. */
+const SIGNING_MILLIS = 2_000;
+
+export class Changes {
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  readonly #queues: Queues;
+  readonly #lookup: Lookup;
+  readonly #replacements: Replacements;
+
+  constructor(parts: PaymentParts, jobs: Jobs, queues: Queues, lookup: Lookup, replacements: Replacements) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+    this.#queues = queues;
+    this.#lookup = lookup;
+    this.#replacements = replacements;
+  }
+
+  /** Speeds up or cancels a payment, and returns its new state. */
+  async change(
+    kind: ReplacementKind,
+    params: PaymentParams<'cancel-payment'>,
+    payer: Payer,
+    { signal }: User,
+  ): Promise<Payment> {
+    const { claims } = this.#parts;
+    const name = await this.#lookup.find(params, payer);
+    let payment = await this.#lookup.current(name);
+    payer.checkMayChange(payment);
+    if (kind === 'cancel' && payment.state === 'waiting') {
+      payment = await this.#close(name, payer, signal);
+      if (payment.state === 'waiting') return payment;
+    }
+    if (kind === 'cancel' && payment.state === 'failed') return payment;
+    const claim = claims.store.get(name);
+    if (payment.state !== 'sent' || payment.block !== undefined || boundOf(claim) === undefined) {
+      const isEarly = payment.state === 'waiting';
+      const state = isEarly
+        ? `has not been sent: it ${payment.reason}`
+        : `is not waiting to be mined: ${payment.state === 'sent' ? payment.reason : `it is ${payment.state}`}`;
+      if (kind === 'cancel' && payment.state === 'sent') return payment;
+      throw new MpcError('USAGE', `the payment ${idText(payment.id)} ${state}`, {
+        hint: isEarly ? 'only a sent payment can be sped up' : 'it is too late to change it',
+      });
+    }
+    claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
+    const missing = kind === 'cancel' ? await this.#replacements.stop(name) : [];
+    if (missing.length > 0)
+      throw new MpcError('UNREACHABLE', stoppedText([payment.id], missing), {
+        hint: 'cancel it again when they are back',
+        culprits: missing,
+      });
+    await this.#replacements.ask(claim!, kind, payer).catch((cause: unknown) => {
+      const { code, message } = asMpcError(cause);
+      if (kind !== 'cancel' || !boundOf(claims.store.get(name))?.stops || code === 'BUG') throw cause;
+      const text = `${stoppedText([payment.id], [])}, and it cannot be cancelled on the chain for now: ${message}`;
+      throw new MpcError(code, text, {
+        hint: 'cancel it again when that has changed; until then it holds up later payments',
+      });
+    });
+    return await this.#lookup.until(
+      name,
+      ({ replacement }) => replacement?.state !== 'waiting',
+      SIGNING_MILLIS,
+      signal,
+    );
+  }
+
+  /** Makes a waiting payment fail, unless it turns out to be sent. Returns its new state. */
+  #close(name: string, payer: Payer, signal: AbortSignal): Promise<Payment> {
+    const { claims, service } = this.#parts;
+    const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
+    const job = this.#queues.submit({ order }, payer, '');
+    const who =
+      payer.by ??
+      (payer.client ? `the client ${payer.client.name}` : `the operator of ${service.context.self}`);
+    this.#jobs.change(job, { closing: job.stored.closing ?? `${who} has cancelled it`, isCancelled: true });
+    return this.#lookup.until(name, ({ state }) => state !== 'waiting', ANSWER_MILLIS, signal);
+  }
+
+  /**
+   * Closes a payment whose request at the peer `from` an approver has rejected. That peer does so itself if
+   * it is running, and still leads the payment. Otherwise a repeated call would ask the other approvers
+   * again.
+   */
+  closeForPeer(name: string, from: PartyName, closing: string): void {
+    const { claims, service } = this.#parts;
+    const { clock, isUp } = service.context;
+    const claim = claims.store.get(name);
+    if (claim === undefined || claim.isChosen || claims.copies.holdersOf(claim.order.key).length === 0)
+      return;
+    const { order, promised } = claim;
+    const job =
+      this.#jobs.get(name) ??
+      this.#jobs.add({ order, owner: '', since: clock.now().getTime(), call: '', isForPeer: true });
+    this.#jobs.change(job, { closing, isCancelled: true });
+    job.pausedUntil = promised.party === from && isUp(from) ? clock.millis() + TAKEOVER_MILLIS : 0;
+    [job.reason, job.followedAt] = [`is about to fail: ${closing}`, undefined];
+    this.#queues.add(job);
+  }
+
+  /** See {@link PaymentCommands.cancelFor}. */
+  async cancelFor(request: string, user: User): Promise<boolean> {
+    const parts = this.#parts;
+    if (!parts.service.daemon.durable.find(request)?.facts.isPayment) return false;
+    const payer = new Payer(parts.service, user);
+    const jobs = this.#jobs.all.filter(
+      ({ stored: { signing, predecessors } }) =>
+        predecessors?.includes(request) || (signing && requestOf(parts, signing) === request),
+    );
+    const closed = await Promise.all(jobs.map(({ name }) => this.#close(name, payer, user.signal)));
+    const sent = transactionsOf(parts.service.context).all.filter(
+      ({ head }) =>
+        head.paymentId !== undefined && (head.request === request || head.predecessors?.includes(request)),
+    );
+    const unmined = sent.filter(isPending);
+    const stops = unmined.map(({ head }) => this.#replacements.stop(nameOfHead(head)));
+    const missing = [...new Set((await Promise.all(stops)).flat())];
+    const stopped = unmined.filter(({ head }) => boundOf(parts.claims.store.get(nameOfHead(head)))?.stops);
+    if (stopped.length > 0)
+      throw new MpcError(
+        'USAGE',
+        `the cancellation is too late: ${stoppedText(
+          stopped.map(({ head }) => head.paymentId!),
+          missing,
+        )}`,
+        {
+          hint: 'to keep a payment from being mined: ecdsa-mpc payments cancel ID',
+        },
+      );
+    const other = sent[0]?.head.paymentId ?? closed.find(({ state }) => state !== 'failed')?.id;
+    if (other !== undefined)
+      throw new MpcError('USAGE', `the cancellation has not ended the payment ${idText(other)}`, {
+        hint: 'look at it before you pay again: ecdsa-mpc payments ID',
+      });
+    return closed.length > 0;
+  }
+}
+
+function stoppedText(ids: readonly string[], missing: readonly string[]): string {
+  const what = ids.length === 1 ? `the payment ${idText(ids[0]!)}` : `${ids.length} payments`;
+  const who = missing.length === 0 ? 'no party sends' : `this party no longer sends`;
+  const more = missing.length === 0 ? ' any more' : ` (the stop ${waitsForText(missing)})`;
+  return `${who} ${what}${more}, but a node may have ${ids.length === 1 ? 'it' : 'them'}`;
+}
