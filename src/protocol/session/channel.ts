@@ -367,13 +367,13 @@ export class Channel {
 
   /**
    * The loss of a peer is an error only if this party still needs something from it: the peer may have
-   * finished. No peer finishes before this party has all hellos.
+   * finished. No peer finishes before this party has all hellos. One that has aborted is expected to leave.
    */
   #judgeLosses(): void {
     const pending = this.#waits.pending;
     for (const [peer, { loss }] of this.#states) {
       const place = pending.get(peer) ?? (this.#agreement ? undefined : 'the hello echo');
-      if (loss && place !== undefined) throw peerLeft(peer, place, loss);
+      if (loss && place !== undefined && !this.#aborts.has(peer)) throw peerLeft(peer, place, loss);
     }
   }
 

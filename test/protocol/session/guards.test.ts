@@ -91,6 +91,14 @@ for (const how of ['aborts', 'is lost'])
     assert.match(failure(), /bob aborted/);
   });
 
+test('a disagreement is reported even if the peer that has seen it first has left', () => {
+  const { receive, failure, channel } = alice();
+  receive('bob', hello, abort('DISAGREEMENT'));
+  channel.lost('bob', new MpcError('PEER_LEFT', 'gone'));
+  receive('charlie', { ...hello, descriptor: { message: 'another' } });
+  assert.match(failure(), /^DISAGREEMENT: charlie and this party disagree/);
+});
+
 test('dropped early frames are logged, unless their sender has aborted the operation', () => {
   for (const [frame, logged] of [
     [hello, 1],
