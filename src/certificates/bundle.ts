@@ -24,7 +24,7 @@ import { type ClusterFile, clusterChanges, clusterJsonOf, policyChange } from '.
 import { asidePath, certificateIn, certifiedKey, nextKeyPath, readCertificate } from './files.js';
 import { certificateAt, type InstalledCertificate, install } from './install.js';
 import { installedBundles, noteInstalled } from './installed-bundles.js';
-import { checkNotReplaced, noteReplaced } from './replaced-keys.js';
+import { checkNotReplaced, isReplaced, noteReplaced } from './replaced-keys.js';
 import { unmarkRestored } from './restored.js';
 
 /** The schema of a `NAME.bundle` file. */
@@ -219,9 +219,11 @@ export function installBundle(
     now,
   );
   // Do this while the cluster file still has the old pins, so that an interruption loses none of them.
+  // A bundle that goes back to a replaced key may be an old one, and says nothing against the newer key.
   for (const party of installedCluster.parties) {
     const pinned = cluster.parties.find(({ name }) => name === party.name)?.publicKey;
-    if (pinned !== undefined) noteReplaced(cluster, party.publicKey ?? certifiedKey(party), pinned);
+    if (pinned !== undefined && !isReplaced(cluster, pinned))
+      noteReplaced(cluster, party.publicKey ?? certifiedKey(party), pinned);
   }
   const differsBeyondPins = withoutPins(old.text) !== withoutPins(next.text);
   const aside = differsBeyondPins ? asidePath(cluster.path, now) : undefined;
@@ -283,6 +285,11 @@ function warningsAbout(
     warnings.push(
       `the bundle is older than the certificate of ${party}, which stays; check that no later bundle exists`,
     );
+  for (const { name, publicKey } of after.parties)
+    if (publicKey !== undefined && isReplaced(after, publicKey))
+      warnings.push(
+        `the bundle pins a key of ${name} that has been replaced, and may be stolen; unless that is intended, install the newest bundle now`,
+      );
   if (exists(nextKeyPath(clusterParty(after, party))))
     warnings.push(
       `${party} still uses its old key: the one from \`certs request --new-key\` waits for a bundle that pins it`,

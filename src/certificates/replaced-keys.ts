@@ -24,6 +24,9 @@ export function noteReplaced(cluster: ClusterConfig, previous: string | undefine
   if (previous !== undefined && previous !== next) write(cluster, [...replacedKeys(cluster), previous]);
 }
 
+export const isReplaced = (cluster: ClusterConfig, key: string): boolean =>
+  replacedKeys(cluster).includes(key);
+
 /** Allows a key again, because the operator has named it. */
 export function reinstateKey(cluster: ClusterConfig, key: string): void {
   const keys = replacedKeys(cluster);
@@ -36,7 +39,7 @@ export function reinstateKey(cluster: ClusterConfig, key: string): void {
 
 /** Throws `CERTIFICATE` if `key`, which is from the file `shown`, has been replaced. */
 export function checkNotReplaced(cluster: ClusterConfig, party: PartyName, key: string, shown: string): void {
-  if (replacedKeys(cluster).includes(key))
+  if (isReplaced(cluster, key))
     throw certificateError(
       `${shown} has a key of ${party} that has been replaced, and may be stolen`,
       `sign the current CSR of ${party}; to go back to the earlier key, sign its CSR with --public-key`,

@@ -148,6 +148,9 @@ test('sign does not pin a replaced key again, unless --public-key names it', asy
   const current = join(bob, 'certs', 'bob.csr');
   await says(spare, 'sign', current);
   await says(alice, 'install', join(spare, 'alice.bundle'));
+  const old = await command(['certs', 'install', 'alice.bundle'], { cwd: alice });
+  assert.match(old.stderr, /pins a key of bob that has been replaced/);
+  assert.equal((await command(['certs', 'install', join(spare, 'alice.bundle')], { cwd: alice })).stderr, '');
 
   const refuses = async (cwd: string, csr: string, file: string): Promise<void> => {
     const { status, stderr } = await command(['certs', 'sign', csr], { cwd });
