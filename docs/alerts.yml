@@ -85,6 +85,10 @@ groups:
       - alert: LimitProblems
         expr: ecdsa_mpc_limit_problems > 0
         for: 5m
+      # A repeated payment could be paid again, or this party takes no part in payments. See `ecdsa-mpc status`.
+      - alert: PaymentIdProblems
+        expr: ecdsa_mpc_payment_id_problems > 0
+        for: 5m
       # A share of some party, not only of this one, has no backup.
       - alert: SharesWithoutBackup
         expr: sum without (state) (ecdsa_mpc_keys) > ecdsa_mpc_keys_backed_up

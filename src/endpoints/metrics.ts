@@ -211,6 +211,9 @@ export class Metrics implements Disposable {
     gauge('limit_problems', 'Reasons why the limits of the rules do not work normally', [], (status, set) =>
       set(status.limitProblems?.length ?? 0, {}),
     );
+    gauge('payment_id_problems', 'Reasons why payment ids do not work normally', [], (status, set) =>
+      set(status.paymentIdProblems?.length ?? 0, {}),
+    );
     gauge('keys_frozen', 'Stored keys that are frozen at this party', [], ({ frozen }, set) =>
       set(frozen, {}),
     );
