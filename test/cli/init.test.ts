@@ -73,6 +73,17 @@ test('leaves existing files unchanged', async () => {
   assert.deepEqual(kept.map(read), before);
 });
 
+test('does not need the known_hosts file that the cluster file names', async () => {
+  mkdirSync(join(cwd, 'hosts'));
+  const config = join('hosts', 'cluster.json');
+  writeFileSync(
+    join(cwd, config),
+    JSON.stringify({ ...JSON.parse(read('cluster.json')), known_hosts: 'missing' }),
+  );
+  const { status, stderr } = await run('init', '--self=zoe', `--config=${config}`, '--state=hosts/state');
+  assert.equal(status, 0, stderr);
+});
+
 test('a new cluster file uses the `ot` multiplication, unless Paillier is requested', async () => {
   assert.equal(loadCluster(join(cwd, 'cluster.json')).multiplication, 'ot');
   mkdirSync(join(cwd, 'other'));

@@ -7,7 +7,7 @@ import { after, test } from 'node:test';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { MpcError } from '#src/core/errors.js';
 import { ControlServer } from '#src/endpoints/control/server.js';
-import { command, startCommand } from '../support/processes/command.js';
+import { command, LAUNCHER, start, startCommand } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 
@@ -165,4 +165,20 @@ test('`pay` warns if payment ids may have been lost', async () => {
   const { stderr } = await run(PAY, submitted('paid'));
   paymentIdProblems = [];
   assert.match(stderr, /warning: ids may be lost/);
+});
+
+test('at a terminal, a file is paid after a loss of ids only if the operator confirms it', async (context) => {
+  saveFile('a;Acme;1;USDC', 'b;Acme;1;USDC');
+  paymentIdProblems = [{ kind: 'lost', key: 'k', message: 'ids may be lost' }];
+  context.after(() => (paymentIdProblems = []));
+  const terminal = ['--import', 'data:text/javascript,process.stdin.isTTY=true', LAUNCHER];
+  for (const [input, status, isPaid] of [
+    ['no\n', 2, false],
+    ['yes\n', 0, true],
+  ] as const) {
+    [answers, calls] = [[dryRun, submitted('paid')], []];
+    const args = [...terminal, 'pay', '--file', 'payroll.csv', '--self', 'alice'];
+    const ended = await start(process.execPath, args, { cwd, input }).ended;
+    assert.deepEqual([ended.status, calls.some((call) => call.do === 'pay')], [status, isPaid], ended.stderr);
+  }
 });

@@ -125,6 +125,14 @@ test('all wrong rows are reported at once, by their number in the spreadsheet', 
   for (const [at, pattern] of expected.entries()) assert.match(problems[at]!, pattern);
 });
 
+test('a payment above the header is not taken for a title, however its amount is written', () => {
+  for (const amount of ['1 250,50', '1\u00a0250,50', "1'250.50", '1.250,50'])
+    assert.match(
+      problemsOf(`a;x;${amount};ETH\nid;to;amount;asset\nb;x;1;ETH`).join(),
+      /^1: .*above the header/,
+    );
+});
+
 test('a file that cannot be used as a whole is refused with the cause', () => {
   const many = (count: number): string =>
     `id,to,amount,asset\n${Array.from({ length: count }, (_, at) => `a${at},x,1,ETH`).join('\n')}`;
