@@ -1,6 +1,6 @@
 /**
  * Follows payments whose binding is chosen. It hands their transactions to the outbox, asks the node what has
- * become of them, and reports each new state of those that were submitted at this party.
+ * become of them, and reports their new states.
  */
 import { transactionHash } from '../../content/ethereum/unsigned.js';
 import { asMpcError, type PartyName } from '../../core/errors.js';
@@ -206,11 +206,15 @@ export class Tracker {
     return check;
   }
 
-  /** Writes the payment's state to the audit log, and tells the listeners of an end, unless that is done. */
+  /**
+   * Writes the payment's state to the audit log, and tells the listeners of an end, unless that is done. Of a
+   * peer's payment it records only what the chain has shown, in case that peer is lost, and tells nobody.
+   */
   async report(name: string): Promise<void> {
     const { service, claims } = this.#parts;
-    const [claim, progress] = [claims.store.get(name), claims.store.progressOf(name)];
-    if (progress?.owner === undefined || chosenOf(claim) === undefined) return;
+    const [claim, progress = {}] = [claims.store.get(name), claims.store.progressOf(name)];
+    const isKnown = (progress.owner ?? progress.mined ?? progress.reported) !== undefined;
+    if (!isKnown || chosenOf(claim) === undefined) return;
     const payment = await describePayment(this.#parts, {
       claim,
       job: undefined,
@@ -221,7 +225,7 @@ export class Tracker {
     service.context.record(
       paymentRecord({ ...payment, request: boundOf(claim)?.firstRequest ?? payment.request }),
     );
-    if (hasEnded(payment.state))
+    if (hasEnded(payment.state) && progress.owner !== undefined)
       for (const listener of this.listeners) listener(payment, progress.owner || undefined);
     claims.store.setProgress(name, { reported: payment.state });
   }

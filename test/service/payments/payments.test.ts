@@ -9,6 +9,8 @@ import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isInFinalBlock } from '#src/service/ethereum/chain-queries.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
+import type { PaymentParts } from '#src/service/payments/parts.js';
+import { planRequests } from '#src/service/payments/plan.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { approveAt, decisionAt } from '../../support/approvals/people.js';
 import {
@@ -56,7 +58,7 @@ test('pays in the coin and in a token, and every party shows the same end', asyn
     assert.deepEqual(payments.map(({ id }) => id).sort(), ['coin', 'token']);
   }
   assert.deepEqual(cluster.ends, ['alice coin paid', 'bob token paid']);
-  assert.match(recordsOf(daemons, 'bob', 'payment').at(-1)!, new RegExp(`"state":"paid".*${hash}`));
+  assert.match(recordsOf(daemons, 'bob', 'payment').join('\n'), new RegExp(`"state":"paid".*${hash}`));
   const { result } = await cluster.run('bob', 'request-state', { id: paid.request });
   assert.deepEqual([result?.command, result?.signatures], ['sign', undefined]);
   const { balances } = await cluster.run('charlie', 'balances', {});
@@ -304,6 +306,26 @@ test('the payments of a call keep consecutive nonces, and are not split to fill 
   await cluster.passUntil(async () => (await line()).startsWith('0,'), 'the first move', 5_000);
   cluster.approve((await cluster.get('bob', 'between')).request!);
   await cluster.passUntil(async () => (await line()) === '0,1,3 2', 'the second move', 5_000);
+});
+
+test('a request ends where the nonces of its payments do not follow each other', async () => {
+  const cluster = await start();
+  const { address } = await cluster.run('alice', 'balances', {});
+  const account = { key: cluster.key, path: '', from: address.toLowerCase(), chain: 1 };
+  const content = { to: ACME, value: 1n, data: '0x' };
+  const planned = await planRequests(
+    { service: cluster.at('alice').context.service } as PaymentParts,
+    [0, 1, 3, 4].map((nonce) => ({ content, nonce, gas: 21_000n })),
+    { gasPrice: GWEI },
+    { account, client: undefined, committed: () => 0n },
+  );
+  assert.deepEqual(
+    planned.map(({ drafts }) => drafts.map(({ nonce }) => nonce)),
+    [
+      [0, 1],
+      [3, 4],
+    ],
+  );
 });
 
 test('cancelling a request also ends the one that has replaced it', async () => {

@@ -143,3 +143,21 @@ test('a payment that is mined after its speed-up and its cancellation were signe
       [['0.5', 'mined', hash]],
     );
 });
+
+test('a party that looks up the payment of a lost party records its outcome once, and announces nothing', async () => {
+  const cluster = await start();
+  cluster.ledger.isAutomatic = false;
+  await cluster.pay('charlie', 'invoice', '5');
+  cluster.approve((await cluster.get('charlie', 'invoice')).request!);
+  await cluster.reaches('alice', 'invoice', 'sent');
+  await cluster.kill('charlie');
+  cluster.ledger.mine();
+  for (const _ of [1, 2]) await cluster.run('alice', 'payments', {});
+  const [own, merged] = await csvsOf(cluster);
+  assert.deepEqual([own![0]!.paymentState, merged!.map((row) => row.paymentState)], ['paid', ['paid']]);
+  assert.equal(
+    cluster.daemons.linesOf('alice').filter((line) => line.includes('"event":"payment"')).length,
+    1,
+  );
+  assert.deepEqual(cluster.ends, []);
+});
