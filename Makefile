@@ -51,7 +51,7 @@ help:
 	@echo 'with CONFIG=cluster.json MESSAGE="Hello, MPC World!" ARGS="--quorum alice,bob"; SAVE_BACKUP=1 saves backups'
 
 # These targets check the types anyway, and one pass costs less than two.
-check test test-slow torture: BUILD_FLAGS := --check
+check test-slow torture: BUILD_FLAGS := --check
 
 build:
 	@$(ALONE) node scripts/build.js $(BUILD_FLAGS)

@@ -49,7 +49,7 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/limits/limit-exchange',
     edits: [['[...cosigners, ...heeded]', 'cosigners']],
     test: 'daemon/limits/interleavings',
-    named: 'in every order',
+    named: 'in random orders, at most two of three payments are signed',
   },
   {
     name: 'a silent cosigner is skipped',

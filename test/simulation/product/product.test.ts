@@ -12,8 +12,8 @@ import { overlapReport, overlapsOf } from './overlaps.js';
 import { at, burst, TWO_OF_THREE } from './pinned-plans.js';
 import { ACTIONS, planOf, SHAPES } from './plan.js';
 
-test('12 seeds show only known violations', async () => {
-  for (let seed = 1; seed <= 12; seed += 1) await assertNothingNew(seed);
+test('3 seeds show only known violations', async () => {
+  for (let seed = 1; seed <= 3; seed += 1) await assertNothingNew(seed);
 });
 
 test('the same seed gives the same history', async () => {

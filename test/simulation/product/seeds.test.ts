@@ -21,7 +21,7 @@ import { type Action, planOf } from './plan.js';
 const LAST = either(15, 2_000);
 
 test(`the seeds up to ${LAST} show only known violations`, async () => {
-  for (let seed = 13; seed <= LAST; seed += 1) await assertNothingNew(seed);
+  for (let seed = 4; seed <= LAST; seed += 1) await assertNothingNew(seed);
 });
 
 test('durable requests survive a hanging disk at a peer or at their initiator', async () => {
