@@ -74,8 +74,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an applied change is reported as failed if its session fails',
-    file: 'party/operations/majority',
-    edits: [['!isApplied', 'true']],
+    file: 'daemon/requests/initiator',
+    edits: [['!hasTakenEffect(this.#context, id, content)', 'true']],
     test: 'daemon/approvals/gate-records',
     named: 'a change is done once the initiator has applied it, even if the session then fails',
   },
