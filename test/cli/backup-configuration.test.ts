@@ -432,8 +432,11 @@ test('the drill says whether the configuration is there, and that one recovery k
   assert.match(output(), new RegExp(`of alice is there [^✓]* frozen keys: ${id.slice(0, 8)} suspended: ann`));
 });
 
+let refresh: Promise<unknown> | undefined;
+const secondDay = (): Promise<unknown> => (refresh ??= holders.runOperation('bob', 'refresh', {}));
+
 test('with copies of two days, the drill names the common epoch, and its command and an export use it', async (t) => {
-  await holders.runOperation('bob', 'refresh', {});
+  await secondDay();
   const [old, newer] = [folderOf(firstDay), copyOf('bob')];
   const output = captureOutput(t);
   await assert.rejects(verifyFolders([old, newer], {}), /do not rebuild/);
@@ -462,6 +465,7 @@ test('with copies of two days, the drill names the common epoch, and its command
 });
 
 test('a configuration whose manifests are older than the backups gets a warning', async (t) => {
+  await secondDay();
   // A tool that never overwrites a file has copied the new backup, but not the freeze.
   const folder = copyOf('alice', firstDay);
   const warning = new RegExp(`may be outdated or forged.* of the key ${id.slice(0, 8)}`);

@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a replaced key is forgotten when a bundle is installed',
     file: 'certificates/bundle',
-    edits: [['(pinned !== undefined)', '(false)']],
+    edits: [['(pinned !== undefined && !isReplaced(cluster, pinned))', '(false)']],
     test: 'cli/certs',
     named: 'sign does not pin a replaced key again',
   },

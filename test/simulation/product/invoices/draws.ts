@@ -52,10 +52,13 @@ export const INVOICE_DRAWS = {
   'forget-pool': () => ({}),
   /** A transaction that no daemon knows uses the account's next nonce. */
   'take-nonce': () => ({}),
-  /** With `stuck`, half of the reads reach a machine that stays on its block, even if that is orphaned. */
+  /**
+   * With `stuck`, half of the reads reach a machine that stays on its block, even if that is orphaned. With
+   * `mostly stuck`, all do but those for the final block.
+   */
   'cut-node': (dice: Dice) => ({
     ...duration(dice),
-    how: dice.pick(['down', 'loses answers', 'stuck'] as const),
+    how: dice.pick(['down', 'loses answers', 'stuck', 'mostly stuck'] as const),
   }),
 };
 

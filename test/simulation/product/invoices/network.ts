@@ -79,7 +79,10 @@ export class Network {
       this.#cluster.note({ type: 'offered', party, wei: String(value), nonce: Number(nonce) });
     }
     const isStuck =
-      how === 'stuck' && method !== 'eth_sendRawTransaction' && this.#cluster.world.dice.oneIn(2);
+      method !== 'eth_sendRawTransaction' &&
+      (how === 'stuck'
+        ? this.#cluster.world.dice.oneIn(2)
+        : how === 'mostly stuck' && params[0] !== 'finalized');
     let answer: object;
     try {
       answer = { result: (isStuck ? stuck! : this.ledger).answer(method, params) };

@@ -45,11 +45,9 @@ test('a payment does not fail because a node is stuck on an orphaned block', asy
     steps: [
       at(0, 'alice', { action: 'invoice', amount: 1, count: 1, approveAfter: undefined, repeats: [] }),
       at(2, 'alice', { action: 'take-nonce' }),
-      at(3, 'bob', { action: 'cut-node', how: 'stuck', millis: 150_000 }),
+      at(3, 'bob', { action: 'cut-node', how: 'mostly stuck', millis: 150_000 }),
       at(3.5, 'alice', { action: 'undo-blocks', isLost: true }),
-      ...[90, 95, 100, 105, 110, 115].map((seconds) =>
-        at(seconds, 'bob', { action: 'look-up-invoice', choice: 0 }),
-      ),
+      at(90, 'bob', { action: 'look-up-invoice', choice: 0 }),
     ],
   });
   assert.deepEqual([violations, trace.all('undone').length, trace.last('told')?.state], [[], 1, 'paid']);
