@@ -49,16 +49,11 @@ export async function freeNonce(
   return nonce;
 }
 
-/** Whether the daemon has assigned the transaction's nonce, or is sending the transaction. */
-export const isCommitted = ({ head }: TrackedTransaction): boolean =>
-  head.nonceIs !== 'given' || head.state !== undefined;
-
 /** Whether the transaction keeps other parties' payments off its nonce. A payment has a claim for that. */
-export const excludesPayments = (tracked: TrackedTransaction): boolean =>
-  tracked.head.paymentId === undefined &&
-  !tracked.head.stopped &&
-  holdsNonce(tracked) &&
-  isCommitted(tracked);
+export function excludesPayments(tracked: TrackedTransaction): boolean {
+  const { sends, stopped, paymentId } = tracked.head;
+  return sends && !stopped && paymentId === undefined && holdsNonce(tracked);
+}
 
 /**
  * Throws `USAGE` if `nonce` is below `next`, the account's next nonce on the chain. Such a transaction can

@@ -33,7 +33,7 @@ import type { EthereumAccount } from './accounts.js';
 import type { ChainNode, SharedNode } from './chain-node.js';
 import { transactionCountOf } from './chain-queries.js';
 import { feesOf, gasOf, nodeFor, type TransactionParams } from './fill.js';
-import { checkReplacement, excludesPayments, freeNonce, giveHeadStart, isCommitted } from './nonces.js';
+import { checkReplacement, excludesPayments, freeNonce, giveHeadStart } from './nonces.js';
 import { type NonceUse, TICK_MILLIS, TransactionOutbox } from './outbox.js';
 import { type PaymentIdentity, type RetryDecision, RetryDetector, wasRefused } from './retries.js';
 import { RequestError, signCallParams, signedBy, stillOpen, stillQueued } from './signing.js';
@@ -207,7 +207,8 @@ export class Transactions {
    */
   nextNonce(node: ChainNode, from: string, pending: bigint, keys: readonly string[]): Promise<bigint> {
     const account = accountOf({ chain: node.chain, from: from.toLowerCase() });
-    const counts = (each: TrackedTransaction): boolean => keys.includes(each.head.key) && isCommitted(each);
+    const counts = ({ head }: TrackedTransaction): boolean =>
+      keys.includes(head.key) && (head.nonceIs !== 'given' || head.state !== undefined);
     const withNonce = (nonce: bigint): TrackedTransaction[] =>
       this.#store.withNonce(account, nonce).filter(counts);
     const isReserved = (nonce: bigint): boolean =>

@@ -188,7 +188,7 @@ export const mutants: readonly Mutant[] = [
   ),
   repeat(
     'the pending nonce skips an explicit nonce',
-    `${SERVICE}/nonces`,
+    `${SERVICE}/transactions`,
     ["head.nonceIs !== 'given' || head.state !== undefined", 'true'],
     'the pending nonce skips',
   ),

@@ -64,6 +64,20 @@ export const mutants: readonly Mutant[] = [
     named: 'does not replace a payment of another party',
   },
   {
+    name: 'JSON-RPC replaces a payment of another party, in the simulation',
+    file: 'service/ethereum/nonces',
+    edits: [['isOfPayment || (', '(']],
+    test: 'simulation/product/invoices/seeds',
+    named: 'a tool that chooses its nonce',
+  },
+  {
+    name: "a removed client's payment is stopped only at its own party, in the simulation",
+    file: 'service/payments/tracker',
+    edits: [['await this.stop(name)', ';']],
+    test: 'simulation/product/invoices/seeds',
+    named: 'removed client',
+  },
+  {
     name: 'a rejected payment is asked for again while its party is down',
     file: 'daemon/requests/decided-requests',
     edits: [['payment.replaces === undefined', 'false']],

@@ -190,9 +190,13 @@ export class Site {
   /**
    * Runs a command as the operator. Throws `UNREACHABLE` if the daemon is down, or exits before it answers.
    */
-  async command<N extends CommandName>(name: N, params: object = {}): Promise<CommandResult<N>> {
+  async command<N extends CommandName>(
+    name: N,
+    params: object = {},
+    client?: string,
+  ): Promise<CommandResult<N>> {
     return await this.call(({ service, end }) =>
-      service.run(name, params, { emit: () => {}, signal: end.signal }),
+      service.run(name, params, { emit: () => {}, signal: end.signal, ...(client && { client }) }),
     );
   }
 

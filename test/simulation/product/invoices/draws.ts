@@ -41,7 +41,11 @@ export const INVOICE_DRAWS = {
     party: endpointOf(setup),
     amount: dice.pick([1, 1, 30]),
     approveAfter: dice.pick([500, 4_000, 40_000]),
+    /** The tool sets high fees, and the first nonce that is not mined. */
+    choosesNonce: dice.oneIn(3),
   }),
+  /** A new client pays an invoice, and is removed after `millis`. */
+  'remove-client': (dice: Dice) => ({ millis: dice.pick([0, 300, 2_000, 2_000]) }),
   /** No node counts unmined transactions, as on a chain without a public pool. */
   'hide-pool': duration,
   /** The base fee is too high for the transactions that were signed before. */
@@ -74,4 +78,5 @@ export const INVOICE_AREAS = [
   ['raise-fees', 'forget-pool', 'cut-node', 'freeze', 'cancel-invoice', 'kill', 'lose-and-reshare'],
   ['transact', 'hide-pool', 'raise-fees', 'repeat-invoice'],
   ['transact', 'hide-pool', 'kill', 'partition', 'cut-node', 'reject'],
+  ['remove-client', 'raise-fees', 'forget-pool', 'repeat-invoice'],
 ] as const;

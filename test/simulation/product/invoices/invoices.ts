@@ -107,7 +107,29 @@ export class Invoices {
         if (await succeeds(cluster, party, cluster.at(party).command('cancel', { id })))
           cluster.note({ type: 'invoice withdrawn', party, wei: String(order.wei) });
       }),
-      transact: ({ amount, approveAfter }, site) => this.#transact(site, this.#add('', amount, approveAfter)),
+      transact: ({ amount, approveAfter, choosesNonce }, site) => {
+        const chosen = {
+          nonce: BigInt(ledger.mined.length),
+          maxFeePerGas: 45n * GWEI,
+          maxPriorityFeePerGas: 9n * GWEI,
+        };
+        return this.#transact(site, this.#add('', amount, approveAfter), choosesNonce ? chosen : {});
+      },
+      'remove-client': async (step, site) => {
+        const [cluster, party] = [this.#cluster, site.name];
+        const order = this.#add(`invoice-${this.#orders.length}`, 1, 500);
+        const { id: name } = order;
+        await succeeds(
+          cluster,
+          party,
+          site.command('add-client', { name, keys: ['treasury'], may: ['sign'] }),
+        );
+        await this.#pay(site, [order], PAYEES[0], name);
+        await during(step);
+        const { state } = (await this.#ask(site, 'payment', name)) ?? {};
+        if ((await succeeds(cluster, party, site.command('remove-client', { name }))) && state === 'sent')
+          cluster.note({ type: 'client removed', party, id: name });
+      },
       'hide-pool': async (step) => {
         ledger.showsPool = false;
         await during(step);
@@ -208,7 +230,7 @@ export class Invoices {
     return order;
   }
 
-  async #pay(site: Site, orders: readonly Order[], to: string = PAYEES[0]): Promise<void> {
+  async #pay(site: Site, orders: readonly Order[], to: string = PAYEES[0], client?: string): Promise<void> {
     const cluster = this.#cluster;
     const party = site.name;
     if (!this.#isOpen(site)) return;
@@ -219,7 +241,7 @@ export class Invoices {
       to,
     }));
     for (const { id, wei } of orders) cluster.note({ type: 'invoiced', party, id, wei: String(wei) });
-    const call = site.command('pay', { key: cluster.idOf('treasury'), payments }).then(
+    const call = site.command('pay', { key: cluster.idOf('treasury'), payments }, client).then(
       (answer) => answer.payments.map((each) => this.#told(party, each)),
       (cause: unknown) => {
         const { code, message: reason } = asMpcError(cause);
@@ -234,7 +256,7 @@ export class Invoices {
     await succeeds(cluster, party, call);
   }
 
-  async #transact(site: Site, order: Order): Promise<void> {
+  async #transact(site: Site, order: Order, more: Partial<TransactionParams>): Promise<void> {
     const cluster = this.#cluster;
     const { running, name: party } = site;
     const [payments, session] = [running && this.#open.get(running), running?.client()];
@@ -251,7 +273,7 @@ export class Invoices {
           whenTold: () => {},
         },
         { address, key, path: undefined, kinds: ['ethereum'], isEnabled: true },
-        { chain: 1, to: PAYEES[0], value: order.wei, data: '0x' } as TransactionParams,
+        { chain: 1, to: PAYEES[0], value: order.wei, data: '0x', ...more } as TransactionParams,
         true,
       );
     };

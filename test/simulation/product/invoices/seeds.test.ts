@@ -102,7 +102,7 @@ test('finds that an approved payment is signed behind one that still waits', asy
 test("finds that a payment takes the nonce of a peer's transaction that its node does not show", async ({
   mock,
 }) => {
-  const transact = { action: 'transact', amount: 1, approveAfter: 500 } as const;
+  const transact = { action: 'transact', amount: 1, approveAfter: 500, choosesNonce: false } as const;
   const steps = [
     at(0, 'bob', { action: 'hide-pool', millis: 150_000 }),
     at(1, 'alice', transact),
@@ -114,6 +114,20 @@ test("finds that a payment takes the nonce of a peer's transaction that its node
   assert.deepEqual(await checksFailedBy(steps), []);
   mock.method(OtherNonces.prototype, 'received', () => {});
   assert.deepEqual(await checksFailedBy(steps), ['G8 payment beside JSON-RPC']);
+});
+
+test("a tool that chooses its nonce does not replace a peer's payment", async () => {
+  const transact = { action: 'transact', amount: 1, approveAfter: 500, choosesNonce: true } as const;
+  assert.deepEqual(await checksFailedBy([...STUCK, at(5, 'bob', transact)]), []);
+});
+
+test("no peer sends a removed client's payment", async () => {
+  const steps = [
+    at(0, 'alice', { action: 'remove-client', millis: 2_000 }),
+    at(1, 'alice', { action: 'raise-fees', millis: 40_000 }),
+    at(9, 'bob', { action: 'forget-pool' }),
+  ];
+  assert.deepEqual(await checksFailedBy(steps), []);
 });
 
 test('finds that nobody sends a payment whose party has lost its state folder', async ({ mock }) => {

@@ -30,8 +30,13 @@ const HARMLESS = [
   ...['forget-pool', 'cut-node', 'kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay', 'refresh'],
 ];
 
-/** The actions during which every party hears of the nonces that the others use. */
-const CONNECTED = ['invoice', 'repeat-invoice', 'look-up-invoice', 'transact', 'hide-pool', 'raise-fees'];
+/** The actions during which every party hears of the others' nonces and stops. */
+const CONNECTED = [
+  ...['invoice', 'repeat-invoice', 'look-up-invoice', 'transact', 'remove-client'],
+  ...['hide-pool', 'forget-pool', 'raise-fees'],
+];
+const staysConnected = (trace: Trace): boolean =>
+  trace.actions().every((action) => CONNECTED.includes(action));
 
 export const INVOICE_CHECKS = {
   *'G6 one payment for an id'(trace) {
@@ -71,7 +76,10 @@ export const INVOICE_CHECKS = {
   *'G5 stopped payment'(trace) {
     for (const offer of trace.all('offered')) {
       const id = trace.last('invoiced', { wei: offer.wei })?.id ?? '';
-      const [stop] = trace.all('invoice stopped', { id });
+      const [stop] = [
+        ...(staysConnected(trace) ? trace.all('client removed', { id }) : []),
+        ...trace.all('invoice stopped', { id }),
+      ];
       if (stop && offer.time > stop.time + IN_FLIGHT_MILLIS && !trace.last('invoice sped up', { id }))
         yield [offer, `${offer.party} sends ${id}, which was stopped`];
     }
@@ -141,10 +149,11 @@ export const INVOICE_CHECKS = {
   },
 
   *'G8 payment beside JSON-RPC'(trace) {
-    if (!trace.actions().every((action) => CONNECTED.includes(action))) return;
-    for (const offer of trace.all('offered'))
-      if (trace.all('offered', { nonce: offer.nonce }, offer.n).some(({ wei }) => wei !== offer.wei))
-        yield [offer, `${offer.party} sends another transaction with the nonce ${offer.nonce}`];
+    // A tool may replace its own transaction, and a cancellation pays nothing.
+    const offers = staysConnected(trace) ? trace.all('offered').filter(({ wei }) => wei !== '0') : [];
+    for (const offer of offers.filter(({ wei }) => trace.last('invoiced', { wei })))
+      if (offers.some(({ nonce, wei }) => nonce === offer.nonce && wei !== offer.wei))
+        yield [offer, `a payment and another transaction are sent with the nonce ${offer.nonce}`];
   },
 
   *'G8 payment without obstacle'(trace) {

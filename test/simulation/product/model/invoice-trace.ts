@@ -12,6 +12,8 @@ export interface InvoiceObservations {
   told: { id: string; wei: string; state: string; hash?: string | undefined; reason?: string | undefined };
   /** A caller has cancelled a sent payment, and is told that no party sends its transaction any more. */
   'invoice stopped': { id: string };
+  /** The client of a sent payment has been removed. */
+  'client removed': { id: string };
   /** An operator has cancelled a request for the order, and is told that this has succeeded. */
   'invoice withdrawn': { wei: string };
   /** A caller asks for a speed-up, which also undoes a stop. */
