@@ -168,7 +168,7 @@ test('recover warns if the settings name another recovery key, and backups to it
     'refresh --all --backup-out=.',
     'reshare --backup-out=new.backup',
   ])
-    assert.match(await run(`${line} --backup-to=a.pub.pem`, 2), REPLACED);
+    assert.match(await run(`${line} --backup-to=a.pub.pem --connect-timeout=1s`, 2), REPLACED);
   assert.equal(backups(), 0);
   await run('backup create --to=b.pub.pem --out=extra.backup');
   // `backup setup` only warns, because the operators may have recovered with an old key on purpose.

@@ -169,7 +169,7 @@ export const mutants: readonly Mutant[] = [
     named: 'only once its block is final',
   },
   {
-    name: 'a payment is signed ahead of one that waits for approvers',
+    name: 'a payment gets its request and its fees while one before it waits for approvers',
     file: 'service/payments/job-requests',
     edits: [['stored.nonce < doubtful)', 'true)']],
     test: 'service/payments/payments',
@@ -221,7 +221,7 @@ export const mutants: readonly Mutant[] = [
     ...QUEUE,
     file: 'daemon/claims/claims',
     edits: [['each.order.id !== asked.order.id', 'false']],
-    named: 'two equal payments in a contest',
+    named: 'only if it names its equal',
   },
   {
     name: 'a payment that shares its transaction with a twin is reported as paid',

@@ -334,6 +334,28 @@ test('two equal payments in a contest for one nonce are undecided, and do not ho
   assert.equal(ledger.paid.length, 2);
 });
 
+test('a holder accepts a contested binding only if it names its equal', async () => {
+  const cluster = await PayingDaemons.start(three);
+  await cluster.pay('alice', 'one');
+  await cluster.reaches('bob', 'one', 'paid');
+  const first = claimAt(cluster, 'bob', 'one')!;
+  const ballot = { number: 9, party: 'charlie' };
+  const isAccepted = async (more: object): Promise<boolean> => {
+    const accepted = { ballot, binding: { ...boundOf(first)!, isContested: true as const, ...more } };
+    const claims = [{ order: { ...first.order, id: 'other' }, promised: ballot, accepted }];
+    const call = {
+      step: 'accept' as const,
+      call: 1,
+      key: cluster.key,
+      holders: ['alice', 'bob', 'charlie'],
+      claims,
+    };
+    await cluster.daemons.at('bob').daemon.claims.called('charlie', call);
+    return claimAt(cluster, 'bob', 'other') !== undefined;
+  };
+  assert.deepEqual([await isAccepted({}), await isAccepted({ twin: 'one' })], [false, true]);
+});
+
 test('of two payments that a lost party may each have bound to one nonce, the chain pays one', async () => {
   const cluster = await startContest('0.1', '0.2');
   const { ledger } = cluster;
@@ -366,7 +388,10 @@ test('the reservation of a lost state folder does not keep a lower payment from 
   assert.equal((await cluster.pay('alice', 'lost', '5')).nonce, 2);
   await recover(cluster, 'alice');
   await cluster.run('charlie', 'cancel-payment', { id: 'first' });
-  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 0);
+  // That is before the holders look for orphans by themselves.
+  await cluster.pass(20_000);
+  assert.equal((await cluster.get('bob', 'small')).nonce, 0);
+  await cluster.reaches('bob', 'small', 'paid');
 });
 
 test('an order that loses its id to another one is not reported as failed', async () => {

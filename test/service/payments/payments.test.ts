@@ -234,6 +234,10 @@ test('a denied or rejected payment has failed for good, and the one behind it mo
   await cluster.pass(65_000);
   const behind = await cluster.get('bob', 'small');
   assert.deepEqual([behind.state, behind.behind], ['waiting', { nonce: 0, payment: 'rejected' }]);
+  assert.deepEqual(
+    recordsOf(daemons, 'bob', 'requested').filter((line) => line.includes('"from":"bob"')),
+    [],
+  );
   assert.match(cluster.problemsAt('bob'), /"small" waits behind the payment "rejected"/);
   daemons
     .at('alice')
