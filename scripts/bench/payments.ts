@@ -4,11 +4,11 @@
  */
 import { randomUUID } from 'node:crypto';
 import { MAX_POOL_SIZE } from '#src/daemon/presignatures/demand.js';
+import { StandInNode } from '#test/support/network/stand-in-node.js';
 import { Daemons, type HttpsClient } from './daemons.js';
 import { LIMITED, PAYEE, unsignedPayment } from './everyday.js';
 import { measureKeptIds } from './kept-ids.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
-import { StandInNode } from './node.js';
 import { loadAt, WALLET } from './service.js';
 
 /** The size of a sample. It is a count, so that a busy machine does not change what a sample contains. */

@@ -4,9 +4,8 @@
  */
 import 'reflect-metadata';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { recoverMessageAddress, recoverTransactionAddress, recoverTypedDataAddress } from 'viem';
@@ -128,16 +127,12 @@ async function kms(daemons: Daemons, shop: Secrets): Promise<void> {
  * what each entry exports.
  */
 async function importAll(product: Product): Promise<Answer> {
-  const { folder, checkout, manifest } = product;
-  mkdirSync(join(folder, 'node_modules'));
-  symlinkSync(checkout, join(folder, 'node_modules', 'ecdsa-mpc'));
-  product.write('load.mjs', 'export const load = (name) => import(name);');
-  const { load } = await import(pathToFileURL(join(folder, 'load.mjs')).href);
+  const { checkout, manifest } = product;
   const all = {};
   for (const [path, { types }] of Object.entries<Answer>(manifest.exports)) {
     if (path.endsWith('.json')) continue;
     const name = `ecdsa-mpc${path.slice(1)}`;
-    const module = await load(name);
+    const module = await product.load(name);
     const exported = Object.entries<Answer>(module).map(([each, value]) => {
       const members = Object.getOwnPropertyNames(value.prototype ?? {}).map((member) => [member, true]);
       return [each, { is: typeof value, members: Object.fromEntries(members) }];

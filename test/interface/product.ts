@@ -5,13 +5,22 @@
 import assert from 'node:assert/strict';
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
+import { pathToFileURL } from 'node:url';
 import { REPOSITORY } from '../support/processes/command.js';
 import { FAST_START } from '../support/processes/fast-start.js';
 import type { Json, Step, Transcript } from './transcript.js';
@@ -83,6 +92,15 @@ export class Product implements Disposable {
     this.name(this.folder, '<folder>');
     this.name(`"${this.manifest.version}"`, '"<version>"');
     this.write('passphrase', 'a passphrase for tests\n');
+    this.write('load.mjs', 'export const load = (name) => import(name);');
+    mkdirSync(join(this.folder, 'node_modules'));
+    symlinkSync(checkout, join(this.folder, 'node_modules', 'ecdsa-mpc'));
+  }
+
+  /** Imports an entry of the package, as an application does that has installed it. */
+  async load(name: string): Promise<Answer> {
+    const { load } = await import(pathToFileURL(join(this.folder, 'load.mjs')).href);
+    return await load(name);
   }
 
   name(value: string, name: string): void {

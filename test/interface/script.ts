@@ -5,6 +5,7 @@
 import { applications } from './applications.js';
 import { Daemons } from './daemons.js';
 import { noteFlags } from './flags.js';
+import { payments } from './payments.js';
 import { Product, type Runner } from './product.js';
 import type { Transcript } from './transcript.js';
 import {
@@ -21,7 +22,7 @@ import { certificatesAndCeremony, maintenance, storedKeysAndBackups } from './wi
 /** Runs the script against a built checkout. */
 export async function runScript(checkout: string, runner?: Runner): Promise<Transcript> {
   using product = new Product(checkout, runner);
-  const parts = await Promise.allSettled([withDaemons(product), withoutDaemons(product)]);
+  const parts = await Promise.allSettled([withDaemons(product), withoutDaemons(product), payments(product)]);
   for (const part of parts) if (part.status === 'rejected') throw part.reason;
   return product.transcript;
 }

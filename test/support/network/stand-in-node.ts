@@ -1,10 +1,10 @@
-/** A stand-in for an Ethereum node. It runs in the benchmark's process, so its CPU time is not counted. */
+/** Serves a {@link Ledger} over HTTP. It runs in the caller's process, so no benchmark counts its CPU time. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { NodeAddress } from '#src/config/node-list.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
-import { ETHER, Ledger } from '#test/support/network/ledger.js';
+import { ETHER, Ledger } from './ledger.js';
 
 /** The node mines each transaction as soon as its nonce is the next one. */
 export class StandInNode implements Disposable {
