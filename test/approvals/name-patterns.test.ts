@@ -64,6 +64,7 @@ test('each * matches exactly one label, at any position', () => {
 test('a * alone or inside a label matches no other name, and causes a warning', () => {
   for (const [pattern, name] of [
     ['*', 'root'],
+    ['*', '1000'],
     ['web*.example.com', 'web1.example.com'],
     ['*@example.com', 'ann@example.com'],
   ] as const) {

@@ -103,6 +103,7 @@ test('a host key that two servers share satisfies only a rule that names both', 
     linesOf('[staging]:2222', '[production]:2222'),
   ])
     await check(lines, [['staging', 'production']], ['staging', 'production', server.fingerprint]);
+  await check(linesOf('a,b', 'c,d', 'a,c'), [['a', 'd']], [['b', 'd']]);
   await check(linesOf('staging', '10.0.0.9'), [['staging', '10.0.0.9']], ['staging']);
   await check(linesOf('a.example.com', 'b.example.com'), ['*.example.com'], ['a.example.com']);
 });

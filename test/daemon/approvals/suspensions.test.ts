@@ -146,9 +146,12 @@ test('a suspension survives policy changes, new passkeys, restarts and the remov
   const removed = propose(daemons.at('alice'), WITHOUT_CLEO);
   await approveAt(daemons.at('alice'), daemons.at('bob'));
   await removed;
+  await until(() => PARTIES.every((self) => !policyOf(daemons.at(self)).people.has('cleo')), 'the removal');
+  await settled();
+  for (const self of PARTIES) daemons.kill(self);
+  for (const self of PARTIES) await daemons.start(self);
   for (const self of PARTIES) {
     const daemon = daemons.at(self);
-    await until(() => !policyOf(daemon).people.has('cleo'), 'the removal');
     assert.deepEqual(describeApprovalPolicy(daemon).unnamedSuspended, ['cleo']);
     assert.deepEqual(installApprovals(daemon, { text: FIRST }).suspended, ['cleo']);
   }

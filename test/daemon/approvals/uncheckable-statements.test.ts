@@ -10,6 +10,7 @@ import type { Statement } from '#src/daemon/statements/statement.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
 import { keygen } from '#src/party/operations/keygen.js';
+import { refresh } from '#src/party/operations/refresh.js';
 import { reshare } from '#src/party/operations/reshare.js';
 import { printId } from '#src/protocol/key-share.js';
 import { suspend } from '#src/service/approvals.js';
@@ -308,9 +309,12 @@ test('a new machine without backups gets its freeze back with the key', async ()
 
 test('a peer that never answered a new state folder cannot freeze the keys that were created in that folder', async () => {
   const { daemons, key } = await started(['alice', 'bob', 'charlie'], {
-    policy: policyWith({ name: 'keys', operation: 'keygen', approvals: 0 }),
+    policy: policyWith(...['keygen', 'refresh'].map((name) => ({ name, operation: name, approvals: 0 }))),
   });
   const bob = daemons.at('bob');
+  // After a refresh, the key store no longer shows that the key was created here.
+  await bob.daemon.ask(refresh.requestOf({ key }, { ...bob.context, client: undefined }), nobody());
+  await exchanged(bob);
   recoveryStateOf(bob.keystore).awaitsAnswerFrom = () => true;
   relay('charlie', bob, freezeOf(key, 1));
   // charlie knows the id of a new key just before bob stores it.

@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
       'true',
       'exactly one label',
     ],
-    ['an asterisk alone allows root', 'approvals/name-patterns', 'text !== ANY && ', '', 'a * alone'],
+    ['an asterisk alone is a pattern', 'approvals/name-patterns', 'text !== ANY && ', '', 'a * alone'],
     [
       'only a leading asterisk is a wildcard',
       'approvals/name-patterns',
