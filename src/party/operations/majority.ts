@@ -60,9 +60,6 @@ export const BEFORE_GATE_RECORD = 'before this party signs its gate record';
  *
  * The initiator passes its gate last, so that a rejection or a cancellation can stop the request until that
  * moment. No party can apply the request without the initiator's gate record.
- *
- * If the session fails after a party has applied the request, its daemon still reports the request as done.
- * A party that was disconnected gets the gate records later, from any party that has them.
  */
 export async function commitByMajority(
   { session, name, gate, majority }: KeyContext & PolicyInputs,
@@ -72,26 +69,35 @@ export async function commitByMajority(
   const { initiator, isRecordOf, commit } = majority();
   const rounds = [recordRound, recordsRound, appliedRound];
   const nothing = new Map<PartyName, never>();
-  await openSession(session, { ...plan, id: name, rounds }, async (run) => {
-    if (run.self === initiator) {
-      const received = await run.exchange(recordRound, nothing);
-      await run.check('gate record', (peer) => isRecordOf(peer, received.get(peer)));
-      const { record, apply } = await commit(gate);
-      const all = run.parties.map((party) => received.get(party) ?? record);
-      apply(all);
-      await run.exchange(recordsRound, toEach(run.peers, all), []);
-      // Wait until the peers have applied the request, because the caller's next command may go to one of
-      // them.
-      await run.exchange(appliedRound, nothing);
-    } else {
-      const { record, apply } = await commit(gate);
-      await run.exchange(recordRound, toEach([initiator], record), []);
-      const all = (await run.exchange(recordsRound, nothing, [initiator])).get(initiator)!;
-      const isComplete =
-        all.length === run.parties.length && run.parties.every((party, i) => isRecordOf(party, all[i]));
-      await run.check('gate records', (peer) => peer !== initiator || isComplete);
-      apply(all);
-      await run.exchange(appliedRound, toEach([initiator], true as const), []);
-    }
-  });
+  let isApplied = false;
+  try {
+    await openSession(session, { ...plan, id: name, rounds }, async (run) => {
+      if (run.self === initiator) {
+        const received = await run.exchange(recordRound, nothing);
+        await run.check('gate record', (peer) => isRecordOf(peer, received.get(peer)));
+        const { record, apply } = await commit(gate);
+        const all = run.parties.map((party) => received.get(party) ?? record);
+        apply(all);
+        isApplied = true;
+        await run.exchange(recordsRound, toEach(run.peers, all), []);
+        // Wait until the peers have applied the request, because the caller's next command may go to one of
+        // them.
+        await run.exchange(appliedRound, nothing);
+      } else {
+        const { record, apply } = await commit(gate);
+        await run.exchange(recordRound, toEach([initiator], record), []);
+        const all = (await run.exchange(recordsRound, nothing, [initiator])).get(initiator)!;
+        const isComplete =
+          all.length === run.parties.length && run.parties.every((party, i) => isRecordOf(party, all[i]));
+        await run.check('gate records', (peer) => peer !== initiator || isComplete);
+        apply(all);
+        isApplied = true;
+        await run.exchange(appliedRound, toEach([initiator], true as const), []);
+      }
+    });
+  } catch (error) {
+    // Once this party has applied the request, a failure of the session does not matter. A party that was
+    // disconnected gets the gate records later, from any party that has them.
+    if (!isApplied) throw error;
+  }
 }

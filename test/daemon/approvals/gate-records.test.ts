@@ -95,6 +95,21 @@ test('a change is done once the initiator has applied it, even if the session th
   await until(() => policyOf(bob).text === text, 'bob has caught up');
 });
 
+test('an applied change is done at once, even if the other party then stays away', async () => {
+  const { daemons, held, alice, bob } = await start('records');
+  const { done } = propose(alice);
+  await approveAt(alice, bob);
+  await until(() => held.length > 0, 'alice has applied the change');
+  let isDone = false;
+  void done.then(() => (isDone = true));
+  daemons.kill('bob');
+  await daemons.lose('bob');
+  await settled();
+  await alice.context.synced();
+  await settled();
+  assert.ok(isDone);
+});
+
 test('the proof keeps an approval whose approver is suspended after the gate', async () => {
   const { daemons, held, alice, bob } = await start('record');
   const { hash } = policyOf(alice);

@@ -74,10 +74,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an applied change is reported as failed if its session fails',
-    file: 'daemon/requests/initiator',
-    edits: [['!hasTakenEffect(this.#context, id, content)', 'true']],
+    file: 'party/operations/majority',
+    edits: [['!isApplied', 'true']],
     test: 'daemon/approvals/gate-records',
-    named: 'a change is done once the initiator has applied it, even if the session then fails',
+    named: 'an applied change is done at once',
   },
   {
     name: 'the gate record of any party replaces the approvals',
