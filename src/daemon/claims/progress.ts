@@ -22,7 +22,7 @@ export type Mined = z.output<typeof minedSchema>;
 
 export const progressSchema = z.strictObject({
   /**
-   * Set if the payment was submitted at this party, which therefore announces its end. It is the access key
+   * Set if the payment was submitted at this party, which therefore reports its states. It is the access key
    * id of the client, or '' for the operator and the console.
    */
   owner: text,

@@ -206,28 +206,27 @@ export class Tracker {
     return check;
   }
 
-  /**
-   * Writes the payment's state to the audit log, and tells the listeners of an end, unless that is done. Of a
-   * peer's payment it records only what the chain has shown, in case that peer is lost, and tells nobody.
-   */
+  /** Writes the payment's state to the audit log, and tells the listeners of an end, unless that is done. */
   async report(name: string): Promise<void> {
-    const { service, claims } = this.#parts;
-    const [claim, progress = {}] = [claims.store.get(name), claims.store.progressOf(name)];
-    const isKnown = (progress.owner ?? progress.mined ?? progress.reported) !== undefined;
-    if (!isKnown || chosenOf(claim) === undefined) return;
-    const payment = await describePayment(this.#parts, {
-      claim,
-      job: undefined,
-      peerRequestOf: peerRequests(this.#parts),
-    });
+    const { claims } = this.#parts;
+    const [claim, progress] = [claims.store.get(name), claims.store.progressOf(name)];
+    if (progress?.owner === undefined || chosenOf(claim) === undefined) return;
+    const payment = await this.#describe(claim!);
     const { reported, mined } = claims.store.progressOf(name) ?? {};
     if (reported === payment.state || mined?.state !== progress.mined?.state) return;
-    service.context.record(
-      paymentRecord({ ...payment, request: boundOf(claim)?.firstRequest ?? payment.request }),
-    );
-    if (hasEnded(payment.state) && progress.owner !== undefined)
+    this.#record(claim!, payment);
+    if (hasEnded(payment.state))
       for (const listener of this.listeners) listener(payment, progress.owner || undefined);
     claims.store.setProgress(name, { reported: payment.state });
+  }
+
+  #describe(claim: Claim): Promise<Payment> {
+    return describePayment(this.#parts, { claim, job: undefined, peerRequestOf: peerRequests(this.#parts) });
+  }
+
+  #record(claim: Claim, payment: Payment): void {
+    const request = boundOf(claim)?.firstRequest ?? payment.request;
+    this.#parts.service.context.record(paymentRecord({ ...payment, request }));
   }
 
   async #check(name: string, asksFinal: boolean, fresh?: Receipt): Promise<string | undefined> {
@@ -259,6 +258,10 @@ export class Tracker {
       if (JSON.stringify(mined) !== JSON.stringify(before)) claims.store.setProgress(name, { mined });
       if (mined === undefined) this.unmined(claim.order);
       else this.nonceUsed(name);
+      // The payment's own party may be lost. This party does not follow the payment, so it records only an
+      // outcome that cannot change.
+      if (mined?.final && claims.store.progressOf(name)?.owner === undefined)
+        this.#record(claim, await this.#describe(claim));
     }
     await this.report(name);
     this.#jobs.news.changed();

@@ -13,7 +13,7 @@ import { readRecord } from '#src/storage/audit/record.js';
 import { CSV_HEAD, csvRows, MERGED_CSV_HEAD } from '#src/storage/history/csv.js';
 import { MergedHistory } from '#src/storage/history/merged-history.js';
 import { waitingAt } from '../../support/approvals/people.js';
-import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
+import { assertAgreement, DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
 import { PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -144,7 +144,7 @@ test('a payment that is mined after its speed-up and its cancellation were signe
     );
 });
 
-test('a party that looks up the payment of a lost party records its outcome once, and announces nothing', async () => {
+test('a party that looks up the payment of a lost party records its final outcome once, and announces nothing', async () => {
   const cluster = await start();
   cluster.ledger.isAutomatic = false;
   await cluster.pay('charlie', 'invoice', '5');
@@ -152,12 +152,17 @@ test('a party that looks up the payment of a lost party records its outcome once
   await cluster.reaches('alice', 'invoice', 'sent');
   await cluster.kill('charlie');
   cluster.ledger.mine();
-  for (const _ of [1, 2]) await cluster.run('alice', 'payments', {});
+  await cluster.reaches('alice', 'invoice', 'paid');
+  assert.deepEqual(recordsOf(cluster.daemons, 'alice', 'payment'), []);
+  cluster.ledger.finalise();
+  await cluster.passUntil(
+    async () => (await cluster.get('alice', 'invoice')).final === true,
+    'finality',
+    5_000,
+  );
+  await cluster.get('alice', 'invoice');
   const [own, merged] = await csvsOf(cluster);
   assert.deepEqual([own![0]!.paymentState, merged!.map((row) => row.paymentState)], ['paid', ['paid']]);
-  assert.equal(
-    cluster.daemons.linesOf('alice').filter((line) => line.includes('"event":"payment"')).length,
-    1,
-  );
+  assert.equal(recordsOf(cluster.daemons, 'alice', 'payment').length, 1);
   assert.deepEqual(cluster.ends, []);
 });
