@@ -238,6 +238,7 @@ export class Daemon implements Disposable {
     statements.keyChanged(toHex(keyId));
     this.recovery.changed(keyId);
     this.claims.copies.keyChanged(toHex(keyId));
+    this.claims.otherNonces.keyChanged(toHex(keyId));
     this.reviews.keyChanged(toHex(keyId));
   }
 

@@ -39,12 +39,13 @@ export class OtherNonces {
       if (peer !== self && isUp(peer)) post(peer, 'nonces', { names: [name], are: isUsed ? 'used' : 'free' });
   }
 
-  isUsedByPeer(account: KeyAccount, nonce: number): boolean {
+  /** Returns the peer that uses the nonce. */
+  userOf(account: KeyAccount, nonce: number): PartyName | undefined {
     const { isUp, limits } = this.#context;
     const name = nonceNameOf(account, nonce);
     const isHeeded = (peer: PartyName): boolean =>
       isUp(peer) && !limits.ignored.includes(peer) && this.#holdersOf(account.key).includes(peer);
-    return [...this.#ofPeers].some(([peer, names]) => names.has(name) && isHeeded(peer));
+    return [...this.#ofPeers].find(([peer, names]) => names.has(name) && isHeeded(peer))?.[0];
   }
 
   /** The peer may have missed changes. After a restart of this party, it has dropped the list by itself. */
@@ -57,6 +58,13 @@ export class OtherNonces {
         names: names.slice(at, at + MAX_NONCES),
         are: at === 0 ? 'all' : 'used',
       });
+  }
+
+  /** A resharing may have added holders that are connected already. */
+  keyChanged(key: string): void {
+    const { self, isUp } = this.#context;
+    for (const peer of this.#own.has(key) ? this.#holdersOf(key) : [])
+      if (peer !== self && isUp(peer)) this.linkUp(peer);
   }
 
   lost(peer: PartyName): void {

@@ -126,7 +126,9 @@ export class Transactions {
   }
 
   #announceNonce(head: TransactionHead): void {
-    const isUsed = this.#store.withNonce(accountOf(head), BigInt(head.nonce)).some(excludesPayments);
+    const isUsed = this.#store
+      .withNonce(accountOf(head), BigInt(head.nonce))
+      .some((each) => each.head.key === head.key && excludesPayments(each));
     this.#service.daemon.claims.otherNonces.set(head, head.nonce, isUsed);
   }
 

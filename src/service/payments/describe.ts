@@ -19,10 +19,18 @@ type Progress = Omit<Payment, keyof ReturnType<typeof fieldsOf>>;
 /** Bounds the cost of a list of many waiting payments. A payment further back names a nearer one. */
 const MAX_LOOKED_BACK = 8;
 
-export const behindText = ({ nonce, payment }: NonNullable<Payment['behind']>): string =>
-  payment === undefined
+export function behindText(
+  { claims }: PaymentParts,
+  order: Order,
+  { nonce, payment }: NonNullable<Payment['behind']>,
+): string {
+  if (payment !== undefined)
+    return `waits behind the payment ${idText(payment)}, which has the nonce ${nonce}`;
+  const peer = claims.otherNonces.userOf(order, nonce);
+  return peer === undefined
     ? `waits until the nonce ${nonce} is used: if it is free, the next payment takes it`
-    : `waits behind the payment ${idText(payment)}, which has the nonce ${nonce}`;
+    : `waits behind a transaction of JSON-RPC at ${peer}, which has the nonce ${nonce}: if that is stuck, cancel its request there`;
+}
 
 export const ORPHAN_TEXT = 'waits, and no connected party works on it: repeat the payment, or cancel it';
 
@@ -135,7 +143,7 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
       return `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`;
     const isApproved = request !== undefined && daemon.participant.find(request)?.isApproved;
     if (request !== undefined && !(isApproved && behind)) return 'waits for approval';
-    return behind === undefined ? atLeaderText(leader) : behindText(behind);
+    return behind === undefined ? atLeaderText(leader) : behindText(parts, order, behind);
   };
   const here = (job: Job): string => {
     const { isParked, isWithdrawn, closing } = job.stored;
@@ -144,7 +152,10 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
     const held = heldBehind(parts, job);
     if (request === undefined && job.reason === undefined && !held) return 'is being prepared';
     const needsNobody = job.needsNobody && !(request && context.policyApprovals.isWaiting(request));
-    return job.reason ?? (held ? behindText(held) : needsNobody ? 'is being signed' : 'waits for approval');
+    return (
+      job.reason ??
+      (held ? behindText(parts, order, held) : needsNobody ? 'is being signed' : 'waits for approval')
+    );
   };
   const freezes = freezesOf(context.store);
   const at = isOwn ? self : leader;
@@ -195,7 +206,8 @@ async function sent(
   const lower = tracked ? tracked.behind?.nonce : typeof next === 'number' && next < nonce ? next : undefined;
   const behind =
     lower === undefined ? undefined : { nonce: lower, payment: claims.holderOf(order, lower)?.order.id };
-  const trouble = tracked ? troubleOf(tracked, behind) : behind && behindText(behind);
+  const held = behind && behindText(parts, order, behind);
+  const trouble = tracked ? troubleOf(tracked, held) : held;
   const reason = binding.stops ? STOPPED_TEXT : (trouble ?? remark);
   return {
     state: 'sent',
@@ -210,11 +222,11 @@ async function sent(
 
 function troubleOf(
   { head, nodeError, delay }: TrackedTransaction,
-  behind: Payment['behind'],
+  held: string | undefined,
 ): string | undefined {
   if (head.stopped)
     return "this party has stopped sending its transaction, which may still be mined: ask one of the key's holders";
-  if (behind !== undefined) return behindText(behind);
+  if (held !== undefined) return held;
   if (nodeError !== undefined) return `the node refuses its transaction for now: ${nodeError}`;
   return head.state === 'queued' ? delay : undefined;
 }

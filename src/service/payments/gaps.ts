@@ -74,7 +74,10 @@ export class Gaps {
     const isDoubtful = blocked.wasOfPeer || reserved.length > 0;
     if (isDoubtful && now < blocked.takenAt + TAKEOVER_MILLIS) return;
     if (!(await line.isFree(node, nonce))) return;
-    const movers = await this.#moversInto(nonce, waiting, now >= blocked.takenAt + TAKEOVER_MILLIS);
+    const lowest = Math.min(...waiting.map(({ stored }) => stored.nonce!));
+    let end = nonce + 1;
+    while (end < lowest && (await line.isFree(node, end))) end += 1;
+    const movers = await this.#moversInto(nonce, end, waiting, now >= blocked.takenAt + TAKEOVER_MILLIS);
     for (const job of movers) {
       // A signed transaction has counted against the limits, and would count again. Rather wait than fail.
       const [moved] = job.signed
@@ -97,17 +100,20 @@ export class Gaps {
   }
 
   /**
-   * Returns the jobs that close the gap at `nonce`. A move costs approvals, so the last request in line is
-   * preferred, at whichever party it is. But it must not be split, because its parts might then need no
-   * approvers. If it is too large, the party that is right behind the gap moves all its jobs. That party
-   * cannot see the size of a peer's request, and so acts once the gap `isOld`.
+   * Returns the jobs that close the gap from `nonce` to before `end`. A move costs approvals, so the last
+   * request in line is preferred, at whichever party it is. But it must not be split, because its parts might
+   * then need no approvers. If it is too large, the party that is right behind the gap moves all its jobs.
+   * That party cannot see the size of a peer's request, and so acts once the gap `isOld`.
    */
-  async #moversInto(nonce: number, waiting: readonly Job[], isOld: boolean): Promise<readonly Job[]> {
+  async #moversInto(
+    nonce: number,
+    end: number,
+    waiting: readonly Job[],
+    isOld: boolean,
+  ): Promise<readonly Job[]> {
     const { claims } = this.#parts;
     const nonces = waiting.map(({ stored }) => stored.nonce!);
     const [lowest, highest] = [Math.min(...nonces), Math.max(...nonces)];
-    let end = nonce;
-    while (end < lowest && claims.holderOf(this.#account, end) === undefined) end += 1;
     const above = claims.holderOf(this.#account, highest + 1);
     const isLast = above === undefined || boundOf(above) !== undefined;
     if (!isLast) await this.#dropIfOrphaned(above);

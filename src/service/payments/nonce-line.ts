@@ -40,7 +40,7 @@ export class NonceLine {
    * the same moment, the payment gives way, because it can move.
    */
   mustLeave(nonce: number, name: string): boolean {
-    return this.#isLost(nonce, name) || this.#parts.claims.otherNonces.isUsedByPeer(this.#account, nonce);
+    return this.#isLost(nonce, name) || this.#isUsedByPeer(nonce);
   }
 
   /** Whether a signed transaction has the nonce, other than that of the payment `except`. */
@@ -79,7 +79,11 @@ export class NonceLine {
   /** Whether a connected peer has an open request or a transaction with the nonce, other than a payment's. */
   isOfPeer(nonce: number): boolean {
     this.#ofPeers ??= this.#noncesOfPeers();
-    return this.#ofPeers.has(nonce) || this.#parts.claims.otherNonces.isUsedByPeer(this.#account, nonce);
+    return this.#ofPeers.has(nonce) || this.#isUsedByPeer(nonce);
+  }
+
+  #isUsedByPeer(nonce: number): boolean {
+    return this.#parts.claims.otherNonces.userOf(this.#account, nonce) !== undefined;
   }
 
   async #freeFrom(node: ChainNode, lowest: number): Promise<number> {

@@ -346,7 +346,7 @@ export class Queue {
     const { from, chain, id } = job.order;
     problems.set(
       name,
-      `${from} on chain ${chain}: the payment ${idText(id)} ${job.reason ?? behindText(job.behind!)}`,
+      `${from} on chain ${chain}: the payment ${idText(id)} ${job.reason ?? behindText(this.#parts, job.order, job.behind!)}`,
     );
   }
 }

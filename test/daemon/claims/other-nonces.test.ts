@@ -18,7 +18,7 @@ function pair(holders = ['alice', 'bob']) {
     if (link.delivers) bob.received('alice', CLAIM_SCHEMAS.nonces.parse(body));
   };
   const alice = new OtherNonces({ ...shared, self: 'alice', post }, () => ['alice', 'bob']);
-  const usedOf = (...nonces: number[]): number[] => nonces.filter((each) => bob.isUsedByPeer(ACCOUNT, each));
+  const usedOf = (...nonces: number[]): number[] => nonces.filter((each) => bob.userOf(ACCOUNT, each));
   return { alice, bob, link, usedOf };
 }
 
@@ -32,6 +32,15 @@ test('a new connection replaces the list, however long it is', () => {
   link.delivers = true;
   alice.linkUp('bob');
   assert.deepEqual(usedOf(0, 1, MAX_NONCES + 1), [1, MAX_NONCES + 1]);
+});
+
+test('a party that becomes a holder gets the list without a new connection', () => {
+  const { alice, link, usedOf } = pair();
+  link.delivers = false;
+  alice.set(ACCOUNT, '0', true);
+  link.delivers = true;
+  alice.keyChanged(ACCOUNT.key);
+  assert.deepEqual(usedOf(0), [0]);
 });
 
 test('only the list of a connected holder counts, and not after its restart', () => {

@@ -265,6 +265,13 @@ export const mutants: readonly Mutant[] = [
     named: 'gives way',
   },
   {
+    name: 'a file moves again and again towards a gap that is too small',
+    file: 'service/payments/gaps',
+    edits: [['await line.isFree(node, end)', '!claims.holderOf(this.#account, end)']],
+    test: 'service/payments/json-rpc',
+    named: 'too small for it',
+  },
+  {
     name: 'the retry of a refused transaction replaces a payment',
     file: 'service/ethereum/transactions',
     edits: [

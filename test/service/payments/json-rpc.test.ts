@@ -2,6 +2,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
@@ -67,7 +68,7 @@ test("a payment keeps off the nonce of a peer's unmined transaction, also after 
     }
     await cluster.pay('bob', 'equal');
     await cluster.pass(60_000);
-    assert.deepEqual((await cluster.get('bob', 'equal')).behind, { nonce: 0 });
+    assert.match((await cluster.get('bob', 'equal')).reason!, /of JSON-RPC at alice, which has the nonce 0/);
     cluster.ledger.isAutomatic = true;
     cluster.ledger.mine();
     await cluster.reaches('bob', 'equal', 'paid');
@@ -103,6 +104,25 @@ test('a payment gives way to a transaction that has got its nonce while the part
   assert.equal((await cluster.pay('bob', 'large', '5')).nonce, 0);
   await send({});
   await cluster.passUntil(async () => (await cluster.get('bob', 'large')).nonce === 1, 'the move', 5_000);
+});
+
+test('a file keeps its request if a gap before a transaction of JSON-RPC is too small for it', async () => {
+  for (const self of ['alice', 'bob']) {
+    const cluster = await PayingDaemons.start(shared);
+    const send = await cluster.toolAt('alice');
+    void send({ value: 4n * ETHER });
+    await cluster.pass(5_000);
+    void send({});
+    await cluster.passUntil(() => headsAt(cluster, 'alice')[1]?.state !== undefined, 'the signature');
+    await cluster.run('alice', 'cancel', { id: headsAt(cluster, 'alice')[0]!.request });
+    const payments = ['a', 'b'].map((id) => ({ id, amount: '2', asset: 'ETH', to: ACME }));
+    const [{ request }] = (await cluster.run(self, 'pay', { payments })).payments as [Payment];
+    await cluster.pass(60_000);
+    assert.equal((await cluster.get(self, 'a')).request, request);
+    cluster.approve(request!);
+    await cluster.pay(self, 'filler', '0.1');
+    await cluster.reaches(self, 'b', 'paid');
+  }
 });
 
 test('JSON-RPC does not replace a payment of another party, except by a cancellation', async () => {
