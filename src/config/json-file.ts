@@ -7,6 +7,7 @@ import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { checkFieldsOnce, fieldName } from '../core/json.js';
 import { describeJsonMistake } from '../core/json-mistakes.js';
+import { escapeKeepingLetters } from '../core/untrusted.js';
 
 /** A problem in a file. `what` describes it, beginning with the field, and `hint` says how to fix it. */
 export interface ConfigProblem {
@@ -106,7 +107,7 @@ function parseJsonSyntax(text: string, shown: string): unknown {
 }
 
 export const invalidFileError = (shown: string, { what, hint }: ConfigProblem): MpcError =>
-  new MpcError('CONFIG', `${shown}: ${what}`, { hint });
+  new MpcError('CONFIG', `${shown}: ${escapeKeepingLetters(what)}`, { hint });
 
 /** Returns a `CONFIG` error that puts the name of the file before the message of the given error. */
 export const withFileName = (shown: string, { message, hint, cause }: MpcError): MpcError =>

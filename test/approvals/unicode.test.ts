@@ -189,3 +189,13 @@ test('a search ignores case, normalisation and escapes', () => {
   ])
     assert.equal(new Set(pair.split(' ').map(searchForm)).size, 1, pair);
 });
+
+test('an error shows the invisible characters of a wrong value or field, and keeps its letters', () => {
+  const parse = (fields: object) => () =>
+    parseApprovalPolicy(JSON.stringify({ ...policyFile(), ...fields }), 'approvals.json');
+  assert.throws(
+    parse({ rules: [{ name: 'Büro\x7f', operation: 'sign', approvals: 0 }] }),
+    /"Büro\\u\{7f\}" is not/,
+  );
+  assert.throws(parse({ 'one\ntwo': 1 }), /one\\u\{a\}two is not a known field/);
+});
