@@ -6,28 +6,18 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { Copies } from '#src/daemon/claims/copies.js';
-import { reshare as operation } from '#src/party/operations/reshare.js';
 import { paymentIdProblems } from '#src/service/payment-id-problems.js';
-import { DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
-import { PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
+import { DaemonsWithKey } from '../../support/daemons/daemons.js';
+import { PayingDaemons, RESHARING_POLICY } from '../../support/daemons/payments.js';
 import { replaceMachine } from '../../support/daemons/recovering.js';
 
 const THREE = ['alice', 'bob', 'charlie'];
 const four = new DaemonsWithKey([...THREE, 'dave'], 2, curveByName('secp256k1'));
 after(() => four[Symbol.dispose]());
 
-const policy = paymentsPolicy([...RULES, { name: 'reshare', operation: 'reshare', approvals: 0 }]);
-
-async function reshare(cluster: PayingDaemons, self: string, holders: string[]): Promise<void> {
-  const params = { key: 'treasury', policy: { threshold: 2, of: holders } };
-  const { daemon, context } = cluster.daemons.at(self);
-  await daemon.ask(operation.requestOf(params, context), nobody());
-  await cluster.pass(10_000);
-}
-
 async function heldBy(holders: string[]): Promise<PayingDaemons> {
-  const cluster = await PayingDaemons.start(four, { policy });
-  await reshare(cluster, 'alice', holders);
+  const cluster = await PayingDaemons.start(four, { policy: RESHARING_POLICY });
+  await cluster.reshare('alice', holders);
   return cluster;
 }
 
@@ -47,9 +37,9 @@ const dropCopies: PayingDaemons['drops'] = ({ frame }) => 'subject' in frame && 
 
 test('an id is paid once if the key returns to earlier holders', async () => {
   const cluster = await heldBy(THREE);
-  await reshare(cluster, 'alice', ['alice', 'dave']);
+  await cluster.reshare('alice', ['alice', 'dave']);
   await pay(cluster, 'dave');
-  await reshare(cluster, 'alice', THREE);
+  await cluster.reshare('alice', THREE);
   await cluster.kill('alice');
   await pay(cluster, 'bob');
   assert.deepEqual([cluster.ledger.paid.length, problemsAt(cluster, 'bob')], [1, '']);
@@ -59,10 +49,10 @@ test('new holders wait for the earlier ones, also after another resharing and a 
   const cluster = await heldBy(['alice', 'bob']);
   await pay(cluster, 'alice');
   cluster.drops = dropCopies;
-  await reshare(cluster, 'alice', ['charlie', 'dave']);
+  await cluster.reshare('alice', ['charlie', 'dave']);
   for (const self of ['alice', 'bob']) await cluster.kill(self);
   cluster.drops = () => false;
-  await reshare(cluster, 'dave', ['charlie', 'dave']);
+  await cluster.reshare('dave', ['charlie', 'dave']);
   await cluster.kill('charlie');
   await cluster.up('charlie');
   assert.match((await cluster.pay('charlie', 'invoice')).reason!, /^waits for alice, bob/);

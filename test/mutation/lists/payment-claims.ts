@@ -258,6 +258,20 @@ export const mutants: readonly Mutant[] = [
     named: 'also after restarts',
   },
   {
+    name: 'a new holder is not told of the nonces that are in use',
+    file: 'daemon/daemon',
+    edits: [['this.claims.otherNonces.keyChanged(toHex(keyId));', '']],
+    test: 'service/payments/json-rpc',
+    named: 'a new holder keeps off',
+  },
+  {
+    name: 'two keys of one address share their list of nonces',
+    file: 'service/ethereum/transactions',
+    edits: [['each.head.key === head.key && excludesPayments', 'excludesPayments']],
+    test: 'service/payments/json-rpc',
+    named: 'another key with the same address',
+  },
+  {
     name: "a payment keeps a nonce that a peer's transaction has got at the same time",
     file: 'service/payments/nonce-line',
     edits: [['this.#isLost(nonce, name) ||', 'this.#isLost(nonce, name) || false &&']],

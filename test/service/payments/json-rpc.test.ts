@@ -5,10 +5,10 @@ import { after, test } from 'node:test';
 import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
-import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
+import { type TrackedTransaction, transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { approveAt } from '../../support/approvals/people.js';
 import { DaemonsWithKey } from '../../support/daemons/daemons.js';
-import { ACME, PayingDaemons } from '../../support/daemons/payments.js';
+import { ACME, PayingDaemons, RESHARING_POLICY } from '../../support/daemons/payments.js';
 import { ETHER, GWEI, Ledger } from '../../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
@@ -77,6 +77,26 @@ test("a payment keeps off the nonce of a peer's unmined transaction, also after 
       [ACME, ETHER],
     ]);
   }
+});
+
+test('a new holder keeps off the nonce of a transaction from before the resharing', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: RESHARING_POLICY });
+  [cluster.ledger.isAutomatic, cluster.ledger.showsPool] = [false, false];
+  await cluster.reshare('alice', ['alice', 'bob']);
+  await (await cluster.toolAt('alice'))({});
+  await cluster.reshare('alice', ['alice', 'bob', 'charlie']);
+  assert.equal((await cluster.pay('charlie', 'next')).nonce, 1);
+});
+
+test('a nonce is freed for one key although another key with the same address still uses it', async () => {
+  const cluster = await withHiddenTransaction();
+  const store = transactionsOf(cluster.daemons.at('alice').context);
+  const [tracked] = store.all as [TrackedTransaction];
+  const twin = { ...tracked.head, key: '00'.repeat(16), idempotencyKey: 'twin', name: 'twin', request: '' };
+  store.add(twin, new Uint8Array());
+  store.stop(tracked);
+  await cluster.pass(1_000);
+  assert.equal((await cluster.pay('bob', 'next')).nonce, 0);
 });
 
 test("a peer's transaction holds no payment up once it is stopped, or its party is down or ignored", async () => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { systemClock } from '#src/core/clock.js';
 import type { MpcError, PartyName } from '#src/core/errors.js';
 import type { Payment, PaymentState } from '#src/core/payment.js';
+import { reshare } from '#src/party/operations/reshare.js';
 import { printId } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
@@ -39,6 +40,12 @@ export const paymentsPolicy = (rules: readonly object[] = RULES): string =>
     lists: { payees: [{ address: ACME, name: 'Acme Ltd' }] },
     rules,
   });
+
+/** The usual rules, and resharings without approvers. */
+export const RESHARING_POLICY = paymentsPolicy([
+  ...RULES,
+  { name: 'reshare', operation: 'reshare', approvals: 0 },
+]);
 
 /** Pauses of less than a second pass by themselves, and quickly. */
 class PausingClock extends TestClock {
@@ -123,6 +130,14 @@ export class PayingDaemons {
 
   at(self: PartyName): { readonly context: ClientsContext; readonly payments: Payments } {
     return this.#running.get(self)!;
+  }
+
+  /** Reshares the key to two of `holders`. The daemons need {@link RESHARING_POLICY}. */
+  async reshare(self: PartyName, holders: readonly PartyName[]): Promise<void> {
+    const params = { key: 'treasury', policy: { threshold: 2, of: [...holders] } };
+    const { daemon, context } = this.daemons.at(self);
+    await daemon.ask(reshare.requestOf(params, context), nobody());
+    await this.pass(10_000);
   }
 
   /** Has ann approve the request at alice, and bea at bob. */
