@@ -18,7 +18,8 @@ import type { Violation } from './model/guarantees.js';
 import { HANGING_DISKS, SLOW_DISK } from './pinned-plans.js';
 import { type Action, planOf } from './plan.js';
 
-const LAST = either(15, 2_000);
+/** A file runs in one process and has a time limit, so longer searches belong to `make simulate-product`. */
+const LAST = either(15, 300);
 
 test(`the seeds up to ${LAST} show only known violations`, async () => {
   for (let seed = 4; seed <= LAST; seed += 1) await assertNothingNew(seed);
