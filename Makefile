@@ -38,7 +38,7 @@ help:
 	@echo 'make forge         try 10,000 histories in which one party forges messages; SEEDS=1000 for fewer'
 	@echo 'make mutate        take out each security check in turn: a test must fail; ARGS=presign for some'
 	@echo 'make mutate-sample try 200 generated mutants of protocol and recovery; SEED=2 SIZE=50 for others'
-	@echo 'make torture       run the long form of all tests: every fault, cheat and installation; about three hours'
+	@echo 'make torture       run the long form of all tests: every fault, cheat and installation; two hours or more'
 	@echo 'make timing        measure whether the time of an answer depends on a secret, for some minutes'
 	@echo 'make check         check types, style and format'
 	@echo 'make bench         measure all tables of docs/performance.md, for 45 minutes; ARGS=service for some'
