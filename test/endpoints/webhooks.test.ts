@@ -256,8 +256,9 @@ test('receivers that never respond get few connections, time out, and do not del
   await slow.got(16 * 4 + 2);
   const shop = daemon.add('shop', quick.url);
   for (let count = 0; count < 10; count += 1) daemon.end(shop, `quick-${count}`);
-  await quick.got(10);
-  assert.equal(slow.posts.length, 66);
+  // Wait for the answers too. An attempt that is still under way would time out with the slow ones.
+  await until(() => daemon.owed() === 18 * 5, 'the deliveries to the quick receiver');
+  assert.deepEqual([quick.posts.length, slow.posts.length], [10, 66]);
   time.pass(ATTEMPT_MILLIS);
   await until(
     () => slow.posts.slice(0, 66).every(({ response }) => response.destroyed),
