@@ -405,7 +405,12 @@ export class Transactions {
       timeout,
     };
     const { id } = await this.#sessionOf(owner).signInPlaceOf(predecessors, params);
-    this.#store.change(tracked, { request: id }, { message });
+    try {
+      this.#store.change(tracked, { request: id }, { message });
+    } catch (cause) {
+      // The request exists, and the next start finds it by its idempotency key.
+      throw afterStorageFailure(cause, id);
+    }
   }
 
   /** Drives a transaction to its result in the background, unless the daemon stops first. */

@@ -3,8 +3,10 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
+import { MpcError } from '#src/core/errors.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { PROMPT_MILLIS } from '#src/service/ethereum/retries.js';
+import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
 import { APPROVED } from '../../support/daemons/durable.js';
 import {
   type Answer,
@@ -64,6 +66,24 @@ test('after a response within five seconds, an equal call is a new payment', asy
   await approvedAfter(PROMPT_MILLIS, () => pay(1));
   await pay(1);
   assert.deepEqual(paid(), ['0: 1', '1: 1']);
+});
+
+test('a disk that fails just after the request is stored gives UNDECIDED, and the retry pays once', async ({
+  mock,
+}) => {
+  const fail = (): never => {
+    throw new MpcError('FILE', 'disk cannot be used (EIO)');
+  };
+  mock.method(TransactionStore.prototype, 'change', fail, { times: 1 });
+  endpoint.decision = undefined;
+  const { error } = await pay(1);
+  const [id] = await endpoint.open(1);
+  assert.deepEqual([error?.data?.code, error?.data?.request], ['UNDECIDED', id]);
+  endpoint.decision = APPROVED;
+  endpoint.decide(id);
+  await endpoint.restart();
+  assert.ok((await pay(1)).result);
+  assert.deepEqual(paid(), ['0: 1']);
 });
 
 test('after a late response, equal calls get UNDECIDED for an hour, even after a restart', async () => {

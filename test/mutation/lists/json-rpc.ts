@@ -288,6 +288,12 @@ export const mutants: readonly Mutant[] = [
     ['whenTold.length > 0', 'false'],
     'a hash does not count as received if the caller disconnected before the daemon read its',
   ),
+  repeat(
+    'a disk that fails after the request is stored makes the call fail for good',
+    `${SERVICE}/transactions`,
+    ['throw afterStorageFailure(cause, id);', 'throw cause;'],
+    'a disk that fails just after the request is stored',
+  ),
   rejection(
     'a successor does not inherit a rejection',
     'daemon/statements/decisions',
