@@ -155,6 +155,8 @@ async function alignPolicies(cluster: Cluster): Promise<void> {
       await site.command('install-approvals', { text });
   }
   cluster.agreedPolicy = text;
+  // The daemons review their open requests after the command has returned.
+  await cluster.world.sleep(SECOND);
 }
 
 /** Whether the plan has dishonest parties make a claim whose name begins with `start`. */

@@ -53,13 +53,13 @@ export const isSigned = (trace: Trace, id: string, end = Infinity): boolean =>
 
 /**
  * Whether the daemon restarted before the request reached its disk. Such a request never appears in the trace
- * again.
+ * again, except in the chat, which may have been told of it and then hears that it has failed.
  */
 function hasVanished(trace: Trace, id: string, end: number): boolean {
   const { party, n } = trace.last('requested', { id })!;
   return (
     trace.last('started', { party }, end)!.n > n &&
-    !trace.facts.some((fact) => fact.n > n && 'id' in fact && fact.id === id)
+    !trace.facts.some((fact) => fact.n > n && fact.type !== 'posted' && 'id' in fact && fact.id === id)
   );
 }
 
