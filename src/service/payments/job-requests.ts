@@ -195,7 +195,12 @@ export class JobRequests {
 
   /** Takes the jobs that must wait for the rest of their call out of `groups`, and releases their nonces. */
   async #park(groups: Map<readonly Job[], Drafted>): Promise<void> {
+    const planned = new Set([...groups.keys()].flat());
+    const isMissing = (job: Job): boolean =>
+      job.isUndecided && !planned.has(job) && !(job.stored.isParked && job.stored.isWithdrawn);
+    const incomplete = new Set(this.#queue.jobs.filter(isMissing).map(callOf));
     for (const [group, { needsNobody, verdict }] of groups) {
+      if (needsNobody && incomplete.has(callOf(group[0]!))) continue;
       const needsApprovers = (!needsNobody && verdict?.is !== 'deny') || undefined;
       for (const job of group)
         if (job.stored.needsApprovers !== needsApprovers) this.#store.change(job, { needsApprovers });

@@ -137,9 +137,7 @@ export class Queue {
     await this.#requests.readResults();
     await this.#finishChosen();
     this.#gather();
-    const isParking = mustPark(this.jobs);
-    for (const job of this.#jobs)
-      if (job.stored.isParked && !isParking(job)) this.#store.change(job, { isParked: undefined });
+    this.#reviewParked();
     const ready = await this.#leading.notFollowing(
       this.jobs.filter((job) => this.#parts.claims.hasBallot(job.name) || !this.#gathered.has(job)),
     );
@@ -166,6 +164,21 @@ export class Queue {
         release();
         this.wake();
       });
+  }
+
+  /** Lets the parked jobs go on that no longer have to wait, and finds the stranded ones among the others. */
+  #reviewParked(): void {
+    const parked = this.jobs.filter(({ stored }) => stored.isParked);
+    if (parked.length === 0) return;
+    const peerRequestOf = peerRequests(this.#parts);
+    const isParking = mustPark(this.jobs);
+    const waitsForWork = mustPark(
+      this.jobs.filter((job) => job.followedAt === undefined || peerRequestOf(job.order) !== undefined),
+    );
+    for (const job of parked) {
+      job.isStranded = isParking(job) && !waitsForWork(job);
+      if (!isParking(job)) this.#store.change(job, { isParked: undefined });
+    }
   }
 
   /** Whether the job has something to do that is worth a call to the node. */

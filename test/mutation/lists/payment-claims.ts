@@ -18,6 +18,27 @@ export const mutants: readonly Mutant[] = [
     ...WITHDRAWN,
   },
   {
+    name: 'the rows of a file that are planned one by one escape their approvers',
+    file: 'service/payments/job-requests',
+    edits: [['needsNobody && incomplete.has(', 'false && incomplete.has(']],
+    ...WITHDRAWN,
+    named: 'get their new nonces one by one',
+  },
+  {
+    name: 'the parked rows of a file wait for each other',
+    file: 'service/payments/jobs',
+    edits: [['isUndecided && !stored.isParked', 'isUndecided']],
+    ...WITHDRAWN,
+    named: 'get their new nonces one by one',
+  },
+  {
+    name: 'two parties wait for the parked rows of each other',
+    file: 'service/payments/queues',
+    edits: [[' && !job.isStranded', '']],
+    ...WITHDRAWN,
+    named: 'a peer has taken over one of its rows',
+  },
+  {
     name: 'the cancellation of a request misses its withdrawn successor',
     file: 'service/payments/changes',
     edits: [['predecessors?.includes(request) || (signing', '(signing']],

@@ -8,6 +8,7 @@ import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
 import { Orphans } from '#src/service/payments/orphans.js';
 import { assertNothingNew } from '../findings.js';
 import { simulate } from '../history.js';
+import { paymentsIn } from '../model/invoice-guarantees.js';
 import { at, TWO_OF_THREE } from '../pinned-plans.js';
 import type { Plan } from '../plan.js';
 import { FIRST_INVOICE_SEED } from './draws.js';
@@ -149,4 +150,45 @@ test('a withdrawn file is not paid, neither by a party that follows nor by a req
     at(25, 'alice', { action: 'cancel-invoice-request', choice: 0 }),
   ];
   assert.deepEqual(await checksFailedBy(moved), []);
+});
+
+const FILE = { ...invoice(4), count: 3 };
+
+/** Checks that the first three invoices are paid, and that approvers have decided on all three together. */
+async function assertPaidTogether(plan: Plan): Promise<void> {
+  const { violations, trace } = await simulate(plan);
+  assert.deepEqual(violations, []);
+  const signed = new Set(trace.all('signing').map(({ id }) => id));
+  const sizes = [...signed].map((id) => paymentsIn(trace.last('requested', { id })!).length);
+  assert.deepEqual(sizes, [1, 3]);
+}
+
+test('a file is asked for as a whole, although its rows get their new nonces one by one', () =>
+  assertPaidTogether({
+    ...AT_ONCE,
+    ...{ seed: 1_402_113, including: 'bea', presignatures: 2, latency: 5, hasSlowDisks: true },
+    refreshesAllKeys: false,
+    steps: [
+      at(26, 'carol', FILE),
+      at(96, 'carol', { action: 'kill', millis: 10_000 }),
+      at(96, 'carol', {
+        ...invoice(1, 40_000),
+        repeats: ['bob', 'alice'].map((party) => ({ party, after: 0 })),
+      }),
+    ],
+  }));
+
+test('a file is asked for as a whole after a peer has taken over one of its rows', () => {
+  const repeats = [
+    { party: 'alice', after: 300 },
+    { party: 'bob', after: 30 },
+  ];
+  return assertPaidTogether({
+    ...AT_ONCE,
+    ...{ seed: 1_401_457, including: 'cleo' },
+    steps: [
+      at(2, 'alice', { ...invoice(30), repeats: [{ party: 'bob', after: 300 }] }),
+      { ...at(8.3, 'alice', { ...FILE, approveAfter: 500, repeats }), afterMessages: 21 },
+    ],
+  });
 });

@@ -57,6 +57,12 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     make('requested', { id: 'rest', operation: 'sign', message: row(1) })(),
     make('signing', { id: 'rest', quorum: [], rule: undefined, approvers: [] })(),
   ],
+  'G3 whole file': (wrong) => [
+    make('requested', { id: 'file', operation: 'sign', message: joined([row(0), row(1)]) })(),
+    !wrong && invoiced({ party: 'bob', id: 'invoice-1' }),
+    make('requested', { id: 'part', operation: 'sign', message: row(1) })(),
+    make('signing', { id: 'part', quorum: [], rule: undefined, approvers: [] })(),
+  ],
   'G8 sent payment is mined': (wrong) => [
     make('left alone', { id: 'one', state: 'sent', isMined: !wrong })(),
   ],
