@@ -39,6 +39,20 @@ export const mutants: readonly Mutant[] = [
     named: 'a peer has taken over one of its rows',
   },
   {
+    name: 'a repeated row waits for the parked rows of a withdrawn file',
+    file: 'service/payments/job-requests',
+    edits: [[' && !(job.stored.isParked && job.stored.isWithdrawn)', '']],
+    test: 'service/payments/payments',
+    named: 'that nobody has repeated',
+  },
+  {
+    name: "parked rows count as stranded behind a peer's request",
+    file: 'service/payments/queue',
+    edits: [['peerRequestOf(job.order) !== undefined', 'false']],
+    test: 'service/payments/payments',
+    named: 'is not shown as a problem',
+  },
+  {
     name: 'the cancellation of a request misses its withdrawn successor',
     file: 'service/payments/changes',
     edits: [['predecessors?.includes(request) || (signing', '(signing']],

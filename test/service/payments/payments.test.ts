@@ -369,6 +369,28 @@ test('cancelling rows one by one does not pay the rest without approvers, until 
   await cluster.reaches('alice', 'row-1', 'paid');
 });
 
+test('a repeated row of a withdrawn file does not wait for the rows that nobody has repeated', async () => {
+  const cluster = await start(PETTY);
+  const payments = rows('1', '1', '1');
+  for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
+  await cluster.kill('alice');
+  await cluster.run('bob', 'cancel-payment', { id: 'row-0' });
+  await cluster.run('bob', 'pay', { payments: [payments[1]] });
+  await cluster.pass(60_000);
+  await cluster.reaches('bob', 'row-1', 'paid');
+  assert.match((await cluster.get('bob', 'row-2')).reason!, /repeat it to pay it/);
+});
+
+test("a row that waits for a peer's request is not shown as a problem", async () => {
+  const cluster = await start(PETTY);
+  const payments = rows('1', '4');
+  await cluster.run('alice', 'pay', { payments: [payments[1]] });
+  await cluster.run('bob', 'pay', { payments });
+  await cluster.pass(130_000);
+  assert.equal((await cluster.get('bob', 'row-0')).reason, 'waits until the rest of its file is approved');
+  assert.deepEqual([...transactionsOf(cluster.daemons.at('charlie').context).problems], []);
+});
+
 test('the rows of a call that need no approvers share the fate of the others, at any party', async () => {
   for (const decision of ['approved', 'rejected'] as const) {
     const cluster = await start(PETTY);
