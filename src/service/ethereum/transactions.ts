@@ -43,6 +43,7 @@ import {
   isOpen,
   isPending,
   isWatched,
+  mayPay,
   type TrackedTransaction,
   type TransactionHead,
   type TransactionStore,
@@ -184,10 +185,9 @@ export class Transactions {
       const isOwn = params.nonce === undefined || tracked.head.nonceIs === 'given' || wasRefused(tracked);
       return await this.#waitForResult(tracked, isOwn ? caller : { ...caller, whenTold: () => {} });
     } catch (cause) {
-      const error =
-        cause instanceof RequestError
-          ? cause
-          : afterStorageFailure(cause, this.#store.named(name)?.head.request);
+      // A retry with other gas or fees has another `name`, and may have joined the earlier transaction.
+      const earlier = this.#store.named(name) ?? this.#store.ofPayment(asked).findLast(mayPay);
+      const error = cause instanceof RequestError ? cause : afterStorageFailure(cause, earlier?.head.request);
       throw sends && error instanceof MpcError
         ? this.#retryDetector.afterRefusal(asked, params.nonce, error)
         : error;
@@ -408,7 +408,7 @@ export class Transactions {
     try {
       this.#store.change(tracked, { request: id }, { message });
     } catch (cause) {
-      // The request exists, and the next start finds it by its idempotency key.
+      // The request exists, and may still be signed.
       throw afterStorageFailure(cause, id);
     }
   }

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
-import { PROMPT_MILLIS } from '#src/service/ethereum/retries.js';
+import { PROMPT_MILLIS, RetryDetector } from '#src/service/ethereum/retries.js';
 import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
 import { APPROVED } from '../../support/daemons/durable.js';
 import {
@@ -68,13 +68,14 @@ test('after a response within five seconds, an equal call is a new payment', asy
   assert.deepEqual(paid(), ['0: 1', '1: 1']);
 });
 
+function failToUseDisk(): never {
+  throw new MpcError('FILE', 'disk cannot be used (EIO)');
+}
+
 test('a disk that fails just after the request is stored gives UNDECIDED, and the retry pays once', async ({
   mock,
 }) => {
-  const fail = (): never => {
-    throw new MpcError('FILE', 'disk cannot be used (EIO)');
-  };
-  mock.method(TransactionStore.prototype, 'change', fail, { times: 1 });
+  mock.method(TransactionStore.prototype, 'change', failToUseDisk, { times: 1 });
   endpoint.decision = undefined;
   const { error } = await pay(1);
   const [id] = await endpoint.open(1);
@@ -83,6 +84,21 @@ test('a disk that fails just after the request is stored gives UNDECIDED, and th
   endpoint.decide(id);
   await endpoint.restart();
   assert.ok((await pay(1)).result);
+  assert.deepEqual(paid(), ['0: 1']);
+});
+
+test('a retry with other gas gets UNDECIDED, too, if the disk fails', async ({ mock }) => {
+  endpoint.decision = undefined;
+  const first = pay(1);
+  const [id] = await endpoint.open(1);
+  pair.ahead += PROMPT_MILLIS + 1;
+  const evaluate = mock.method(RetryDetector.prototype, 'evaluate');
+  const retry = pay(1, { gas: 30_000 });
+  await until(() => evaluate.mock.callCount() === 1, 'the retry');
+  mock.method(TransactionStore.prototype, 'bodyOf', failToUseDisk);
+  endpoint.decide(id);
+  for (const { error } of [await first, await retry])
+    assert.deepEqual([error?.data?.code, error?.data?.request], ['UNDECIDED', id]);
   assert.deepEqual(paid(), ['0: 1']);
 });
 

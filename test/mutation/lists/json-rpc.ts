@@ -294,6 +294,12 @@ export const mutants: readonly Mutant[] = [
     ['throw afterStorageFailure(cause, id);', 'throw cause;'],
     'a disk that fails just after the request is stored',
   ),
+  repeat(
+    'a disk that fails makes a retry with other gas fail for good',
+    `${SERVICE}/transactions`,
+    [' ?? this.#store.ofPayment(asked).findLast(mayPay)', ''],
+    'a retry with other gas gets UNDECIDED',
+  ),
   rejection(
     'a successor does not inherit a rejection',
     'daemon/statements/decisions',
