@@ -23,6 +23,7 @@ import {
   refusalOf,
   rejectionDecision,
 } from '../approvals/approval-request.js';
+import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import { APPROVAL_MODE_CHANGED } from '../approvals/manual-approvals.js';
 import { approverRefusal, type Refusal, reasonOf, rejectionReason } from '../approvals/refusal.js';
 import type { FailureListener } from '../context.js';
@@ -446,6 +447,9 @@ export class Participant implements Disposable {
       // If the partial signature is already released, approve without a new decision, whichever quorum is
       // proposed. That is safe: the stored partial signature is only ever sent to its original quorum.
       if (open.commitState === 'partial-released') return this.#approved(open, true);
+      // After a restart, another peer may have passed the change on before its request came again.
+      if (hasTakenEffect(this.#context, valid.id, valid.content))
+        return this.#requests.end(open, alreadyDone());
       if (this.#rejectsAsSuccessor(open)) return;
       if (this.#keepsApproval(open)) return this.#approved(open, false);
       // If the approval policy decides on this operation, always ask for a decision. If the operator or the

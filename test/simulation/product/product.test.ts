@@ -60,6 +60,20 @@ test('finds a chat that reports a signed payment as failed', async ({ mock }) =>
   assert.match(await found(), /the last word of \w+ on sign \w+ is "failed", although it took effect/);
 });
 
+test('a change that has reached a restarted party is not posted as waiting when its request comes again', async () => {
+  const change = { action: 'change-policy', approver: 'ann', approveAfter: 1_000, isDurable: true } as const;
+  const { violations, trace } = await simulate({
+    ...TWO_OF_THREE,
+    ...{ seed: 403_336, latency: 40 },
+    steps: [
+      { ...at(0, 'alice', { action: 'crash', millis: 200, writes: 2 }), afterMessages: 21 },
+      at(0.3, 'bob', { ...change, edit: 'halve the limit' }),
+    ],
+  });
+  const posts = trace.all('posted', { party: 'alice', id: trace.all('requested')[0]!.id });
+  assert.deepEqual([violations, posts.map(({ event }) => event)], [[], ['waiting', 'done']]);
+});
+
 test('the report counts overlapping actions, and names the pairs that never overlap', () => {
   const overlaps = overlapsOf([
     { action: 'pay', from: 0, until: 5 },
