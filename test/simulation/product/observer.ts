@@ -164,6 +164,7 @@ export class Observer {
       if (share === 'complete') this.#effect(this.#causes.get(`${keyId} ${epoch}`));
       const listed = {
         attributes,
+        unverifiedName: attributes === undefined ? name : undefined,
         isToBeDeleted: state === 'pending-deletion',
         policy,
         epoch,

@@ -201,14 +201,15 @@ export const rulesFor = (
       (message?.fee ?? 0) <= gwei(rule.fee),
   );
 
-/** Like {@link rulesFor}, but uses the party's current approval policy and the party's name for the key. */
-export const rulesAt = (trace: Trace, { party, n, time }: Moment, request: Fact<'requested'>): Rule[] =>
-  rulesFor(
-    trace.last('policy', { party }, n)!.file,
-    request,
-    trace.last('key', { party, key: request.key ?? '' }, n)?.attributes?.name,
-    time,
-  );
+/**
+ * Like {@link rulesFor}, but uses the party's current approval policy and the party's name for the key. A
+ * recovered key may be refreshed under the name in its manifest, because a refresh needs all other holders.
+ */
+export function rulesAt(trace: Trace, { party, n, time }: Moment, request: Fact<'requested'>): Rule[] {
+  const key = trace.last('key', { party, key: request.key ?? '' }, n);
+  const name = key?.attributes?.name ?? (request.operation === 'refresh' ? key?.unverifiedName : undefined);
+  return rulesFor(trace.last('policy', { party }, n)!.file, request, name, time);
+}
 
 /** Returns the rules that allow the request at the party, ignoring limits. */
 export const allowingAt = (trace: Trace, at: Moment, request: Fact<'requested'>): Rule[] =>

@@ -131,6 +131,8 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   key: {
     key: string;
     attributes: Attributes | undefined;
+    /** The name in the backup manifest, while `attributes` is undefined. */
+    unverifiedName?: string | undefined;
     isToBeDeleted: boolean;
     /** The request that has changed the attributes. */
     id?: string | undefined;
