@@ -155,9 +155,10 @@ export class JobRequests {
       quote !== undefined && this.#parts.service.context.clock.millis() < quote.at + QUOTE_MILLIS;
     const usual = isRecent ? quote.fees : await currentFees(node);
     const groups = new Map<readonly Job[], Drafted>();
+    const unmarked = new Set(due.filter(({ stored }) => !stored.needsApprovers));
+    const isParking = mustPark(this.#queue.jobs.filter((job) => !unmarked.has(job)));
     for (const alike of groupsOf(due, ({ stored, order }) => `${stored.owner} ${order.token}`)) {
       const doubtful = firstDoubtful(alike);
-      const isParking = mustPark(this.#queue.jobs);
       const jobs = alike.filter(
         (job) => job.stored.nonce! < doubtful && job.stored.isShared !== false && !isParking(job),
       );
@@ -193,25 +194,26 @@ export class JobRequests {
     await Promise.all(requests);
   }
 
-  /** Takes the jobs that must wait for the rest of their call out of `groups`, and releases their nonces. */
+  /**
+   * Takes the jobs that must wait for the rest of their call out of `groups`, and releases their nonces. For
+   * the other jobs, it stores whether they need approvers.
+   */
   async #park(groups: Map<readonly Job[], Drafted>): Promise<void> {
-    const planned = new Set([...groups.keys()].flat());
-    const isMissing = (job: Job): boolean =>
-      job.isUndecided && !planned.has(job) && !(job.stored.isParked && job.stored.isWithdrawn);
-    const incomplete = new Set(this.#queue.jobs.filter(isMissing).map(callOf));
-    for (const [group, { needsNobody, verdict }] of groups) {
-      if (needsNobody && incomplete.has(callOf(group[0]!))) continue;
-      const needsApprovers = (!needsNobody && verdict?.is !== 'deny') || undefined;
-      for (const job of group)
-        if (job.stored.needsApprovers !== needsApprovers) this.#store.change(job, { needsApprovers });
-    }
-    const isParking = mustPark(this.#queue.jobs);
+    const asksApprovers = ({ needsNobody, verdict }: Drafted): boolean =>
+      !needsNobody && verdict?.is !== 'deny';
+    const decided = new Set([...groups].flatMap(([group, drafted]) => (asksApprovers(drafted) ? [] : group)));
+    const isParking = mustPark(this.#queue.jobs.filter((job) => !decided.has(job)));
     const parked = [...groups].flatMap(([group, { needsNobody }]) =>
       needsNobody && group.some(isParking) && groups.delete(group) ? group : [],
     );
+    for (const [group, drafted] of groups) {
+      const needsApprovers = asksApprovers(drafted) || undefined;
+      for (const job of group)
+        if (job.stored.needsApprovers !== needsApprovers) this.#store.change(job, { needsApprovers });
+    }
     for (const job of parked) {
       this.#store.change(job, { nonce: undefined, isParked: true });
-      [job.needsNobody, job.behind, job.isPlaced] = [false, undefined, true];
+      [job.needsNobody, job.behind, job.isPlaced, job.keepsLead] = [false, undefined, true, true];
     }
     await this.#parts.claims.lead(parked.map(({ order }) => ({ order })));
   }

@@ -29,10 +29,7 @@ export const jobSchema = z.strictObject({
    * True while its request has the jobs of several calls. False once the rules have denied such a request.
    */
   isShared: z.boolean().optional(),
-  /**
-   * Set if its latest request, at whichever party, has needed approvers. It stays set until all such jobs of
-   * the call are planned together, because a part of a file may need nobody although the whole does.
-   */
+  /** Set if its latest request, at whichever party, has needed approvers. */
   needsApprovers: z.literal(true).optional(),
   /** Set if such a payment of the same call has failed, and the call has not been repeated since. */
   isWithdrawn: z.literal(true).optional(),
@@ -75,11 +72,8 @@ export class Job {
    * by new rules, and it would count against the limits again if it had to move.
    */
   isNext = false;
-  /**
-   * Set if the job is parked, and the jobs that it waits for are at peers that have no request for them. Those
-   * may be parked too, and wait for this one. So a peer may take this job over.
-   */
-  isStranded = false;
+  /** Set if peers must leave the job to this party although it has no nonce, because it is parked. */
+  keepsLead = false;
   /** Set once the first attempt to lead the payment has had an outcome, which the caller then gets. */
   isPlaced = false;
   /** Set if the id has turned out to belong to another order. */
@@ -93,11 +87,6 @@ export class Job {
     return this.stored.order;
   }
 
-  /** Whether the job has needed approvers, and is not signed yet. */
-  get isUndecided(): boolean {
-    return this.stored.needsApprovers === true && this.signed === undefined;
-  }
-
   /** Whether the job has an open request that needs no approvers. */
   get isBeingSigned(): boolean {
     const { signing, closing } = this.stored;
@@ -106,15 +95,21 @@ export class Job {
 }
 
 /**
- * Returns a test for whether a payment that needs no approvers must wait for the rest of its call. Whoever
- * rejects or cancels a part of a file does not expect its small rows to be paid. So those wait until the rows
- * that need approvers are signed, and if one of these fails, until the call is repeated. Once all of these
- * are parked themselves, the whole call goes on, and is planned together.
+ * Returns a test for whether a payment that needs no approvers must wait for the rest of its call, among
+ * `others`. It waits in three cases:
+ *
+ * - Another row needs approvers, and is not signed yet. Whoever rejects or cancels a part of a file does not
+ *   expect its small rows to be paid.
+ * - Such a row has failed. The payment then waits until the call is repeated.
+ * - Another row has not been planned at this party, for example because a peer leads it. A part of a file may
+ *   need no approvers although the whole does. Rows that are parked until they are repeated do not count.
  */
-export function mustPark(jobs: readonly Job[]): (job: Job) => boolean {
-  const undecided = new Set(
-    jobs.flatMap(({ isUndecided, stored }) => (isUndecided && !stored.isParked ? stored.call : [])),
-  );
+export function mustPark(others: readonly Job[]): (job: Job) => boolean {
+  const isUndecided = ({ stored, signed, needsNobody }: Job): boolean =>
+    signed === undefined &&
+    (stored.needsApprovers === true || !needsNobody) &&
+    !(stored.isParked && stored.isWithdrawn);
+  const undecided = new Set(others.filter(isUndecided).map(({ stored }) => stored.call));
   return ({ stored }) => stored.isWithdrawn === true || undecided.has(stored.call);
 }
 

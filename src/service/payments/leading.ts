@@ -69,7 +69,12 @@ export class Leading {
         await this.#requests.leave(job, `${leader} has taken the payment over`);
         const request = peerRequestOf(job.order);
         const needsApprovers = (request && policyApprovals.isWaiting(request)) || job.stored.needsApprovers;
-        this.#store.change(job, { nonce: undefined, closing: undefined, needsApprovers });
+        this.#store.change(job, {
+          nonce: undefined,
+          closing: undefined,
+          isParked: undefined,
+          needsApprovers,
+        });
         job.followedAt = clock.millis();
         this.#pause(job, atLeaderText(leader), TICK_MILLIS);
       } else if (isRecent && isAbsent && job.stored.closing === undefined)

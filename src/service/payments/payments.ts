@@ -180,7 +180,7 @@ export class Payments {
     const submission = await this.#submissionOf(params, payer);
     const call = toHex(service.context.random(8));
     const jobs = await submission.check(() => {
-      const { fresh, known } = submission;
+      const { fresh, open } = submission;
       if (
         fresh.length > 0 &&
         this.#jobs.all.filter(({ stored }) => stored.owner === payer.owner).length + fresh.length >
@@ -193,7 +193,6 @@ export class Payments {
             hint: 'repeat the call when some have been sent, or cancel some',
           },
         );
-      const open = known.filter((order) => !claims.store.get(nameOf(order))?.isChosen);
       return [
         ...fresh.map((each) => this.#queues.submit(each, payer, call)),
         ...open.map((order) => this.#queues.submit({ order }, payer, call)),

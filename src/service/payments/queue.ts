@@ -166,17 +166,27 @@ export class Queue {
       });
   }
 
-  /** Lets the parked jobs go on that no longer have to wait, and finds the stranded ones among the others. */
+  /**
+   * Lets the parked jobs of a call go on together, once they wait only for each other. They keep the lead for
+   * this round, in which they get their nonces.
+   *
+   * If a file is split between two parties, each parks its rows behind those of the other. So the party with
+   * the later name gives up the lead, and the other party takes its rows over.
+   */
   #reviewParked(): void {
-    const parked = this.jobs.filter(({ stored }) => stored.isParked);
-    if (parked.length === 0) return;
-    const peerRequestOf = peerRequests(this.#parts);
-    const isParking = mustPark(this.jobs);
-    const waitsForWork = mustPark(
-      this.jobs.filter((job) => job.followedAt === undefined || peerRequestOf(job.order) !== undefined),
-    );
-    for (const job of parked) {
-      job.isStranded = isParking(job) && !waitsForWork(job);
+    const { claims, service } = this.#parts;
+    const { self } = service.context;
+    const others = this.jobs.filter(({ stored }) => !stored.isParked);
+    for (const job of others) job.keepsLead = false;
+    if (others.length === this.#jobs.size) return;
+    const isParkedAtEarlierPeer = ({ name, followedAt }: Job): boolean => {
+      const claim = followedAt === undefined ? undefined : claims.store.get(name);
+      return claim !== undefined && claim.reserved === undefined && claim.promised.party < self;
+    };
+    const isParking = mustPark(others);
+    const waitsForWork = mustPark(others.filter((job) => !isParkedAtEarlierPeer(job)));
+    for (const job of this.jobs.filter(({ stored }) => stored.isParked)) {
+      job.keepsLead = !isParking(job) || waitsForWork(job);
       if (!isParking(job)) this.#store.change(job, { isParked: undefined });
     }
   }

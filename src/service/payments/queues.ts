@@ -42,7 +42,7 @@ export class Queues {
   isLeading(name: string): boolean {
     const job = this.#jobs.get(name);
     if (job === undefined || this.#queues.get(queueNameOf(job.order))?.hasLostNode) return false;
-    return job.stored.isParked ? !job.stored.isWithdrawn && !job.isStranded : job.stored.nonce !== undefined;
+    return job.stored.nonce !== undefined || (job.keepsLead && !job.stored.isWithdrawn);
   }
 
   /** Queues the job for a caller's order, and creates it if there is none. */

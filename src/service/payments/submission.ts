@@ -82,6 +82,20 @@ export class Submission {
   }
 
   /**
+   * The known orders whose binding is not chosen, in the order of their nonces. Their first party has sorted
+   * them so that those under one rule share a request. A party that takes over must keep that order, because
+   * each row might need no approvers if it were alone. Rows without a nonce are sorted by asset.
+   */
+  get open(): Order[] {
+    const rows = this.known.flatMap((order) => {
+      const claim = this.#parts.claims.store.get(nameOf(order));
+      const nonce = claim?.reserved ?? Number.MAX_SAFE_INTEGER;
+      return claim?.isChosen ? [] : { order, nonce, token: order.token ?? '' };
+    });
+    return rows.sort((a, b) => a.nonce - b.nonce || a.token.localeCompare(b.token)).map(({ order }) => order);
+  }
+
+  /**
    * Makes the checks, and then calls `accept` without an `await` in between, so that two calls cannot both
    * take an id or the last funds. A refusal must not pass for the outcome of a payment that a peer has made.
    * So before this method throws one, it asks the holders about the ids.

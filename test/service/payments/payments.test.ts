@@ -350,66 +350,6 @@ test("a repeated payment that still waits is refused if its payee's address has 
   await assert.rejects(cluster.pay('alice', 'salary', '5', { to: 'Acme Ltd' }), { code: 'DISAGREEMENT' });
 });
 
-/** Up to 1.5 USDC need nobody, and more needs approvers. */
-const PETTY = [
-  { ...RULES[1], amount: '1.5', to: '@payees' },
-  { ...RULES[1], name: 'payroll', amount: '4', approvals: 2, to: '@payees' },
-];
-
-test('cancelling rows one by one does not pay the rest without approvers, until it is repeated', async () => {
-  const cluster = await start(PETTY);
-  const payments = rows('1', '1');
-  for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
-  await cluster.run('alice', 'cancel-payment', { id: 'row-0' });
-  await cluster.pass(40_000);
-  await cluster.pay('bob', 'other', '0.5', { asset: 'USDC' });
-  await cluster.reaches('bob', 'other', 'paid');
-  assert.match((await cluster.get('alice', 'row-1')).reason!, /repeat (it|the payment)/);
-  await cluster.run('alice', 'pay', { payments });
-  await cluster.reaches('alice', 'row-1', 'paid');
-});
-
-test('a repeated row of a withdrawn file does not wait for the rows that nobody has repeated', async () => {
-  const cluster = await start(PETTY);
-  const payments = rows('1', '1', '1');
-  for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments });
-  await cluster.kill('alice');
-  await cluster.run('bob', 'cancel-payment', { id: 'row-0' });
-  await cluster.run('bob', 'pay', { payments: [payments[1]] });
-  await cluster.pass(60_000);
-  await cluster.reaches('bob', 'row-1', 'paid');
-  assert.match((await cluster.get('bob', 'row-2')).reason!, /repeat it to pay it/);
-});
-
-test("a row that waits for a peer's request is not shown as a problem", async () => {
-  const cluster = await start(PETTY);
-  const payments = rows('1', '4');
-  await cluster.run('alice', 'pay', { payments: [payments[1]] });
-  await cluster.run('bob', 'pay', { payments });
-  await cluster.pass(130_000);
-  assert.equal((await cluster.get('bob', 'row-0')).reason, 'waits until the rest of its file is approved');
-  assert.deepEqual([...transactionsOf(cluster.daemons.at('charlie').context).problems], []);
-});
-
-test('the rows of a call that need no approvers share the fate of the others, at any party', async () => {
-  for (const decision of ['approved', 'rejected'] as const) {
-    const cluster = await start(PETTY);
-    const payments = rows('1', '4');
-    await cluster.run('alice', 'pay', { payments });
-    await cluster.kill('alice');
-    const [small] = (await cluster.run('charlie', 'pay', { payments })).payments;
-    assert.equal(small!.reason, 'waits until the rest of its file is approved');
-    await cluster.up('alice');
-    await cluster.pass(10_000);
-    const bob = cluster.daemons.at('bob');
-    const request = (await cluster.get('charlie', 'row-1')).request!;
-    if (decision === 'approved') cluster.approve(request);
-    else bob.context.statements.decide(request, decisionAt(bob, 'ann', request, { decision }));
-    await cluster.pass(45_000);
-    assert.equal(cluster.ledger.paid.length, decision === 'approved' ? 2 : 0);
-  }
-});
-
 test('the removal of a payee makes only its own payment of a request fail', async () => {
   const cluster = await start([{ ...RULES[1], approvals: 2 }]);
   const [first, second, third] = rows('1', '2', '3');

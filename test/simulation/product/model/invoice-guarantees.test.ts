@@ -58,7 +58,7 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     make('signing', { id: 'rest', quorum: [], rule: undefined, approvers: [] })(),
   ],
   'G3 whole file': (wrong) => [
-    make('requested', { id: 'file', operation: 'sign', message: joined([row(0), row(1)]) })(),
+    invoiced({ id: 'invoice-1', wei: String(2n * 10n ** 18n) }),
     !wrong && invoiced({ party: 'bob', id: 'invoice-1' }),
     make('requested', { id: 'part', operation: 'sign', message: row(1) })(),
     make('signing', { id: 'part', quorum: [], rule: undefined, approvers: [] })(),

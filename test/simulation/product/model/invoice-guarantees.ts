@@ -131,21 +131,17 @@ export const INVOICE_CHECKS = {
     }
   },
 
-  /** Nor may they escape their approvers by being planned anew in parts, unless a caller has sent a part. */
+  /** A file must not escape its approvers by being planned in parts, unless a caller has sent such a part. */
   *'G3 whole file'(trace) {
     if (trace.cast.approval !== 'policy') return;
+    const sumOfCall = ({ party, time }: Fact<'invoiced'>): bigint =>
+      trace.all('invoiced', { party, time }).reduce((sum, { wei }) => sum + BigInt(wei), 0n);
     for (const signing of trace.all('signing').filter(({ approvers }) => approvers.length === 0)) {
       if (trace.actions(signing.n).some((action) => action.startsWith('cancel-invoice'))) return;
       const [payment] = paymentsIn(trace.last('requested', { id: signing.id }) ?? {});
-      const waited = trace
-        .all('requested', {}, signing.n)
-        .find((each) => paymentsIn(each).includes(payment!));
-      const rows = waited?.message?.parts ?? [];
-      const isPartSent = trace
-        .all('invoiced', { id: `invoice-${payment}` }, signing.n)
-        .some(({ party, time }) => trace.all('invoiced', { party, time }).length < rows.length);
-      if (rows.reduce((sum, { amount }) => sum + amount, 0) > MAX_WITHOUT_APPROVERS && !isPartSent)
-        yield [signing, 'a part of a file is signed without the approvers for whom the file has waited'];
+      const sums = trace.all('invoiced', { id: `invoice-${payment}` }, signing.n).map(sumOfCall);
+      if (sums.length > 0 && sums.every((sum) => sum > BigInt(MAX_WITHOUT_APPROVERS) * 10n ** 17n))
+        yield [signing, 'a part of a file is signed without the approvers whom the whole file needs'];
     }
   },
 
