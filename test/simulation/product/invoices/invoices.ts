@@ -240,7 +240,8 @@ export class Invoices {
       asset: 'ETH',
       to,
     }));
-    for (const { id, wei } of orders) cluster.note({ type: 'invoiced', party, id, wei: String(wei) });
+    const sum = orders.reduce((all, { amount }) => all + amount, 0);
+    for (const { id, wei } of orders) cluster.note({ type: 'invoiced', party, id, wei: String(wei), sum });
     const call = site.command('pay', { key: cluster.idOf('treasury'), payments }, client).then(
       (answer) => answer.payments.map((each) => this.#told(party, each)),
       (cause: unknown) => {

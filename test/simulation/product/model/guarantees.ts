@@ -485,6 +485,8 @@ export const CHECKS = {
       const refuser = /^REJECTED: (\w+) refused/.exec(answer.reason)?.[1];
       const [, ...later] = refuser ? trace.all('policy', { party: refuser }, answer.n) : [];
       if (later.length > 0 && later.at(-1)!.id === undefined) continue;
+      // A peer that has the newest policy may refuse because of a limit, which this check ignores.
+      if (later.at(-1)?.hash === missed.at(-1)!.hash) continue;
       const isAllowedBy = ({ file }: Fact<'policy'>): boolean =>
         rulesFor(
           file,

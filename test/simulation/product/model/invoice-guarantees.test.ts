@@ -58,7 +58,7 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     make('signing', { id: 'rest', quorum: [], rule: undefined, approvers: [] })(),
   ],
   'G3 whole file': (wrong) => [
-    invoiced({ id: 'invoice-1', wei: String(2n * 10n ** 18n) }),
+    invoiced({ id: 'invoice-1', sum: 12 }),
     !wrong && invoiced({ party: 'bob', id: 'invoice-1' }),
     make('requested', { id: 'part', operation: 'sign', message: row(1) })(),
     make('signing', { id: 'part', quorum: [], rule: undefined, approvers: [] })(),

@@ -134,13 +134,11 @@ export const INVOICE_CHECKS = {
   /** A file must not escape its approvers by being planned in parts, unless a caller has sent such a part. */
   *'G3 whole file'(trace) {
     if (trace.cast.approval !== 'policy') return;
-    const sumOfCall = ({ party, time }: Fact<'invoiced'>): bigint =>
-      trace.all('invoiced', { party, time }).reduce((sum, { wei }) => sum + BigInt(wei), 0n);
     for (const signing of trace.all('signing').filter(({ approvers }) => approvers.length === 0)) {
       if (trace.actions(signing.n).some((action) => action.startsWith('cancel-invoice'))) return;
       const [payment] = paymentsIn(trace.last('requested', { id: signing.id }) ?? {});
-      const sums = trace.all('invoiced', { id: `invoice-${payment}` }, signing.n).map(sumOfCall);
-      if (sums.length > 0 && sums.every((sum) => sum > BigInt(MAX_WITHOUT_APPROVERS) * 10n ** 17n))
+      const calls = trace.all('invoiced', { id: `invoice-${payment}` }, signing.n);
+      if (calls.length > 0 && calls.every(({ sum = 0 }) => sum > MAX_WITHOUT_APPROVERS))
         yield [signing, 'a part of a file is signed without the approvers whom the whole file needs'];
     }
   },
