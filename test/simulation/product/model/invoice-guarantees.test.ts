@@ -11,7 +11,7 @@ const make =
     ({ type, party: 'alice', ...defaults, ...fields }) as Observation;
 
 const order = { id: 'one', wei: '1' };
-const invoiced = make('invoiced', order);
+const invoiced = make('invoiced', { ...order, sum: 1 });
 const transferred = make('transferred', { hash: 'first', wei: '1' });
 const told = make('told', { ...order, state: 'failed', reason: 'denied by the approval policy' });
 

@@ -24,6 +24,23 @@ const idOf = (trace: Trace, { wei }: Fact<'transferred'>): string | undefined =>
 export const paymentsIn = ({ message }: Pick<Fact<'requested'>, 'message'>): number[] =>
   (message?.parts ?? [message]).flatMap((each) => each?.transaction?.payment ?? []);
 
+/**
+ * Returns the signings without approvers, except for the rows of a file whose other rows approvers have
+ * allowed before. The manual lets those go on.
+ */
+const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
+  trace.all('signing').filter(({ id, approvers, n }) => {
+    const idsIn = (id: string): string[] =>
+      paymentsIn(trace.last('requested', { id }) ?? {}).map((payment) => `invoice-${payment}`);
+    if (approvers.length > 0) return false;
+    const rows = trace
+      .all('invoiced', { id: idsIn(id)[0] ?? '' }, n)
+      .flatMap(({ party, time, sum }) => trace.all('invoiced', { party, time, sum }).map((row) => row.id));
+    return !trace
+      .all('signing', {}, n)
+      .some((each) => each.approvers.length > 0 && idsIn(each.id).some((row) => rows.includes(row)));
+  });
+
 /** The actions that give no reason for a payment to fail. */
 const HARMLESS = [
   ...['invoice', 'repeat-invoice', 'look-up-invoice', 'speed-up-invoice', 'raise-fees', 'undo-blocks'],
@@ -116,7 +133,7 @@ export const INVOICE_CHECKS = {
 
   /** The rows of a file that waited for approvers must not be paid without them because one was cancelled. */
   *'G3 rest of a file'(trace) {
-    for (const signing of trace.all('signing').filter(({ approvers }) => approvers.length === 0)) {
+    for (const signing of unapprovedSignings(trace)) {
       const cancelled = trace.last('step', { action: 'cancel-invoice' }, signing.n);
       const [payment] = paymentsIn(trace.last('requested', { id: signing.id }) ?? {});
       const waited = trace
@@ -134,11 +151,14 @@ export const INVOICE_CHECKS = {
   /** A file must not escape its approvers by being planned in parts, unless a caller has sent such a part. */
   *'G3 whole file'(trace) {
     if (trace.cast.approval !== 'policy') return;
-    for (const signing of trace.all('signing').filter(({ approvers }) => approvers.length === 0)) {
+    for (const signing of unapprovedSignings(trace)) {
       if (trace.actions(signing.n).some((action) => action.startsWith('cancel-invoice'))) return;
+      // If no rule allows the sum, the daemon may divide the file.
+      const { file } = trace.last('policy', { party: signing.party }, signing.n) ?? {};
+      if (file?.rules.every(({ name }) => name !== 'large')) continue;
       const [payment] = paymentsIn(trace.last('requested', { id: signing.id }) ?? {});
       const calls = trace.all('invoiced', { id: `invoice-${payment}` }, signing.n);
-      if (calls.length > 0 && calls.every(({ sum = 0 }) => sum > MAX_WITHOUT_APPROVERS))
+      if (calls.length > 0 && calls.every(({ sum }) => sum > MAX_WITHOUT_APPROVERS))
         yield [signing, 'a part of a file is signed without the approvers whom the whole file needs'];
     }
   },

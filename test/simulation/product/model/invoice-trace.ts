@@ -5,7 +5,7 @@
 
 export interface InvoiceObservations {
   /** A caller submits an order. `sum` is that of all orders of the call, in tenths of an ether. */
-  invoiced: { id: string; wei: string; sum?: number };
+  invoiced: { id: string; wei: string; sum: number };
   /** That call has ended with an error which says that it has created nothing. */
   'invoice refused': { id: string; wei: string; reason: string };
   /** The party shows a caller this state of the payment, or reports it to a webhook. */
