@@ -59,6 +59,16 @@ test("records the recovery key of the share's newest backup, even if an older ba
     assert.deepEqual(await noted({ ...manifest, 'a.backup': toA, 'b.backup': toB }, key), [b]);
 });
 
+test('a recovery key does not become the newest again because a daemon with old settings has used it', async () => {
+  const again = await backupFile(current, A.recipient, { second: 9, hasProof: true });
+  const files = { ...manifest, 'a.backup': toA, 'b.backup': toB, 'again.backup': again };
+  for (const key of [A, B]) assert.deepEqual(await noted(files, key), [b]);
+  const opened = parseBackup(again);
+  const others = [toA, toB].map((text) => ({ file: '', backup: parseBackup(text) }));
+  assert.equal(await newerBackupOf(opened, others), others[1]);
+  assert.equal(await newerBackupOf(opened, others.slice(1)), undefined);
+});
+
 test('a replaced recovery key cannot be made to look like the newest without the current share', async () => {
   const files = { ...manifest, 'b.backup': toB };
   const later = { second: 9, hasProof: true };

@@ -82,19 +82,29 @@ async function firstProved(
 }
 
 /**
- * Looks in `others` for the newest valid backup of the same share as the decrypted backup `opened`. Returns
- * that backup only if it was made after `opened` and uses a different recovery key.
+ * Looks in `others` for a valid backup of the same share as the decrypted backup `opened`, with a newer
+ * recovery key. A recovery key is as old as the first valid backup that uses it. Later backups for an old key
+ * prove nothing, because a daemon that was restored with old settings may have made them.
  */
 export async function newerBackupOf(
   opened: Backup,
   others: readonly BackupFile[],
   compute?: Compute,
 ): Promise<BackupFile | undefined> {
-  const usesOtherRecoveryKey = ({ backup }: BackupFile): boolean =>
-    recoveryKeyUseOf(backup).recipient !== recoveryKeyUseOf(opened).recipient;
-  const later = laterBackups(opened.subject, others, recoveryKeyUseOf(opened));
-  const newest = later.some(usesOtherRecoveryKey) ? await firstProved(later, compute) : undefined;
-  return newest && usesOtherRecoveryKey(newest) ? newest : undefined;
+  const useOf = ({ backup }: BackupFile): RecoveryKeyUse => recoveryKeyUseOf(backup);
+  const own = recoveryKeyUseOf(opened);
+  const oldestFirst = laterBackups(opened.subject, others).toReversed();
+  const forKey = (key: string): BackupFile[] => oldestFirst.filter((file) => useOf(file).recipient === key);
+  const earlier = forKey(own.recipient).filter((file) => isLater(own, useOf(file)));
+  // Verifying is slow, so first leave out the keys that cannot be newer.
+  const later = laterBackups(opened.subject, others, earlier[0] ? useOf(earlier[0]) : own);
+  const keys = new Set(later.map((file) => useOf(file).recipient).filter((key) => key !== own.recipient));
+  let newest = keys.size === 0 ? undefined : await firstProved(earlier, compute);
+  for (const key of keys) {
+    const first = await firstProved(forKey(key), compute);
+    if (first !== undefined && isLater(useOf(first), newest ? useOf(newest) : own)) newest = first;
+  }
+  return newest && useOf(newest).recipient !== own.recipient ? newest : undefined;
 }
 
 /**

@@ -28,7 +28,7 @@ export interface DecryptedBackup extends BackupFile {
   readonly manifest: BackupManifest | undefined;
   /** Whether the user named this file itself, rather than its folder. */
   readonly isSingle?: boolean;
-  /** A later backup of the same share that uses another recovery key. See replaced-key.ts. */
+  /** A backup of the same share that uses a newer recovery key. See replaced-key.ts. */
   readonly newer: BackupFile | undefined;
 }
 

@@ -202,6 +202,13 @@ export const mutants: readonly Mutant[] = [
     named: 'a second recovery',
   },
   {
+    name: 'a replaced recovery key is the newest again once it has been used again',
+    file: 'party/backups/replaced-key',
+    edits: [['laterBackups(opened.subject, others).toReversed()', 'laterBackups(opened.subject, others)']],
+    test: replacedKey,
+    named: 'does not become the newest again',
+  },
+  {
     name: 'the backups of a stale recovery hide the newer recovery key',
     file: 'party/backups/replaced-key',
     edits: [['recoveryKeyUseOf(backup).recipient !== first?.recipient', 'true']],
