@@ -480,6 +480,8 @@ export const CHECKS = {
         .all('policy', { party })
         .filter(({ n, id }) => id && n > answer.n && trace.last('policy', { id }, started.n));
       if (missed.length === 0 || !/^REJECTED.*approval policy/.test(answer.reason)) continue;
+      // A file that this party's operator has installed by hand may deny whatever that operator wants.
+      if (missed[0]!.file.previous !== own.hash) continue;
       // If the refusing peer's operator has installed another policy file, that peer has not missed a change,
       // and may refuse based on that file.
       const refuser = /^REJECTED: (\w+) refused/.exec(answer.reason)?.[1];

@@ -4,12 +4,16 @@
  */
 import type { Check } from './guarantees.js';
 import { OWN } from './payment-trace.js';
+import { tenths } from './state.js';
 import type { Fact, Message, Trace } from './trace.js';
 
 const IN_FLIGHT_MILLIS = 10_000;
 
-/** In tenths of an ether. */
-const MAX_WITHOUT_APPROVERS = 10;
+/** Returns the largest sum that needs no approvers at the signing party, in tenths of an ether. */
+function mostAt(trace: Trace, { party, n }: Fact<'signing'>): number {
+  const small = trace.last('policy', { party }, n)?.file.rules.find(({ name }) => name === 'small');
+  return tenths(small?.perDay ?? '1');
+}
 
 /** Returns the transfers that are on the chain at the trace position `end`. */
 const onChain = (trace: Trace, end = Infinity): Fact<'transferred'>[] =>
@@ -143,7 +147,7 @@ export const INVOICE_CHECKS = {
       const isRepeated = trace
         .all('invoiced', {}, signing.n)
         .some(({ time }) => time > (cancelled?.time ?? 0) - IN_FLIGHT_MILLIS);
-      if (trace.cast.approval === 'policy' && sum > MAX_WITHOUT_APPROVERS && !isRepeated)
+      if (trace.cast.approval === 'policy' && sum > mostAt(trace, signing) && !isRepeated)
         yield [signing, 'the rest of a file is signed without the approvers for whom it has waited'];
     }
   },
@@ -154,11 +158,11 @@ export const INVOICE_CHECKS = {
     for (const signing of unapprovedSignings(trace)) {
       if (trace.actions(signing.n).some((action) => action.startsWith('cancel-invoice'))) return;
       // If no rule allows the sum, the daemon may divide the file.
-      const { file } = trace.last('policy', { party: signing.party }, signing.n) ?? {};
-      if (file?.rules.every(({ name }) => name !== 'large')) continue;
+      const policy = trace.last('policy', { party: signing.party }, signing.n);
+      if (policy?.file.rules.every(({ name }) => name !== 'large')) continue;
       const [payment] = paymentsIn(trace.last('requested', { id: signing.id }) ?? {});
       const calls = trace.all('invoiced', { id: `invoice-${payment}` }, signing.n);
-      if (calls.length > 0 && calls.every(({ sum }) => sum > MAX_WITHOUT_APPROVERS))
+      if (calls.length > 0 && calls.every(({ sum }) => sum > mostAt(trace, signing)))
         yield [signing, 'a part of a file is signed without the approvers whom the whole file needs'];
     }
   },
@@ -194,7 +198,7 @@ export const INVOICE_CHECKS = {
     const hasDispute = trace.all('obstacles').some(({ disputed }) => disputed.length > 0);
     for (const told of trace.all('told', { state: 'failed' })) {
       const { id, reason = '' } = told;
-      if (hasDispute && reason === 'the request was cancelled') continue;
+      if (hasDispute && /^the operator of \w+ has cancelled it$/.test(reason)) continue;
       if (!/denied by the approval policy|exceed a limit|belongs to a payment/.test(reason))
         yield [told, `${id} fails without a reason to: ${reason}`];
     }

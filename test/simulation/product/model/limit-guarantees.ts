@@ -108,11 +108,11 @@ export const LIMIT_CHECKS = {
       const request = trace.honest('requested', { id: fact.id, key: 'treasury', operation: 'sign' })[0];
       if (request === undefined || !fits(trace, request, fact)) continue;
       // After a loss, a liar can use a limit up until it is ignored. The lost folder contradicts no figure,
-      // and the recovered party waits for a report that the liar withholds.
+      // and the recovered party waits for a report that the liar withholds. Nor does a party that has left.
       const hasLiar = trace
         .all('step', { action: 'misreport' }, fact.n)
         .some(({ party }) => !isIgnored(trace, fact.party, party, request.n));
-      if (hasLiar && trace.last('lost', {}, fact.n)) continue;
+      if (hasLiar && (trace.last('lost', {}, fact.n) ?? trace.last('left', {}, fact.n))) continue;
       const how = fact.type === 'denied' ? `denies it: ${fact.reason}` : 'asks approvers';
       yield [fact, `a payment fits the limits, and ${fact.party} ${how}`];
     }
