@@ -66,7 +66,7 @@ test('a change that has reached a restarted party is not posted as waiting when 
     ...TWO_OF_THREE,
     ...{ seed: 403_336, latency: 40 },
     steps: [
-      { ...at(0, 'alice', { action: 'crash', millis: 200, writes: 2 }), afterMessages: 21 },
+      { ...at(0, 'alice', { action: 'crash', millis: 200, writes: 2, isAfter: false }), afterMessages: 21 },
       at(0.3, 'bob', { ...change, edit: 'halve the limit' }),
     ],
   });

@@ -39,7 +39,10 @@ const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
     if (approvers.length > 0) return false;
     const rows = trace
       .all('invoiced', { id: idsIn(id)[0] ?? '' }, n)
-      .flatMap(({ party, time, sum }) => trace.all('invoiced', { party, time, sum }).map((row) => row.id));
+      .flatMap(({ party, time, sum }) =>
+        trace.all('invoiced', { party, sum }).filter((row) => row.time === time),
+      )
+      .map((row) => row.id);
     return !trace
       .all('signing', {}, n)
       .some((each) => each.approvers.length > 0 && idsIn(each.id).some((row) => rows.includes(row)));
