@@ -305,6 +305,18 @@ export class RetryDetector {
     return other === undefined ? error : otherAttemptContinues(other, why);
   }
 
+  /** Like {@link afterRefusal}, for a call that was refused before it could be matched with an earlier one. */
+  afterLostAccount(call: PaymentIdentity, error: MpcError): MpcError {
+    const other = this.#store
+      .ofPayment(call)
+      .findLast(
+        (each) => isUnresolved(each) || isPending(each) || (this.#isLate(each) && isPendingOrPaid(each)),
+      );
+    return other === undefined
+      ? error
+      : otherAttemptContinues(other, `this attempt has failed: ${error.message}`);
+  }
+
   /**
    * Records that a transaction's result was written to a caller, `millis` after the call arrived. `isHash`
    * says whether the result was a hash rather than an error.

@@ -92,6 +92,9 @@ function hashOf(fields: readonly unknown[]): string {
   return createHash('sha256').update(text.toLowerCase()).digest('hex');
 }
 
+const paymentOf = ({ to, value, data, authorizationList }: TransactionParams): string =>
+  hashOf([to, value, data, authorizationList]);
+
 export class Transactions {
   readonly #options: TransactionsOptions;
   readonly #service: ClientsContext['service'];
@@ -170,8 +173,7 @@ export class Transactions {
     const { accessKeyId: owner } = caller.session.client;
     const [from, { key, path }, { chain }] = [account.address.toLowerCase(), account, params];
     const name = hashOf([owner, from, sends, params]);
-    const payment = hashOf([params.to, params.value, params.data, params.authorizationList]);
-    const asked: SubmittedCall = { owner, name, chain, from, key, path, sends, payment };
+    const asked: SubmittedCall = { owner, name, chain, from, key, path, sends, payment: paymentOf(params) };
     if (sends && params.nonce === undefined) this.#checkBatch(caller, name);
     try {
       let same = this.#beginning.get(name) ?? this.#retryDetector.findIdentical(name);
@@ -192,6 +194,16 @@ export class Transactions {
         ? this.#retryDetector.afterRefusal(asked, params.nonce, error)
         : error;
     }
+  }
+
+  /**
+   * Returns the error for a call of `eth_sendTransaction` for which the client has no account, because of
+   * `cause`. The call may be a retry whose key has changed since the first attempt was signed.
+   */
+  withoutAccount(session: ClientSession, from: string, params: TransactionParams, cause: unknown): unknown {
+    const { accessKeyId: owner } = session.client;
+    const call = { owner, chain: params.chain, from: from.toLowerCase(), payment: paymentOf(params) };
+    return cause instanceof MpcError ? this.#retryDetector.afterLostAccount(call, cause) : cause;
   }
 
   /** Records that the client of `session` has queried the transaction `hash`. */

@@ -169,6 +169,20 @@ export const failedRead = (successes: number): Plan => ({
   ],
 });
 
+/** A plan in which the key loses its message type after a payment is signed, and before its caller retries. */
+export const RETRY_WITHOUT_ACCOUNT: Plan = {
+  ...TWO_OF_THREE,
+  latency: 10,
+  steps: [
+    send(0, { amount: 4, tries: 2, pause: 10_000 }),
+    { ...at(0, 'alice', { action: 'throttle', millis: 40_000, retryAfter: 30 }), afterMessages: 5 },
+    at(2, 'bob', {
+      ...{ action: 'change-attributes', approver: 'cleo', approveAfter: 1_000, isDurable: false },
+      ...{ key: 'treasury', change: { kinds: ['bytes'] } },
+    }),
+  ],
+};
+
 /**
  * Plans that mix tools that take their nonces from the endpoint with payments whose nonces the daemon
  * chooses. In each plan, exactly one payment is mined.

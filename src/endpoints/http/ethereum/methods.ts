@@ -200,11 +200,9 @@ async function transact(
 ): Promise<string> {
   if (sends) nodeOf('eth_sendTransaction', callContext);
   const { from, order: transaction } = parseTransactionParams(params, callContext.chain);
-  const account = await callContext.accounts.find(
-    callContext.caller.session,
-    callContext.choice,
-    from,
-    'ethereum',
-  );
-  return await callContext.transactions.submit(callContext.caller, account, transaction, sends);
+  const { accounts, caller, choice, transactions } = callContext;
+  const account = await accounts.find(caller.session, choice, from, 'ethereum').catch((cause: unknown) => {
+    throw sends ? transactions.withoutAccount(caller.session, from, transaction, cause) : cause;
+  });
+  return await transactions.submit(caller, account, transaction, sends);
 }

@@ -9,7 +9,13 @@ import { describeFinding, findingsOf } from '../findings.js';
 import { type History, simulate } from '../history.js';
 import type { Violation } from '../model/guarantees.js';
 import { paymentsMade } from '../model/payment-state.js';
-import { failedRead, NONCE_GAP, ORPHANED_BLOCK, TOOLS_NONCES } from '../pinned-plans.js';
+import {
+  failedRead,
+  NONCE_GAP,
+  ORPHANED_BLOCK,
+  RETRY_WITHOUT_ACCOUNT,
+  TOOLS_NONCES,
+} from '../pinned-plans.js';
 import { type Plan, planOf, type Step } from '../plan.js';
 import { CALLER_DRAWS, NODE_DRAWS } from './draws.js';
 
@@ -100,6 +106,13 @@ test('a failed journal read does not disconnect a payment from its request', asy
     assert.deepEqual(findingsOf(history).map(describeFinding), [], `after ${successes} reads`);
     assert.equal(paymentsMade(history.trace).length, 1, `after ${successes} reads`);
   }
+});
+
+test('a retry is not told that its payment has failed because the key has lost its message type', async () => {
+  const history = await simulate(RETRY_WITHOUT_ACCOUNT);
+  assert.deepEqual(findingsOf(history).map(describeFinding), []);
+  assert.match(history.trace.last('returned')!.reason!, /^UNDECIDED.*may not have anything signed/);
+  assert.equal(paymentsMade(history.trace).length, 1);
 });
 
 test('the same seed with payments gives the same history', async () => {
