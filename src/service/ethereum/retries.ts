@@ -305,7 +305,7 @@ export class RetryDetector {
     return other === undefined ? error : otherAttemptContinues(other, why);
   }
 
-  /** Like {@link afterRefusal}, for a call that was refused before it could be matched with an earlier one. */
+  /** Like {@link afterRefusal}, for a call that was refused before it was matched with an earlier one. */
   afterLostAccount(call: PaymentIdentity, error: MpcError): MpcError {
     const other = this.#store
       .ofPayment(call)
