@@ -62,6 +62,8 @@ export class Job {
   pausedUntil = 0;
   /** Set while a peer leads the payment, to the monotonic time at which that was last seen. */
   followedAt: number | undefined;
+  /** The peer that led the payment at {@link followedAt}. */
+  leader: string | undefined;
   /** The ballot of the payment's latest leader, when this party has found that nobody works on it. */
   seen: Ballot | undefined;
   /** Set once this party has taken the payment back from a peer that was working on it. */

@@ -75,7 +75,7 @@ export class Leading {
           isParked: undefined,
           needsApprovers,
         });
-        job.followedAt = clock.millis();
+        [job.followedAt, job.leader] = [clock.millis(), leader];
         this.#pause(job, atLeaderText(leader), TICK_MILLIS);
       } else if (isRecent && isAbsent && job.stored.closing === undefined)
         this.#pause(job, `waits for ${claim.promised.party}, which is not connected`, TICK_MILLIS);

@@ -179,9 +179,10 @@ export class Queue {
     const others = this.jobs.filter(({ stored }) => !stored.isParked);
     for (const job of others) job.keepsLead = false;
     if (others.length === this.#jobs.size) return;
-    const isParkedAtEarlierPeer = ({ name, followedAt }: Job): boolean => {
-      const claim = followedAt === undefined ? undefined : claims.store.get(name);
-      return claim !== undefined && claim.reserved === undefined && claim.promised.party < self;
+    const isParkedAtEarlierPeer = ({ name, followedAt, leader = self }: Job): boolean => {
+      const claim = followedAt !== undefined && leader < self ? claims.store.get(name) : undefined;
+      // A parked job takes no new ballot. So after a failed takeover, the claim names another party.
+      return claim !== undefined && (claim.reserved === undefined || claim.promised.party !== leader);
     };
     const isParking = mustPark(others);
     const waitsForWork = mustPark(others.filter((job) => !isParkedAtEarlierPeer(job)));

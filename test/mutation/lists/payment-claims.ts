@@ -48,9 +48,16 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'file: two parties swap their parked rows',
     file: 'service/payments/queue',
-    edits: [[' && claim.promised.party < self', '']],
+    edits: [[' && leader < self', '']],
     test: 'service/payments/files',
     named: 'comes together at the one',
+  },
+  {
+    name: 'file: a failed takeover keeps a split file apart',
+    file: 'service/payments/queue',
+    edits: [[' || claim.promised.party !== leader', '']],
+    test: 'service/payments/files',
+    named: 'failed halfway',
   },
   {
     name: 'file: a repeated row waits for the withdrawn ones',

@@ -1,7 +1,7 @@
 // Tests that the rows of one call stay together, so that no part of a file escapes its approvers.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { after, type TestContext, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import type { Job } from '#src/service/payments/jobs.js';
@@ -102,6 +102,26 @@ test('a party that takes over a file keeps the rows of each rule together', asyn
   assert.equal(await waitingRequests(cluster, 'bob', 4), 2);
 });
 
+type Lead = Parameters<Leading['lead']>;
+
+/** Returns a cluster in which each of two parties has parked one row of the same file. */
+async function splitFile(first: string, second: string, mock: TestContext['mock']): Promise<PayingDaemons> {
+  const cluster = await start([...PETTY, RULES[2]!]);
+  const payments = rows('1', '1');
+  await cluster.run(first, 'pay', { payments });
+  await cluster.kill(first);
+  await cluster.pay(second, 'takes the nonce', '5');
+  // One row is late in asking for a new nonce, so the second party finds it without a leader.
+  const delay = (job: Job): void => {
+    job.pausedUntil = cluster.clock.millis() + 12_000;
+  };
+  mock.method(Leading.prototype, 'retry', delay, { times: 1 });
+  await cluster.up(first);
+  await cluster.pass(5_000);
+  await cluster.run(second, 'pay', { payments });
+  return cluster;
+}
+
 test('a file that two parties have split comes together at the one with the earlier name', async ({
   mock,
 }) => {
@@ -109,22 +129,29 @@ test('a file that two parties have split comes together at the one with the earl
     ['alice', 'bob'],
     ['bob', 'alice'],
   ] as const) {
-    const cluster = await start([...PETTY, RULES[2]!]);
-    const payments = rows('1', '1');
-    await cluster.run(first, 'pay', { payments });
-    await cluster.kill(first);
-    await cluster.pay(second, 'takes the nonce', '5');
-    // One row is late in asking for a new nonce, so the second party finds it without a leader.
-    const delay = (job: Job): void => {
-      job.pausedUntil = cluster.clock.millis() + 12_000;
-    };
-    mock.method(Leading.prototype, 'retry', delay, { times: 1 });
-    await cluster.up(first);
-    await cluster.pass(5_000);
-    await cluster.run(second, 'pay', { payments });
+    const cluster = await splitFile(first, second, mock);
     await cluster.pass(30_000);
     assert.equal(await waitingRequests(cluster, 'alice', 2), 1);
     const { request } = await cluster.get('alice', 'row-0');
     assert.ok(cluster.daemons.at('alice').daemon.durable.isOpen(request!));
   }
+});
+
+test('a split file also comes together after a takeover that has failed halfway', async ({ mock }) => {
+  const cluster = await splitFile('alice', 'bob', mock);
+  await cluster.kill('alice');
+  // bob finds alice's row without a leader, but then gets no majority for his ballot.
+  const { lead } = Leading.prototype;
+  const failing = mock.method(Leading.prototype, 'lead', async function (this: Leading, ...args: Lead) {
+    if (args[0].some(({ order }) => order.id.startsWith('row'))) {
+      failing.mock.restore();
+      await cluster.kill('charlie');
+    }
+    return lead.apply(this, args);
+  });
+  await cluster.run('bob', 'pay', { payments: rows('1', '1') });
+  await cluster.up('alice');
+  await cluster.up('charlie');
+  await cluster.pass(60_000);
+  assert.equal(await waitingRequests(cluster, 'alice', 2), 1);
 });
