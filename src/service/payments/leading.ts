@@ -69,12 +69,10 @@ export class Leading {
         await this.#requests.leave(job, `${leader} has taken the payment over`);
         const request = peerRequestOf(job.order);
         const needsApprovers = (request && policyApprovals.isWaiting(request)) || job.stored.needsApprovers;
-        this.#store.change(job, {
-          nonce: undefined,
-          closing: undefined,
-          isParked: undefined,
-          needsApprovers,
-        });
+        this.#store.change(job, { nonce: undefined, closing: undefined, needsApprovers });
+        // A withdrawn job stays parked. Otherwise two parties would take it from each other without end,
+        // because it has no leader while it is parked.
+        if (job.stored.isParked && !job.stored.isWithdrawn) this.#store.change(job, { isParked: undefined });
         [job.followedAt, job.leader] = [clock.millis(), leader];
         this.#pause(job, atLeaderText(leader), TICK_MILLIS);
       } else if (isRecent && isAbsent && job.stored.closing === undefined)

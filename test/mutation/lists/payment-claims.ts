@@ -60,6 +60,13 @@ export const mutants: readonly Mutant[] = [
     named: 'failed halfway',
   },
   {
+    name: 'file: two parties pass a withdrawn row back and forth',
+    file: 'service/payments/leading',
+    edits: [[' && !job.stored.isWithdrawn', '']],
+    test: 'service/payments/files',
+    named: 'back and forth',
+  },
+  {
     name: 'file: a repeated row waits for the withdrawn ones',
     file: 'service/payments/jobs',
     edits: [['!(stored.isParked && stored.isWithdrawn)', 'true']],
@@ -69,7 +76,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "file: rows behind a peer's request are given up",
     file: 'service/payments/queue',
-    edits: [['claim.reserved === undefined && ', '']],
+    edits: [['claim.reserved === undefined', 'true']],
     test: 'service/payments/files',
     named: 'is not shown as a problem',
   },

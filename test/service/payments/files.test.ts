@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
-import type { Job } from '#src/service/payments/jobs.js';
+import { type Job, Jobs } from '#src/service/payments/jobs.js';
 import { Leading } from '#src/service/payments/leading.js';
 import { decisionAt } from '../../support/approvals/people.js';
 import { DaemonsWithKey } from '../../support/daemons/daemons.js';
@@ -35,6 +35,18 @@ test('cancelling rows one by one does not pay the rest without approvers, until 
   assert.match((await cluster.get('alice', 'row-1')).reason!, /repeat (it|the payment)/);
   await cluster.run('alice', 'pay', { payments });
   await cluster.reaches('alice', 'row-1', 'paid');
+});
+
+test('two parties do not pass a row of a withdrawn file back and forth', async ({ mock }) => {
+  const cluster = await start(PETTY);
+  for (const self of ['alice', 'bob']) await cluster.run(self, 'pay', { payments: rows('1', '1') });
+  const changes = mock.method(Jobs.prototype, 'change');
+  await cluster.run('alice', 'cancel-payment', { id: 'row-0' });
+  await cluster.pass(60_000);
+  const parkings = changes.mock.calls.filter(({ arguments: [, change] }) => change.isParked);
+  assert.ok(parkings.length <= 2, `parked ${parkings.length} times`);
+  for (const self of ['alice', 'bob'])
+    assert.match((await cluster.get(self, 'row-1')).reason!, /repeat it to pay it/);
 });
 
 test('a repeated row of a withdrawn file does not wait for the rows that nobody has repeated', async () => {
