@@ -4,8 +4,9 @@
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { freePort } from '../support/network/ports.js';
 import { until } from '../support/until.js';
-import { type Answer, freePort, linesOf, type Product, type Started } from './product.js';
+import { type Answer, linesOf, type Product, type Started } from './product.js';
 import { PATIENT, writeCluster } from './without-daemons.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'] as const;

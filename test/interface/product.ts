@@ -16,7 +16,7 @@ import {
 } from 'node:fs';
 import { request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import { request as httpsRequest } from 'node:https';
-import { connect, createServer } from 'node:net';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
@@ -51,20 +51,6 @@ export const linesOf = (output: string): Answer[] =>
     .map((line) => (line.startsWith('{') ? JSON.parse(line) : { notJson: true }));
 
 const wordsOf = (line: string): string[] => line.split(' ').filter(Boolean);
-
-/** The first port of this process's block. The block is outside the range that other tests use. */
-const FIRST_PORT = 5_000 + 100 * (process.pid % 30);
-let portsTaken = 0;
-
-export async function freePort(): Promise<number> {
-  for (;;) {
-    const port = FIRST_PORT + (portsTaken++ % 100);
-    const server = createServer().listen(port, '127.0.0.1');
-    if (!(await once(server, 'listening').catch(() => false))) continue;
-    await once(server.close(), 'close');
-    return port;
-  }
-}
 
 /** Runs a command, and waits until it finishes. */
 export type Runner = (

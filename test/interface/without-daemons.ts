@@ -2,8 +2,9 @@
  * The part of the interface script that needs no daemon: certificates, the ceremony, commands that all
  * parties run together, and backups.
  */
+import { freePort } from '../support/network/ports.js';
 import { until } from '../support/until.js';
-import { freePort, type Product } from './product.js';
+import type { Product } from './product.js';
 
 /** A long timeout, so that no step times out even on a busy machine. */
 export const PATIENT = '--timeout 10m';

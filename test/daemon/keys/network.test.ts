@@ -12,9 +12,9 @@ import { HDKey } from '@scure/bip32';
 import { crypto, networks, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import { connect } from '#src/library/connect.js';
-import { freePorts } from '#src/network/free-ports.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
+import { freePort } from '../../support/network/ports.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
 
@@ -31,7 +31,7 @@ let port: number;
 
 before(async () => {
   const { cwd } = await makeFolder('network', PARTIES, { multiplication: 'ot' });
-  [port] = (await freePorts('127.0.0.1', 1)) as [number];
+  port = await freePort();
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     presignatures: 0,
     approval: 'auto',
