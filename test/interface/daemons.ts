@@ -4,7 +4,7 @@
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePort } from '../support/network/ports.js';
+import { freeFourDigitPort, freePort } from '../support/network/ports.js';
 import { until } from '../support/until.js';
 import { type Answer, linesOf, type Product, type Started } from './product.js';
 import { PATIENT, writeCluster } from './without-daemons.js';
@@ -38,7 +38,8 @@ export class Daemons {
     const daemons = new Daemons(product, {
       api: await freePort(),
       monitor: await freePort(),
-      console: await freePort(),
+      // The transcripts record the length of an approval policy, which names the console's port.
+      console: await freeFourDigitPort(),
     });
     await writeCluster(product, 'cluster.json', PARTIES);
     await product.run('certs');
