@@ -7,6 +7,8 @@ import assert from 'node:assert/strict';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import { test } from 'node:test';
+import { AsnConvert } from '@peculiar/asn1-schema';
+import { TBSCertificate } from '@peculiar/asn1-x509';
 import { HDKey } from '@scure/bip32';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { TypedDataEncoder } from 'ethers';
@@ -130,6 +132,28 @@ test('JWTs, compared with jose', async () => {
 const signedPart = (pem: string): Uint8Array =>
   sequenceOf(new Uint8Array(Buffer.from(pem.replace(/-----[^-]+-----/g, ''), 'base64')))![0]!.whole;
 
+/**
+ * Whether the issuer or the subject has a value that is none of the usual string types. OpenSSL parses only
+ * some of these values. It refuses an integer, which RFC 5280 allows for an unknown attribute, and a
+ * GeneralString.
+ */
+function hasUnusualValue(message: Uint8Array): boolean {
+  const { issuer, subject } = AsnConvert.parse(message, TBSCertificate);
+  return [...issuer, ...subject].some((level) => level.some(({ value }) => value.anyValue !== undefined));
+}
+
+/** Returns the subject's common names, or none if OpenSSL cannot read the subject's key. */
+function commonNames(certificate: X509Certificate): readonly string[] {
+  try {
+    certificate.publicKey;
+  } catch {
+    // With such a key, `toLegacyObject` crashes Node.js 24.16.
+    return [];
+  }
+  const { CN = [] } = certificate.toLegacyObject().subject as { readonly CN?: string | string[] };
+  return [CN].flat();
+}
+
 test('certificates and CSRs, compared with OpenSSL', async () => {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
   const own = createPrivateKey(privateKey.export({ type: 'pkcs8', format: 'pem' }));
@@ -143,13 +167,18 @@ test('certificates and CSRs, compared with OpenSSL', async () => {
   const algorithm = Uint8Array.of(0x30, 0x0a, 6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3, 2);
   // The issuer's common name becomes an unknown attribute whose value is an integer.
   const unusual = hex(toHex(signedPart(leaf)).replace(/0603550403(?:0c|13)/, '06032a030402'));
-  const honest = [signedPart(authority), signedPart(leaf), unusual];
-  await fuzz('certificate', context, honest, (message, { facts, fields, riskFlags }) => {
+  // Both common names become a GeneralString. Rules must still see the subject's name.
+  const general = hex(toHex(signedPart(leaf)).replaceAll(/0603550403(?:0c|13)/g, '06035504031b'));
+  const namesOf = async (der: Uint8Array) => (await decodeMessage('certificate', der, context)).facts.names;
+  assert.ok((await namesOf(general))?.includes('alice'));
+  assert.deepEqual(await namesOf(general), await namesOf(signedPart(leaf)));
+  const honest = [signedPart(authority), signedPart(leaf), unusual, general];
+  assert.deepEqual(honest.map(hasUnusualValue), [false, false, true, true]);
+  await fuzz('certificate', context, honest, (message, { facts, riskFlags }) => {
     // Skip certificates with risk flags. An irregular name is shown with a prefix, and an unknown extension
     // has no decoded fields, so neither can be compared.
     if (riskFlags?.length) return;
-    // RFC 5280 allows any value for an unknown attribute of a name, but OpenSSL parses only some values.
-    if (fields.some(({ name }) => name.endsWith(';DER'))) return;
+    if (hasUnusualValue(message)) return;
     const signature = Uint8Array.of(3, 9, 0, 0x30, 6, 2, 1, 1, 2, 1, 1);
     const content = concatBytes(message, algorithm, signature);
     const head = Uint8Array.of(0x30, 0x82, content.length >> 8, content.length & 255);
@@ -159,10 +188,9 @@ test('certificates and CSRs, compared with OpenSSL', async () => {
     assert.ok(facts.ca || !certificate.ca);
     const millis = Date.parse(certificate.validTo) - Date.parse(certificate.validFrom);
     assert.equal(Math.ceil(millis / 86_400_000), facts.days);
-    const { CN = [] } = certificate.toLegacyObject().subject as { readonly CN?: string | string[] };
     const alternatives = certificate.subjectAltName?.split(', ') ?? [];
     const names = alternatives.map((name) => name.replace(/^(DNS|IP Address|email|URI):/, ''));
-    for (const name of [CN, names].flat())
+    for (const name of [...commonNames(certificate), ...names])
       assert.ok(
         facts.names?.some((known) => address(known) === address(name) || known === `CN=${name}`),
         name,
