@@ -16,8 +16,8 @@ import type { ConsoleAddress, MonitorAddress, Settings } from '../config/setting
 import { restartNeededError } from '../daemon/host.js';
 import { consoleIdentity } from '../network/console-identity.js';
 import type { TransportLogger } from '../network/log.js';
+import type { Payments } from '../payments/payments.js';
 import type { ClientsContext } from '../service/clients/session.js';
-import type { Payments } from '../service/payments/payments.js';
 import type { Status } from '../service/schemas.js';
 import type { Service } from '../service/service.js';
 import type { ConsoleSessions } from './console/sessions.js';

@@ -1,4 +1,4 @@
-/** The fields by which a signing request refers to a payment (service/payments). */
+/** The fields by which a signing request refers to a payment (src/payments). */
 import { z } from 'zod';
 
 /** An id is compared exactly, so it must not contain anything that is invisible or has two spellings. */

@@ -16,7 +16,7 @@
  * - `copies.ts` and `standing.ts` bring a holder up to date, after an outage, a loss or a resharing.
  * - `other-nonces.ts` keeps payments off the nonces of the holders' other transactions.
  *
- * This file has both roles, that of a leader and that of a voter. service/payments decides what to propose.
+ * This file has both roles, that of a leader and that of a voter. src/payments decides what to propose.
  */
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';

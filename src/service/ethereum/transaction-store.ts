@@ -48,7 +48,7 @@ const headSchema = z.strictObject({
   /** A hash of what the transaction does, without nonce, gas and fees. */
   payment: z.string().optional(),
   /**
-   * Set if the transaction belongs to a payment with this id (service/payments). It was signed when it came
+   * Set if the transaction belongs to a payment with this id (src/payments). It was signed when it came
    * here, and its request may sign other transactions, too.
    */
   paymentId: z.string().optional(),

@@ -72,8 +72,9 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
  * - Format 5 added `committed`, the rule and the approvers that finally allowed a request, commands without a
  *   daemon, the field `predecessors`, and sent transactions.
  * - Format 6 added `totals-ignored`, rotations of secrets, payments, and idempotency keys.
+ * - Format 7 added payment requests, and the terms of each payment's transaction.
  */
-export const FORMAT_VERSION = 6;
+export const FORMAT_VERSION = 7;
 
 /**
  * The maximum length of a line. The longest possible record is a policy change: it holds an approval policy

@@ -3,7 +3,7 @@ import type { Mutant } from '../mutant.js';
 
 const FAILOVER = { file: 'library/failover', test: 'library/failover' };
 const FILE = { file: 'cli/payments/file', test: 'cli/payment-file' };
-const FINALITY = { file: 'service/ethereum/chain-queries', test: 'service/payments/payments' };
+const FINALITY = { file: 'service/ethereum/chain-queries', test: 'payments/payments' };
 
 export const mutants: readonly Mutant[] = [
   {
@@ -64,16 +64,16 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the listed decimals of a token are believed',
-    file: 'service/payments/funds',
+    file: 'payments/funds',
     edits: [['actual !== BigInt(decimals)', 'false']],
-    test: 'service/payments/payments',
+    test: 'payments/payments',
     named: 'its contract has other decimals',
   },
   {
     name: 'a payment by an unlisted transaction has no warning',
-    file: 'service/payments/mined',
+    file: 'payments/mined',
     edits: [['!listed.includes(mined.hash)', 'false']],
-    test: 'service/payments/payments',
+    test: 'payments/payments',
     named: 'an equal transaction from elsewhere',
   },
   {

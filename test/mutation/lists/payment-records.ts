@@ -36,7 +36,7 @@ export const mutants: readonly Mutant[] = [
     name: 'the signing request of a payment is posted to the webhook',
     file: 'endpoints/webhooks/start-webhooks',
     edits: [['!durable.find(id)?.facts.isPayment', 'true']],
-    test: 'service/payments/records',
+    test: 'payments/records',
     named: 'causes no webhook message',
   },
   {

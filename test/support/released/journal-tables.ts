@@ -14,10 +14,10 @@ import { reportedEndSchema } from '#src/endpoints/console/reported-ends.js';
 import { storedNotification } from '#src/endpoints/notifications/notifications.js';
 import { reportedRequestSchema } from '#src/endpoints/notifications/reported-requests.js';
 import { undeliveredSchema } from '#src/endpoints/webhooks/webhooks.js';
+import { jobSchema } from '#src/payments/jobs.js';
+import { replacementSchema } from '#src/payments/replacements.js';
 import { labelsSchema } from '#src/service/clients/key-labels.js';
 import { storedSchema } from '#src/service/ethereum/transaction-store.js';
-import { jobSchema } from '#src/service/payments/jobs.js';
-import { replacementSchema } from '#src/service/payments/replacements.js';
 import { transactionField } from '#src/storage/audit/fields.js';
 
 export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {

@@ -40,7 +40,7 @@ const factsSchema = z.strictObject({
    * key counts as a retry only if it matches one of them.
    */
   orders: z.array(z.string()),
-  /** Set if the request signs the transactions of payments (service/payments). */
+  /** Set if the request signs the transactions of payments (src/payments). */
   isPayment: z.literal(true).optional(),
 });
 

@@ -10,7 +10,7 @@ import type { SentTransaction } from '#src/core/sent-transaction.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
 import { EthereumEndpoint, type EthereumHttpRequest } from '#src/endpoints/http/ethereum.js';
-import { Payments } from '#src/service/payments/payments.js';
+import { Payments } from '#src/payments/payments.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { approveByTwo } from '../approvers.js';
 import type { Cluster } from '../cluster.js';

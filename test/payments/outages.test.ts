@@ -1,15 +1,15 @@
 // Tests that an id is paid once while parties are down, are lost, or are cut off from each other.
-import '../../support/shortcuts.js';
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { boundOf, type Claim, nameOf } from '#src/daemon/claims/claim.js';
-import { TAKEOVER_MILLIS } from '#src/service/payments/parts.js';
-import { approveAt, decisionAt } from '../../support/approvals/people.js';
-import { DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
-import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
-import { replaceMachine } from '../../support/daemons/recovering.js';
-import { ETHER, Ledger } from '../../support/network/ledger.js';
+import { TAKEOVER_MILLIS } from '#src/payments/parts.js';
+import { approveAt, decisionAt } from '../support/approvals/people.js';
+import { DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
+import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
+import { replaceMachine } from '../support/daemons/recovering.js';
+import { ETHER, Ledger } from '../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const three = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));

@@ -1,5 +1,5 @@
 // Tests what approvers, the history and webhooks are told about the payments of in-memory daemons.
-import '../../support/shortcuts.js';
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { parse } from 'csv-parse/sync';
@@ -12,9 +12,9 @@ import { startWebhooks } from '#src/endpoints/webhooks/start-webhooks.js';
 import { readRecord } from '#src/storage/audit/record.js';
 import { CSV_HEAD, csvRows, MERGED_CSV_HEAD } from '#src/storage/history/csv.js';
 import { MergedHistory } from '#src/storage/history/merged-history.js';
-import { waitingAt } from '../../support/approvals/people.js';
-import { assertAgreement, DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
-import { PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
+import { waitingAt } from '../support/approvals/people.js';
+import { assertAgreement, DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
+import { PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));

@@ -4,14 +4,14 @@
  * holders need not agree again.
  */
 import { z } from 'zod';
-import { contentOf } from '../../content/ethereum/transfer.js';
-import { type Fees, transactionHash } from '../../content/ethereum/unsigned.js';
-import { fromHex } from '../../core/bytes.js';
-import { pause } from '../../core/clock.js';
-import type { Condition } from '../../core/condition.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
-import { boundOf, type Claim, MAX_EARLIER, nameOf } from '../../daemon/claims/claim.js';
-import type { JournalTable } from '../../storage/journal/journal.js';
+import { contentOf } from '../content/ethereum/transfer.js';
+import { type Fees, transactionHash } from '../content/ethereum/unsigned.js';
+import { fromHex } from '../core/bytes.js';
+import { pause } from '../core/clock.js';
+import type { Condition } from '../core/condition.js';
+import { MpcError, type PartyName } from '../core/errors.js';
+import { boundOf, type Claim, MAX_EARLIER, nameOf } from '../daemon/claims/claim.js';
+import type { JournalTable } from '../storage/journal/journal.js';
 import { capOf, currentFees, draft, estimateGas } from './drafts.js';
 import { checkFunds, fundsFor } from './funds.js';
 import { idText, nodeOf, type PaymentParts } from './parts.js';

@@ -4,11 +4,11 @@
  * each account that has unmined payments. If that nonce stays unused, the holder sends the transaction, too.
  * `status` names the payments that need a person: stopped ones, and waiting ones on which no party works.
  */
-import { asMpcError } from '../../core/errors.js';
-import { boundOf, type Claim, type Order } from '../../daemon/claims/claim.js';
-import { bindsOrder } from '../../daemon/claims/votes.js';
-import { transactionCountOf } from '../ethereum/chain-queries.js';
-import { accountOf, transactionsOf } from '../ethereum/transaction-store.js';
+import { asMpcError } from '../core/errors.js';
+import { boundOf, type Claim, type Order } from '../daemon/claims/claim.js';
+import { bindsOrder } from '../daemon/claims/votes.js';
+import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import { accountOf, transactionsOf } from '../service/ethereum/transaction-store.js';
 import { ORPHAN_TEXT, STOPPED_TEXT } from './describe.js';
 import type { Jobs } from './jobs.js';
 import { idText, type PaymentParts } from './parts.js';

@@ -13,15 +13,15 @@
  * - `orphans.ts` looks after the payments of parties that are gone.
  * - `lookup.ts` brings a payment up to date for a caller.
  */
-import { toHex } from '../../core/bytes.js';
-import { asMpcError, MpcError } from '../../core/errors.js';
-import { hasEnded, type Payment } from '../../core/payment.js';
-import { boundOf, type KeyAccount, nameOf } from '../../daemon/claims/claim.js';
-import { storedName } from '../../party/choose-key.js';
-import type { ClientsContext } from '../clients/session.js';
-import { Transactions } from '../ethereum/transactions.js';
-import type { User } from '../parts.js';
-import type { PaymentCommand, PaymentParams, PaymentResult } from '../payment-schemas.js';
+import { toHex } from '../core/bytes.js';
+import { asMpcError, MpcError } from '../core/errors.js';
+import { hasEnded, type Payment } from '../core/payment.js';
+import { boundOf, type KeyAccount, nameOf } from '../daemon/claims/claim.js';
+import { storedName } from '../party/choose-key.js';
+import type { ClientsContext } from '../service/clients/session.js';
+import { Transactions } from '../service/ethereum/transactions.js';
+import type { User } from '../service/parts.js';
+import type { PaymentCommand, PaymentParams, PaymentResult } from '../service/payment-schemas.js';
 import { Changes } from './changes.js';
 import { checksummed } from './describe.js';
 import { balancesOf } from './funds.js';

@@ -1,18 +1,18 @@
 /** Finds the account that a caller means, within the permissions of a client. */
-import { MpcError } from '../../core/errors.js';
-import type { Payment } from '../../core/payment.js';
-import { parsePath } from '../../crypto/curve/derivation.js';
-import type { PaymentRef } from '../../daemon/claims/claim.js';
-import { addressOf } from '../../daemon/claims/proof.js';
-import { checkComplete, chooseKey } from '../../party/choose-key.js';
-import { printId } from '../../protocol/key-share.js';
-import { nameOf } from '../../storage/keystore/attributes.js';
-import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import { allowsKind, type Client, forbidden, keyIdsOf, keysOf } from '../clients/clients.js';
-import { allowsPath, checkSigner } from '../clients/paths.js';
-import { ClientView } from '../clients/view.js';
-import type { User } from '../parts.js';
-import type { Service } from '../service.js';
+import { MpcError } from '../core/errors.js';
+import type { Payment } from '../core/payment.js';
+import { parsePath } from '../crypto/curve/derivation.js';
+import type { PaymentRef } from '../daemon/claims/claim.js';
+import { addressOf } from '../daemon/claims/proof.js';
+import { checkComplete, chooseKey } from '../party/choose-key.js';
+import { printId } from '../protocol/key-share.js';
+import { allowsKind, type Client, forbidden, keyIdsOf, keysOf } from '../service/clients/clients.js';
+import { allowsPath, checkSigner } from '../service/clients/paths.js';
+import { ClientView } from '../service/clients/view.js';
+import type { User } from '../service/parts.js';
+import type { Service } from '../service/service.js';
+import { nameOf } from '../storage/keystore/attributes.js';
+import type { ListedKey, StoredKey } from '../storage/keystore/keystore.js';
 import type { Account } from './parts.js';
 
 const MAX_KEYS_IN_HINT = 20;

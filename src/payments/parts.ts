@@ -1,11 +1,11 @@
 /** What the files of this folder share. */
-import { MpcError } from '../../core/errors.js';
-import { quoted } from '../../core/untrusted.js';
-import type { Order } from '../../daemon/claims/claim.js';
-import type { Claims } from '../../daemon/claims/claims.js';
-import type { SharedNode } from '../ethereum/chain-node.js';
-import type { Transactions } from '../ethereum/transactions.js';
-import type { Service } from '../service.js';
+import { MpcError } from '../core/errors.js';
+import { quoted } from '../core/untrusted.js';
+import type { Order } from '../daemon/claims/claim.js';
+import type { Claims } from '../daemon/claims/claims.js';
+import type { SharedNode } from '../service/ethereum/chain-node.js';
+import type { Transactions } from '../service/ethereum/transactions.js';
+import type { Service } from '../service/service.js';
 
 /** The time between two rounds of a queue if nothing happens. */
 export const TICK_MILLIS = 5_000;

@@ -8,11 +8,11 @@ import {
   isEventOf,
   isSameContent,
   type TransactionContent,
-} from '../../content/ethereum/transfer.js';
-import { transactionHash } from '../../content/ethereum/unsigned.js';
-import type { NonceBinding, Order } from '../../daemon/claims/claim.js';
-import type { Mined } from '../../daemon/claims/progress.js';
-import type { ChainNode } from '../ethereum/chain-node.js';
+} from '../content/ethereum/transfer.js';
+import { transactionHash } from '../content/ethereum/unsigned.js';
+import type { NonceBinding, Order } from '../daemon/claims/claim.js';
+import type { Mined } from '../daemon/claims/progress.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
 import {
   findTransactionWithNonce,
   isInFinalBlock,
@@ -20,7 +20,7 @@ import {
   receiptOf,
   transactionCountOf,
   unlessRefused,
-} from '../ethereum/chain-queries.js';
+} from '../service/ethereum/chain-queries.js';
 import { idText } from './parts.js';
 
 const hex = z.string().toLowerCase();

@@ -1,10 +1,10 @@
 /** Changes a payment after its submission: a caller cancels it or speeds it up, or an approver rejects it. */
-import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import type { Payment } from '../../core/payment.js';
-import { boundOf } from '../../daemon/claims/claim.js';
-import { isPending, transactionsOf } from '../ethereum/transaction-store.js';
-import type { User } from '../parts.js';
-import type { PaymentParams } from '../payment-schemas.js';
+import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
+import type { Payment } from '../core/payment.js';
+import { boundOf } from '../daemon/claims/claim.js';
+import { isPending, transactionsOf } from '../service/ethereum/transaction-store.js';
+import type { User } from '../service/parts.js';
+import type { PaymentParams } from '../service/payment-schemas.js';
 import type { Jobs } from './jobs.js';
 import { ANSWER_MILLIS, type Lookup } from './lookup.js';
 import { idText, type PaymentParts, TAKEOVER_MILLIS, waitsForText } from './parts.js';

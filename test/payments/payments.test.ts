@@ -1,18 +1,18 @@
 // Tests payments at a cluster of in-memory daemons: their checks, their states, and what the chain decides.
-import '../../support/shortcuts.js';
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { stateLines } from '#src/cli/payments/text.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
+import type { PaymentParts } from '#src/payments/parts.js';
+import { planRequests } from '#src/payments/plan.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isInFinalBlock } from '#src/service/ethereum/chain-queries.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
-import type { PaymentParts } from '#src/service/payments/parts.js';
-import { planRequests } from '#src/service/payments/plan.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
-import { approveAt, decisionAt } from '../../support/approvals/people.js';
+import { approveAt, decisionAt } from '../support/approvals/people.js';
 import {
   assertAgreement,
   DaemonsWithKey,
@@ -20,9 +20,9 @@ import {
   nobody,
   recordsOf,
   settled,
-} from '../../support/daemons/daemons.js';
-import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
-import { blockHashOf, ETHER, GWEI, Ledger, TOKEN } from '../../support/network/ledger.js';
+} from '../support/daemons/daemons.js';
+import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
+import { blockHashOf, ETHER, GWEI, Ledger, TOKEN } from '../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));

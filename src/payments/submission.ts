@@ -2,20 +2,20 @@
  * Checks the payments of one call before anything is created. It tells known ids from new ones, and tries the
  * new ones against the account's balances, the node's estimate of their gas and, for several, the rules.
  */
-import { decimal } from '../../content/amount.js';
-import { COIN_DECIMALS } from '../../content/ethereum/assets.js';
-import { contentOf } from '../../content/ethereum/transfer.js';
-import { fromHex, toHex } from '../../core/bytes.js';
-import { Semaphore } from '../../core/condition.js';
-import { asMpcError, MpcError } from '../../core/errors.js';
-import { whyNot } from '../../daemon/approvals/refusal.js';
-import { isSameOrder, nameOf, type Order } from '../../daemon/claims/claim.js';
-import { bindsOrder } from '../../daemon/claims/votes.js';
-import { checkEnabled } from '../../party/choose-key.js';
-import { checkUnfrozen } from '../../party/freezes/check.js';
-import { transactionCountOf } from '../ethereum/chain-queries.js';
-import type { User } from '../parts.js';
-import type { OrderParams, PaymentResult } from '../payment-schemas.js';
+import { decimal } from '../content/amount.js';
+import { COIN_DECIMALS } from '../content/ethereum/assets.js';
+import { contentOf } from '../content/ethereum/transfer.js';
+import { fromHex, toHex } from '../core/bytes.js';
+import { Semaphore } from '../core/condition.js';
+import { asMpcError, MpcError } from '../core/errors.js';
+import { whyNot } from '../daemon/approvals/refusal.js';
+import { isSameOrder, nameOf, type Order } from '../daemon/claims/claim.js';
+import { bindsOrder } from '../daemon/claims/votes.js';
+import { checkEnabled } from '../party/choose-key.js';
+import { checkUnfrozen } from '../party/freezes/check.js';
+import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import type { User } from '../service/parts.js';
+import type { OrderParams, PaymentResult } from '../service/payment-schemas.js';
 import { describeOrder } from './describe.js';
 import { capOf, type Draft, type Drafted, estimateGas, signParamsOf } from './drafts.js';
 import { type CostedOrder, checkFunds, coinOfChain, type Funds, fundsFor, needsOf } from './funds.js';

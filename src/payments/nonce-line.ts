@@ -1,7 +1,7 @@
 /** What has each nonce of an account, from the first that the node does not have yet. */
-import { boundOf, type Order } from '../../daemon/claims/claim.js';
-import type { ChainNode } from '../ethereum/chain-node.js';
-import { accountOf, holdsNonce, transactionsOf } from '../ethereum/transaction-store.js';
+import { boundOf, type Order } from '../daemon/claims/claim.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
+import { accountOf, holdsNonce, transactionsOf } from '../service/ethereum/transaction-store.js';
 import { trackedOf } from './describe.js';
 import type { Account, PaymentParts } from './parts.js';
 

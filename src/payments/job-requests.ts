@@ -1,14 +1,14 @@
 /** Creates and withdraws the signing requests of a queue's jobs, and takes their results. */
-import type { SpendCount } from '../../approvals/rules.js';
-import { contentOf } from '../../content/ethereum/transfer.js';
-import type { Fees } from '../../content/ethereum/unsigned.js';
-import { fromHex } from '../../core/bytes.js';
-import { boundsOf } from '../../core/clock.js';
-import { asMpcError, type ErrorCode } from '../../core/errors.js';
-import type { PaymentTag } from '../../party/payment-fields.js';
-import { MAX_ITEMS } from '../../protocol/sign.js';
-import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
-import type { ChainNode } from '../ethereum/chain-node.js';
+import type { SpendCount } from '../approvals/rules.js';
+import { contentOf } from '../content/ethereum/transfer.js';
+import type { Fees } from '../content/ethereum/unsigned.js';
+import { fromHex } from '../core/bytes.js';
+import { boundsOf } from '../core/clock.js';
+import { asMpcError, type ErrorCode } from '../core/errors.js';
+import type { PaymentTag } from '../party/payment-fields.js';
+import { MAX_ITEMS } from '../protocol/sign.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
+import { MAX_PREDECESSORS } from '../storage/audit/fields.js';
 import { WITHDRAWN_TEXT } from './describe.js';
 import {
   currentFees,

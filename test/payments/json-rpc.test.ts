@@ -1,15 +1,15 @@
 // Tests an account that makes payments, and also sends transactions through JSON-RPC.
-import '../../support/shortcuts.js';
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { type TrackedTransaction, transactionsOf } from '#src/service/ethereum/transaction-store.js';
-import { approveAt } from '../../support/approvals/people.js';
-import { DaemonsWithKey } from '../../support/daemons/daemons.js';
-import { ACME, PayingDaemons, RESHARING_POLICY } from '../../support/daemons/payments.js';
-import { ETHER, GWEI, Ledger } from '../../support/network/ledger.js';
+import { approveAt } from '../support/approvals/people.js';
+import { DaemonsWithKey } from '../support/daemons/daemons.js';
+import { ACME, PayingDaemons, RESHARING_POLICY } from '../support/daemons/payments.js';
+import { ETHER, GWEI, Ledger } from '../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());

@@ -1,14 +1,14 @@
 // Tests that a payment which is signed, and not mined, can be kept from being sent.
-import '../../support/shortcuts.js';
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { User } from '#src/service/parts.js';
-import { freezeAt } from '../../support/approvals/freezes.js';
-import { giveFreeze } from '../../support/approvals/statements.js';
-import { DaemonsWithKey } from '../../support/daemons/daemons.js';
-import { PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
-import { Ledger } from '../../support/network/ledger.js';
+import { freezeAt } from '../support/approvals/freezes.js';
+import { giveFreeze } from '../support/approvals/statements.js';
+import { DaemonsWithKey } from '../support/daemons/daemons.js';
+import { PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
+import { Ledger } from '../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());

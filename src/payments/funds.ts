@@ -1,14 +1,14 @@
 /** Reads the balances of an account, and checks that they cover new payments. */
-import { decimal } from '../../content/amount.js';
-import { COIN_DECIMALS, chainName, coinName, payableCoinOf } from '../../content/ethereum/assets.js';
-import { balanceCallOf, DECIMALS_CALL } from '../../content/ethereum/transfer.js';
-import type { Fees } from '../../content/ethereum/unsigned.js';
-import { asMpcError, MpcError } from '../../core/errors.js';
-import { memoized } from '../../core/memoized.js';
-import type { Order } from '../../daemon/claims/claim.js';
-import { askNumber, type ChainNode, NodeRefusal } from '../ethereum/chain-node.js';
-import { transactionCountOf } from '../ethereum/chain-queries.js';
-import type { PaymentResult } from '../payment-schemas.js';
+import { decimal } from '../content/amount.js';
+import { COIN_DECIMALS, chainName, coinName, payableCoinOf } from '../content/ethereum/assets.js';
+import { balanceCallOf, DECIMALS_CALL } from '../content/ethereum/transfer.js';
+import type { Fees } from '../content/ethereum/unsigned.js';
+import { asMpcError, MpcError } from '../core/errors.js';
+import { memoized } from '../core/memoized.js';
+import type { Order } from '../daemon/claims/claim.js';
+import { askNumber, type ChainNode, NodeRefusal } from '../service/ethereum/chain-node.js';
+import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import type { PaymentResult } from '../service/payment-schemas.js';
 import { currentFees } from './drafts.js';
 import { type Asset, assetsOf } from './orders.js';
 import { type Account, nodeOf, type PaymentParts } from './parts.js';

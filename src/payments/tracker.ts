@@ -2,20 +2,20 @@
  * Follows payments whose binding is chosen. It hands their transactions to the outbox, asks the node what has
  * become of them, and reports their new states.
  */
-import { transactionHash } from '../../content/ethereum/unsigned.js';
-import { asMpcError, type PartyName } from '../../core/errors.js';
-import { hasEnded, type Payment } from '../../core/payment.js';
-import type { KeyAccount } from '../../daemon/claims/claim.js';
-import { boundOf, type Claim, chosenOf, nameOf, type Order } from '../../daemon/claims/claim.js';
-import { paymentRecord } from '../../storage/audit/payment-record.js';
-import type { Receipt } from '../ethereum/chain-queries.js';
+import { transactionHash } from '../content/ethereum/unsigned.js';
+import { asMpcError, type PartyName } from '../core/errors.js';
+import { hasEnded, type Payment } from '../core/payment.js';
+import type { KeyAccount } from '../daemon/claims/claim.js';
+import { boundOf, type Claim, chosenOf, nameOf, type Order } from '../daemon/claims/claim.js';
+import type { Receipt } from '../service/ethereum/chain-queries.js';
 import {
   accountOf,
   isPending,
   type TrackedTransaction,
   type TransactionHead,
   transactionsOf,
-} from '../ethereum/transaction-store.js';
+} from '../service/ethereum/transaction-store.js';
+import { paymentRecord } from '../storage/audit/payment-record.js';
 import { describePayment, peerRequests, trackedOf } from './describe.js';
 import type { Jobs } from './jobs.js';
 import { readMined } from './mined.js';

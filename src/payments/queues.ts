@@ -1,6 +1,6 @@
 /** Keeps a queue for each account and chain that has jobs, and wakes it when something concerns it. */
-import { type KeyAccount, nameOf } from '../../daemon/claims/claim.js';
-import { accountOf } from '../ethereum/transaction-store.js';
+import { type KeyAccount, nameOf } from '../daemon/claims/claim.js';
+import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { Job, Jobs } from './jobs.js';
 import type { PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';

@@ -6,11 +6,11 @@
  * A signed transaction is claimed only once every lower nonce is on its way to the chain. Until then it has
  * not left this party. So its payment can still move to another nonce, if it loses its own or a gap opens.
  */
-import { legible } from '../../core/untrusted.js';
-import { type Binding, boundOf, isSameOrder, MAX_REASON } from '../../daemon/claims/claim.js';
-import type { ChainNode } from '../ethereum/chain-node.js';
-import { transactionCountOf } from '../ethereum/chain-queries.js';
-import { accountOf, transactionsOf } from '../ethereum/transaction-store.js';
+import { legible } from '../core/untrusted.js';
+import { type Binding, boundOf, isSameOrder, MAX_REASON } from '../daemon/claims/claim.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
+import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import { accountOf, transactionsOf } from '../service/ethereum/transaction-store.js';
 import { behindText, heldBehind, peerRequests } from './describe.js';
 import { Gaps } from './gaps.js';
 import { JobRequests } from './job-requests.js';

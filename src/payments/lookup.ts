@@ -2,14 +2,14 @@
  * Finds payments for a caller, and brings them up to date. A party follows only the payments that were
  * submitted to it. For any other, it asks the holders and its node when a caller wants to know.
  */
-import { anyOf } from '../../core/abort-signal.js';
-import { Semaphore } from '../../core/condition.js';
-import { MpcError } from '../../core/errors.js';
-import { hasEnded, type Payment } from '../../core/payment.js';
-import { boundOf, idSuffixOf, nameOf, type Order } from '../../daemon/claims/claim.js';
-import { bindsOrder } from '../../daemon/claims/votes.js';
-import { isWatched } from '../ethereum/transaction-store.js';
-import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../payment-schemas.js';
+import { anyOf } from '../core/abort-signal.js';
+import { Semaphore } from '../core/condition.js';
+import { MpcError } from '../core/errors.js';
+import { hasEnded, type Payment } from '../core/payment.js';
+import { boundOf, idSuffixOf, nameOf, type Order } from '../daemon/claims/claim.js';
+import { bindsOrder } from '../daemon/claims/votes.js';
+import { isWatched } from '../service/ethereum/transaction-store.js';
+import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../service/payment-schemas.js';
 import { describePayment, ORPHAN_TEXT, peerRequests, trackedOf } from './describe.js';
 import type { Jobs } from './jobs.js';
 import { idText, type PaymentParts, waitsForText } from './parts.js';

@@ -1,16 +1,16 @@
 /** Builds the unsigned transactions of one signing request, and chooses their fees. */
-import { expectedCounts, type SpendCount } from '../../approvals/rules.js';
-import { larger } from '../../content/amount.js';
-import type { TransactionContent } from '../../content/ethereum/transfer.js';
-import { type Fees, unsignedTransaction } from '../../content/ethereum/unsigned.js';
-import { MpcError } from '../../core/errors.js';
-import type { Verdict } from '../../daemon/approvals/verdict.js';
-import type { Order } from '../../daemon/claims/claim.js';
-import { approvalRequest } from '../../daemon/validate-request.js';
-import type { CallParams } from '../clients/clients.js';
-import { currentVerdict } from '../dry-run.js';
-import { askNumber, type ChainNode, NodeRefusal } from '../ethereum/chain-node.js';
-import { feesOf, gasOf, type TransactionParams } from '../ethereum/fill.js';
+import { expectedCounts, type SpendCount } from '../approvals/rules.js';
+import { larger } from '../content/amount.js';
+import type { TransactionContent } from '../content/ethereum/transfer.js';
+import { type Fees, unsignedTransaction } from '../content/ethereum/unsigned.js';
+import { MpcError } from '../core/errors.js';
+import type { Verdict } from '../daemon/approvals/verdict.js';
+import type { Order } from '../daemon/claims/claim.js';
+import { approvalRequest } from '../daemon/validate-request.js';
+import type { CallParams } from '../service/clients/clients.js';
+import { currentVerdict } from '../service/dry-run.js';
+import { askNumber, type ChainNode, NodeRefusal } from '../service/ethereum/chain-node.js';
+import { feesOf, gasOf, type TransactionParams } from '../service/ethereum/fill.js';
 import { type Account, nodeOf, type PaymentParts } from './parts.js';
 
 /**

@@ -1,14 +1,14 @@
 /** Creates the durable signing requests of payments, and reads their results. */
 import { z } from 'zod';
-import { assemblerOf } from '../../content/signed.js';
-import { fromHex, toHex } from '../../core/bytes.js';
-import { asMpcError } from '../../core/errors.js';
-import { jsonOf } from '../../core/json.js';
-import { withHint } from '../../core/with-hint.js';
-import { signatureOf } from '../../crypto/signatures/described.js';
-import type { PaymentTag } from '../../party/payment-fields.js';
-import { resultOfDurable } from '../durable.js';
-import type { OperationResult } from '../schemas.js';
+import { assemblerOf } from '../content/signed.js';
+import { fromHex, toHex } from '../core/bytes.js';
+import { asMpcError } from '../core/errors.js';
+import { jsonOf } from '../core/json.js';
+import { withHint } from '../core/with-hint.js';
+import { signatureOf } from '../crypto/signatures/described.js';
+import type { PaymentTag } from '../party/payment-fields.js';
+import { resultOfDurable } from '../service/durable.js';
+import type { OperationResult } from '../service/schemas.js';
 import { signParamsOf } from './drafts.js';
 import type { Account, PaymentParts } from './parts.js';
 

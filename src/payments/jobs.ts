@@ -3,14 +3,14 @@
  * in the journal, so that they continue after a restart.
  */
 import { z } from 'zod';
-import type { Fees } from '../../content/ethereum/unsigned.js';
-import { Condition } from '../../core/condition.js';
-import type { MpcError } from '../../core/errors.js';
-import type { Payment } from '../../core/payment.js';
-import type { KeyAccount } from '../../daemon/claims/claim.js';
-import { type Ballot, nameOf, nonceNameOf, type Order, orderSchema } from '../../daemon/claims/claim.js';
-import type { PublicContext } from '../../daemon/context.js';
-import type { JournalTable } from '../../storage/journal/journal.js';
+import type { Fees } from '../content/ethereum/unsigned.js';
+import { Condition } from '../core/condition.js';
+import type { MpcError } from '../core/errors.js';
+import type { Payment } from '../core/payment.js';
+import type { KeyAccount } from '../daemon/claims/claim.js';
+import { type Ballot, nameOf, nonceNameOf, type Order, orderSchema } from '../daemon/claims/claim.js';
+import type { PublicContext } from '../daemon/context.js';
+import type { JournalTable } from '../storage/journal/journal.js';
 import { signingSchema } from './signing.js';
 
 export const jobSchema = z.strictObject({

@@ -1,14 +1,14 @@
 // Tests that the rows of one call stay together, so that no part of a file escapes its approvers.
-import '../../support/shortcuts.js';
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { type Job, Jobs } from '#src/payments/jobs.js';
+import { Leading } from '#src/payments/leading.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
-import { type Job, Jobs } from '#src/service/payments/jobs.js';
-import { Leading } from '#src/service/payments/leading.js';
-import { decisionAt } from '../../support/approvals/people.js';
-import { DaemonsWithKey } from '../../support/daemons/daemons.js';
-import { PayingDaemons, paymentsPolicy, RULES } from '../../support/daemons/payments.js';
+import { decisionAt } from '../support/approvals/people.js';
+import { DaemonsWithKey } from '../support/daemons/daemons.js';
+import { PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());

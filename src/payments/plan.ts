@@ -2,10 +2,10 @@
  * Divides the payments of one call among signing requests. One rule must allow all transactions of a request,
  * and their sum. So a call needs several requests if it has several assets, or if its sum is too large.
  */
-import type { SpendCount } from '../../approvals/rules.js';
-import { sumOf } from '../../content/amount.js';
-import type { Fees } from '../../content/ethereum/unsigned.js';
-import { MAX_ITEMS } from '../../protocol/sign.js';
+import type { SpendCount } from '../approvals/rules.js';
+import { sumOf } from '../content/amount.js';
+import type { Fees } from '../content/ethereum/unsigned.js';
+import { MAX_ITEMS } from '../protocol/sign.js';
 import { type Draft, type Drafted, type DraftOptions, draft, draftWithCap, rulesOf } from './drafts.js';
 import type { PaymentParts } from './parts.js';
 

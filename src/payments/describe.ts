@@ -1,14 +1,14 @@
 /** Describes a payment to callers, from what this party knows. It asks neither a node nor a peer. */
-import { decimal } from '../../content/amount.js';
-import { COIN_DECIMALS, tokenAt } from '../../content/ethereum/assets.js';
-import { transactionHash } from '../../content/ethereum/unsigned.js';
-import { loadEthSigner } from '../../content/packages.js';
-import { memoized } from '../../core/memoized.js';
-import { hasEnded, type Payment } from '../../core/payment.js';
-import { type Claim, chosenOf, type NonceBinding, nameOf, type Order } from '../../daemon/claims/claim.js';
-import { storedName } from '../../party/choose-key.js';
-import { freezesOf } from '../../party/freezes/freezes.js';
-import { accountOf, type TrackedTransaction, transactionsOf } from '../ethereum/transaction-store.js';
+import { decimal } from '../content/amount.js';
+import { COIN_DECIMALS, tokenAt } from '../content/ethereum/assets.js';
+import { transactionHash } from '../content/ethereum/unsigned.js';
+import { loadEthSigner } from '../content/packages.js';
+import { memoized } from '../core/memoized.js';
+import { hasEnded, type Payment } from '../core/payment.js';
+import { type Claim, chosenOf, type NonceBinding, nameOf, type Order } from '../daemon/claims/claim.js';
+import { storedName } from '../party/choose-key.js';
+import { freezesOf } from '../party/freezes/freezes.js';
+import { accountOf, type TrackedTransaction, transactionsOf } from '../service/ethereum/transaction-store.js';
 import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
 import { idText, type PaymentParts } from './parts.js';

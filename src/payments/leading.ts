@@ -2,11 +2,11 @@
  * Decides which of a queue's jobs this party leads, and reserves their nonces at the holders. It leaves a job
  * to a peer that works on it, and takes over when that peer has been silent for a while.
  */
-import { bytesToBigint } from '../../core/bytes.js';
-import { compareBallots, isSameOrder, nameOf, type Order } from '../../daemon/claims/claim.js';
-import { bindsOrder } from '../../daemon/claims/votes.js';
-import type { ChainNode } from '../ethereum/chain-node.js';
-import { accountOf } from '../ethereum/transaction-store.js';
+import { bytesToBigint } from '../core/bytes.js';
+import { compareBallots, isSameOrder, nameOf, type Order } from '../daemon/claims/claim.js';
+import { bindsOrder } from '../daemon/claims/votes.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
+import { accountOf } from '../service/ethereum/transaction-store.js';
 import { atLeaderText, peerRequests } from './describe.js';
 import { callOf, groupsOf, type JobQueue, type JobRequests } from './job-requests.js';
 import type { Job, Jobs } from './jobs.js';

@@ -1,6 +1,6 @@
 /** Closes a gap in the nonces of an account, which would keep a queue's later jobs from being mined. */
-import { boundOf, type Claim, nameOf } from '../../daemon/claims/claim.js';
-import type { ChainNode } from '../ethereum/chain-node.js';
+import { boundOf, type Claim, nameOf } from '../daemon/claims/claim.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
 import { currentFees } from './drafts.js';
 import type { JobQueue, JobRequests } from './job-requests.js';
 import type { Job, Jobs } from './jobs.js';
