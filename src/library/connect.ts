@@ -49,6 +49,7 @@ import type {
   FollowOptions,
   PaidPayment,
   PaymentDryRun,
+  PaymentFees,
   PaymentFilter,
   PaymentOrder,
 } from './payment-types.js';
@@ -74,6 +75,7 @@ export type {
   FollowOptions,
   PaidPayment,
   PaymentDryRun,
+  PaymentFees,
   PaymentFilter,
   PaymentOrder,
   PlannedPayment,
@@ -461,8 +463,8 @@ export class Key {
   }
 
   /** Asks to replace a sent payment's transaction with one that has higher fees. Does not wait for that. */
-  speedUpPayment(id: string): Promise<Payment> {
-    return this.#account.run('speed-up-payment', id);
+  speedUpPayment(id: string, fees: PaymentFees = {}): Promise<Payment> {
+    return this.#account.run('speed-up-payment', id, undefined, fees);
   }
 
   /** Asks to cancel a payment. Until its state is `failed`, it may still be paid. */

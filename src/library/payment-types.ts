@@ -1,8 +1,16 @@
 /** The SDK's public types for payments (docs/develop/payments.md). */
 import type { Payment, PaymentState } from '../core/payment.js';
 
+/** Both are exact decimal numbers as strings. */
+export interface PaymentFees {
+  /** The most that the payment may pay in fees, in the chain's coin, such as `'0.002'`. */
+  readonly maxFee?: string | undefined;
+  /** The priority fee per gas, in gwei, such as `'0.05'`. */
+  readonly tip?: string | undefined;
+}
+
 /** What to pay. */
-export interface PaymentOrder {
+export interface PaymentOrder extends PaymentFees {
   /**
    * Your own id, such as the number of an invoice: 1 to 128 printable ASCII characters. One id gives at most
    * one payment from an account, however often and at whichever party you submit it.

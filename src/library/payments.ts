@@ -14,6 +14,7 @@ import type {
   PaidPayment,
   PaymentAnswers,
   PaymentDryRun,
+  PaymentFees,
   PaymentFilter,
   PaymentOrder,
 } from './payment-types.js';
@@ -66,9 +67,11 @@ export class Account {
     command: 'payment' | 'speed-up-payment' | 'cancel-payment',
     id: string,
     signal?: AbortSignal,
+    fees: PaymentFees = {},
   ): Promise<Payment> {
+    checkOptions(fees, ['maxFee', 'tip']);
     checkArgument(typeof id === 'string', 'the id is not a string', 'give the id that you gave to `pay`');
-    return (await this.#endpoint.payments(command, { ...this.#account, id }, signal)).payment;
+    return (await this.#endpoint.payments(command, { ...fees, ...this.#account, id }, signal)).payment;
   }
 
   async list(filter: PaymentFilter): Promise<Payment[]> {
@@ -127,7 +130,7 @@ function checkFollowOptions(options: FollowOptions, others: readonly string[]): 
 
 /** Returns copies of the orders, so that the caller cannot change what a repeated call sends. */
 function parseOrders(orders: readonly PaymentOrder[]): PaymentOrder[] {
-  const hint = 'give { id, amount, asset, to }, and optionally chain and note';
+  const hint = 'give { id, amount, asset, to }, and optionally chain, note, maxFee and tip';
   checkArgument(Array.isArray(orders) && orders.length > 0, 'there is no list of payments', hint);
   return Array.from(orders, (order: PaymentOrder) => {
     checkArgument(isObject(order), 'the payment is not an object', hint);

@@ -21,6 +21,19 @@ const account = {
   path: z.string().max(120).optional().describe('path of a derived key, such as 0/5'),
 };
 
+function decimalField(places: number, example: string) {
+  const problem = `must be a decimal string with at most ${places} decimal places, such as "${example}"`;
+  return z.string(problem).regex(new RegExp(`^\\d{1,18}(\\.\\d{1,${places}})?$`), problem);
+}
+
+export const feesSchema = z.strictObject({
+  maxFee: decimalField(18, '0.002')
+    .refine((amount) => /[1-9]/.test(amount), 'must be more than 0')
+    .optional()
+    .describe("the most that the payment may pay in fees, in the chain's coin"),
+  tip: decimalField(9, '0.05').optional().describe('the priority fee per gas, in gwei'),
+});
+
 export const orderSchema = z.strictObject({
   id: id.describe('your own id, such as the number of an invoice; one id gives at most one payment'),
   amount: z
@@ -31,6 +44,7 @@ export const orderSchema = z.strictObject({
   to: z.string().min(1).max(200).describe("an address, or a name in the approval policy's lists"),
   chain: chain.optional().describe('chain id; needed if the asset is on several chains that have a node'),
   note: noteField.optional(),
+  ...feesSchema.shape,
 });
 export type OrderParams = z.output<typeof orderSchema>;
 
@@ -139,7 +153,7 @@ export const PAYMENT_COMMANDS = {
     result: many.extend({ next: text }),
   },
   /** Replaces the transaction of a sent payment with one that has higher fees. */
-  'speed-up-payment': { params: named, result: one },
+  'speed-up-payment': { params: named.extend(feesSchema.shape), result: one },
   /** Ends a waiting payment. For a sent one, replaces its transaction with one that pays nothing. */
   'cancel-payment': { params: named, result: one },
   /** Returns an account's address, and its balances on each chain that has a node. */

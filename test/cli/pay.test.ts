@@ -182,3 +182,25 @@ test('at a terminal, a file is paid after a loss of ids only if the operator con
     assert.deepEqual([ended.status, calls.some((call) => call.do === 'pay')], [status, isPaid], ended.stderr);
   }
 });
+
+test('--max-fee and --tip reach each order and a speed-up, and wrong values are named', async () => {
+  const [flags, fees] = ['--max-fee 0.002 --tip 0', { maxFee: '0.002', tip: '0' }];
+  await run(`${PAY} ${flags}`, submitted('paid'));
+  const order = { id: 'a', amount: '250.5', asset: 'USDC', to: 'Acme', ...fees };
+  assert.deepEqual(calls[0]!.payments, [order]);
+  saveFile('a;Acme;1;USDC', 'b;Acme;1;USDC');
+  await run(`pay --file payroll.csv ${flags}`, dryRun, submitted('paid'));
+  for (const call of [0, 1]) assert.deepEqual(calls[call]!.payments[1], { ...order, id: 'b', amount: '1' });
+  await run(`payments speed-up a ${flags}`, found('sent'));
+  assert.deepEqual(calls, [{ do: 'speed-up-payment', id: 'a', ...fees }]);
+  for (const [line, problem] of [
+    [`${PAY} --max-fee 0.0`, /--max-fee must be more than 0/],
+    ['pay --file payroll.csv --tip 1gwei', /--tip must be a decimal/],
+    ['payments speed-up a --tip 0.0000000001', /--tip .* at most 9 decimal places/],
+    ['payments cancel a --tip 1', /unknown option/],
+  ] as const) {
+    const { status, stderr } = await run(line);
+    assert.deepEqual([status, calls], [2, []]);
+    assert.match(stderr, problem);
+  }
+});

@@ -160,3 +160,22 @@ test('a captured speed-up or cancellation cannot be replayed, while `pay` can be
     assert.deepEqual([await status(), await status()], [200, again], path);
   }
 });
+
+test('the routes and the SDK carry `maxFee` and `tip`, and refuse wrong ones', async () => {
+  const key = await (await connect({ url, secret })).key();
+  const fees = { maxFee: `0.${'0'.repeat(17)}1`, tip: '0.000000001' };
+  await call('/v1/payments', { ...order, ...fees });
+  await key.pay({ ...order, ...fees });
+  await call('/v1/payments/a/speed-up', fees);
+  await key.speedUpPayment('a', fees);
+  const [paid, spedUp] = [{ payments: [{ ...order, ...fees }] }, { id: 'a', ...fees }];
+  assert.deepEqual(
+    ran.map(([, params]) => params),
+    [paid, { key: key.id, ...paid }, spedUp, { key: key.id, ...spedUp }],
+  );
+  for (const maxFee of ['0', '0.00', 1, '-1', '1e3', '', `0.${'1'.repeat(19)}`]) {
+    assert.equal((await call('/v1/payments', { ...order, maxFee }))[0], 400);
+    assert.equal((await call('/v1/payments/a/speed-up', { maxFee }))[0], 400);
+  }
+  assert.equal((await call('/v1/payments/a/cancel', fees))[0], 400);
+});

@@ -3,19 +3,19 @@ import { MpcError } from '../../core/errors.js';
 import { hasEnded } from '../../core/payment.js';
 import { quotedId, unpaidError } from '../../core/payment-error.js';
 import { quotedText, terminalSafe } from '../../core/untrusted.js';
-import { parse } from '../../service/parse.js';
-import {
-  MAX_PAYMENTS,
-  type OrderParams,
-  orderSchema,
-  type PaymentResult,
-} from '../../service/payment-schemas.js';
+import { MAX_PAYMENTS, orderSchema, type PaymentResult } from '../../service/payment-schemas.js';
 import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
 import { dryRunLines } from '../dry-run.js';
 import type { CommandContext } from '../options.js';
 import type { PaymentFile, RowProblem } from '../payments/file.js';
-import { type AccountOptions, type PaymentRun, withPayments } from '../payments/follow.js';
+import {
+  type AccountOptions,
+  feesOf,
+  type PaymentRun,
+  parseFlags,
+  withPayments,
+} from '../payments/follow.js';
 import {
   contentOf,
   countOf,
@@ -49,8 +49,10 @@ export const payOne = (
   context: CommandContext,
 ): Promise<void> =>
   withPayments(options, context, async (run) => {
-    const { id, to, chain, note } = options;
-    const orders = [orderOf({ id, amount, asset, to, chain, note: note || undefined })];
+    const { id, to, chain, note, maxFee, tip } = options;
+    const orders = [
+      parseFlags(orderSchema, { id, amount, asset, to, chain, note: note || undefined, maxFee, tip }),
+    ];
     await run.warnOfIds();
     if (options.dryRun) return showDryRun(run, await run.ask('pay-dry-run', { payments: orders }));
     const began = Date.now();
@@ -65,17 +67,6 @@ export const payOne = (
     if (error !== undefined) throw error;
   });
 
-function orderOf(fields: object): OrderParams {
-  try {
-    return parse(orderSchema, fields);
-  } catch (error) {
-    const message = (error as MpcError).message
-      .replace(/^the field (?=id|to|note)/, '--')
-      .replace('field ', '');
-    throw new MpcError('USAGE', message, { hint: 'see `ecdsa-mpc pay --help`' });
-  }
-}
-
 const shellWord = (text: string): string =>
   /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
@@ -89,7 +80,9 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     const { MAX_PAYMENT_FILE_BYTES, readPaymentFile } = await import('../payments/file.js');
     const hint = `${READ_HINT}; it may have 4 MiB, and ${MAX_PAYMENTS} payments`;
     const name = displayPath(path);
+    const fees = feesOf(options);
     const file = readPaymentFile(readBytes(path, { hint }, MAX_PAYMENT_FILE_BYTES), name, options);
+    for (const { order } of file.rows) Object.assign(order, fees);
     if (file.ignored.length > 0)
       run.say([`Ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}`]);
     const dryRun = await checkRows(run, file, name);

@@ -4,7 +4,13 @@ import { hasEnded, type Payment, type PaymentState } from '../../core/payment.js
 import { quotedId, unpaidError } from '../../core/payment-error.js';
 import { legible, printable } from '../../core/untrusted.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
-import { type AccountOptions, type PaymentRun, printPayment, withPayments } from '../payments/follow.js';
+import {
+  type AccountOptions,
+  feesOf,
+  type PaymentRun,
+  printPayment,
+  withPayments,
+} from '../payments/follow.js';
 import { contentOf, paymentLines, stateLines } from '../payments/text.js';
 import { printJson } from '../ui.js';
 
@@ -52,7 +58,7 @@ export const show = (id: string, options: PaymentsOptions, context: CommandConte
 
 export const speedUp = (id: string, options: PaymentsOptions, context: CommandContext): Promise<void> =>
   withPayments(options, context, async (run) => {
-    const { payment } = await run.ask('speed-up-payment', { id });
+    const { payment } = await run.ask('speed-up-payment', { id, ...feesOf(options) });
     run.showState(payment);
     checkReplacement(payment, 'speed-up');
     if (options.wait) checkPaid(await run.follow([payment]));

@@ -36,6 +36,15 @@ const withAccount = (command: Command): Command =>
     )
     .option('--path <path>', 'use the derived key at this path, such as 0/5', once);
 
+const withFees = (command: Command): Command =>
+  command
+    .option(
+      '--max-fee <amount>',
+      "the most that one payment may pay in fees, in the chain's coin, such as 0.002",
+      once,
+    )
+    .option('--tip <gwei>', 'priority fee per gas, in gwei, such as 1 or 0.05', once);
+
 const PAY_EXAMPLES = `  $ ecdsa-mpc pay 250 USDC --to "Acme Ltd" --id invoice-2041 --note "March"
   $ ecdsa-mpc pay 0.5 ETH --to "Acme Ltd" --id invoice-2042 --chain 1 --dry-run
   $ ecdsa-mpc pay --file payroll.csv`;
@@ -64,7 +73,7 @@ export function payCommand(context: CommandContext): Command {
       chainOption,
     )
     .option('--note <text>', 'comment shown to approvers, at most 500 characters', once);
-  withAccount(command)
+  withAccount(withFees(command))
     .option('--dry-run', 'show the transaction, its fee and the rule that would decide, and send nothing')
     .option('--detach', 'exit once the payment is submitted; follow it with `payments ID --wait`')
     .action(async (amount: string | undefined, asset: string | undefined, _options, self: Command) => {
@@ -116,7 +125,7 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
       limitOption,
     )
     .addCommand(
-      replacementCommand('speed-up', 'speedUp', context)
+      withFees(replacementCommand('speed-up', 'speedUp', context))
         .summary('send a payment again with higher fees')
         .description(
           'Replace the transaction of a sent payment with one that has the same nonce and higher fees. The ' +

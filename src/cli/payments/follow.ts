@@ -1,4 +1,5 @@
 /** One run of a command for payments: its calls to the daemon, its output, and its wait for their end. */
+import type { z } from 'zod';
 import { anyOf } from '../../core/abort-signal.js';
 import { formatDuration } from '../../core/duration.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -8,7 +9,8 @@ import { folded, WIDTH } from '../../core/untrusted.js';
 import { ask as askSocket, runCommand } from '../../endpoints/control/client.js';
 import { followPayments } from '../../endpoints/follow-payments.js';
 import { isAway, MAX_UNREACHABLE_MILLIS, pollUntilEnded } from '../../endpoints/poll.js';
-import type { OrderParams, PaymentCommand } from '../../service/payment-schemas.js';
+import { parse } from '../../service/parse.js';
+import { feesSchema, type OrderParams, type PaymentCommand } from '../../service/payment-schemas.js';
 import type { CommandParams, CommandResult } from '../../service/schemas.js';
 import { status } from '../../service/status-schemas.js';
 import { warn } from '../backup-warnings.js';
@@ -24,7 +26,24 @@ const idProblemsSchema = status.pick({ event: true, paymentIdProblems: true });
 export interface AccountOptions extends SharedOptions {
   readonly key?: string;
   readonly path?: string;
+  readonly maxFee?: string;
+  readonly tip?: string;
 }
+
+/** Parses what the command line has given. An error names the flag instead of the field. */
+export function parseFlags<T>(schema: z.ZodType<T>, fields: object): T {
+  try {
+    return parse(schema, fields);
+  } catch (error) {
+    const message = (error as MpcError).message
+      .replace('the field maxFee', '--max-fee')
+      .replace(/^the field (?=id|to|note|tip)/, '--')
+      .replace('field ', '');
+    throw new MpcError('USAGE', message, { hint: 'see `ecdsa-mpc pay --help`' });
+  }
+}
+
+export const feesOf = ({ maxFee, tip }: AccountOptions) => parseFlags(feesSchema, { maxFee, tip });
 
 /** How long the daemon may delay an answer. A change that leaves the state as it is shows after this time. */
 const WAIT_MILLIS = 2_000;

@@ -14,7 +14,7 @@ import { COMMANDS, type CommandName } from '../../service/schemas.js';
 import { transactionField } from '../../storage/audit/fields.js';
 import { MAX_BATCH } from './ethereum/calls.js';
 import { FORWARDED_METHODS, OWN_METHODS } from './ethereum/methods.js';
-import { accountBody, onePaymentBody, paymentsBody } from './payments.js';
+import { onePaymentBody, paymentsBody, REPLACEMENTS } from './payments.js';
 
 /**
  * The operations on keys at `POST /v1/NAME`, each with its OpenAPI summary. These operations wait for
@@ -209,12 +209,12 @@ const paymentList = {
 };
 const paymentResponses = { 200: answer(payment), default: failed };
 
-const replacement = (operationId: string, summary: string) => ({
+const replacement = (action: keyof typeof REPLACEMENTS, operationId: string, summary: string) => ({
   post: {
     operationId,
     summary,
-    parameters: [paymentId],
-    requestBody: body(schemaOf(accountBody, 'input')),
+    parameters: [paymentId, ...account],
+    requestBody: body(schemaOf(REPLACEMENTS[action][1], 'input')),
     responses: paymentResponses,
   },
 });
@@ -273,8 +273,12 @@ function paymentPaths(): object {
         responses: paymentResponses,
       },
     },
-    '/v1/payments/{id}/speed-up': replacement('speedUpPayment', 'Send a payment again with higher fees'),
-    '/v1/payments/{id}/cancel': replacement('cancelPayment', 'Try to cancel a payment'),
+    '/v1/payments/{id}/speed-up': replacement(
+      'speed-up',
+      'speedUpPayment',
+      'Send a payment again with higher fees',
+    ),
+    '/v1/payments/{id}/cancel': replacement('cancel', 'cancelPayment', 'Try to cancel a payment'),
   };
 }
 

@@ -11,6 +11,7 @@ import type { CallParams } from '../../service/clients/clients.js';
 import { MAX_WAIT_MILLIS } from '../../service/clients/permissions.js';
 import { parse } from '../../service/parse.js';
 import {
+  feesSchema,
   MAX_PAYMENTS,
   orderSchema,
   PAYMENT_COMMANDS,
@@ -22,17 +23,20 @@ import type { ReplayGuard } from './replay.js';
 
 /**
  * The limit on the structure of a body with payments (see `parseBodyParams`). A payment with all fields takes
- * 13, and the rest is for commas and colons in notes.
+ * 17, and the rest is for commas and colons in notes.
  */
 const MAX_STRUCTURE_BYTES = 32 * MAX_PAYMENTS;
 
 const dryRun = z.boolean().optional().describe('only say what would happen');
-export const accountBody = PAYMENT_COMMANDS.balances.params;
+const accountBody = PAYMENT_COMMANDS.balances.params;
 export const onePaymentBody = orderSchema.extend({ ...accountBody.shape, dryRun });
 export const paymentsBody = PAYMENT_COMMANDS.pay.params.extend({ dryRun });
 
-/** The commands that replace a transaction, by the last part of their route. */
-const REPLACEMENTS = { 'speed-up': 'speed-up-payment', cancel: 'cancel-payment' } as const;
+/** The commands that replace a transaction, by the last part of their route, each with its body. */
+export const REPLACEMENTS = {
+  'speed-up': ['speed-up-payment', accountBody.extend(feesSchema.shape)],
+  cancel: ['cancel-payment', accountBody],
+} as const;
 
 /** The paths of this file, with the methods that each allows. */
 export const PAYMENT_PATHS = {
@@ -83,12 +87,12 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
     const params = { key, path, id: call.req.param('id'), wait: waitOf(call), while: state };
     return call.json((await run(call, 'payment', params)).payment);
   });
-  for (const [action, command] of Object.entries(REPLACEMENTS))
+  for (const [action, [command, schema]] of Object.entries(REPLACEMENTS))
     app.post(`/v1/payments/:id/${action}`, async (call) => {
       const [key, path] = queryOf(call, ['key', 'path']);
-      const body = call.get('body').length === 0 ? {} : parse(accountBody, parseBodyParams(call));
+      const body = call.get('body').length === 0 ? {} : parse(schema, parseBodyParams(call));
       const account = { key: agreed('key', key, body.key), path: agreed('path', path, body.path) };
-      return call.json((await run(call, command, { ...account, id: call.req.param('id') })).payment);
+      return call.json((await run(call, command, { ...body, ...account, id: call.req.param('id') })).payment);
     });
   app.get('/v1/balances', async (call) => {
     const [key, path] = queryOf(call, ['key', 'path']);

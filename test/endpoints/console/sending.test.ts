@@ -281,3 +281,8 @@ test('a payment offers Speed up and Cancel only while they can change it', async
     cases.map(([, actions]) => actions),
   );
 });
+
+test('an action cannot set fees, which the passkey has not signed', async () => {
+  const { actions, sign, submit } = await start();
+  await assert.rejects(submit({ ...actions[0], tip: '500' }, await sign(actions[0])), { code: 'USAGE' });
+});

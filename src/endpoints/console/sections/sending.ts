@@ -16,7 +16,7 @@ import { chooseKey } from '../../../party/choose-key.js';
 import { freezesOf } from '../../../party/freezes/freezes.js';
 import { printId } from '../../../protocol/key-share.js';
 import { parse } from '../../../service/parse.js';
-import { orderSchema, type PaymentResult } from '../../../service/payment-schemas.js';
+import { orderSchema as anyOrderSchema, type PaymentResult } from '../../../service/payment-schemas.js';
 import type { Service } from '../../../service/service.js';
 import { nameOf } from '../../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';
@@ -24,6 +24,9 @@ import { type NonceChallenge, newNonce, signedNonceSchema, useNonce } from './no
 import type { ConsoleCall } from './section.js';
 
 const key = z.string().regex(/^[0-9a-f]{32}$/, 'is not the full id of a key');
+
+/** The console offers no choice of fees, and its challenge does not cover one. */
+const orderSchema = anyOrderSchema.omit({ maxFee: true, tip: true });
 
 /** An action has a key's id, a chain and an address, because a name could change its meaning later. */
 const actionSchema = z.discriminatedUnion('kind', [
