@@ -15,6 +15,10 @@ export type PaymentState = (typeof PAYMENT_STATES)[number];
 
 export const hasEnded = (state: PaymentState): boolean => state !== 'waiting' && state !== 'sent';
 
+/** Whether a wait for a payment is over. A payment that has failed without a transaction has no block. */
+export const isSettled = ({ state, block, final }: Payment, needsFinal = false): boolean =>
+  hasEnded(state) && (!needsFinal || block === undefined || final === true);
+
 export interface Payment {
   /** The caller's own id, such as the number of an invoice. It belongs to the account `from`. */
   readonly id: string;

@@ -1,16 +1,24 @@
 /** Follows payments until they have ended, for the command line and the SDK. */
 import { isDeepStrictEqual } from 'node:util';
 import { MpcError } from '../core/errors.js';
-import { hasEnded, type Payment } from '../core/payment.js';
+import { isSettled, type Payment } from '../core/payment.js';
 import { isUnknownPayment, laterStateOf, quotedId, stillOpenError } from '../core/payment-error.js';
 import { isTemporary, MAX_UNREACHABLE_MILLIS, type PollOptions, pollUntilEnded } from './poll.js';
 
+/** The parameters of the command `payment` that say what it waits for. */
+export interface Until {
+  readonly while?: 'waiting' | 'sent';
+  readonly final?: true;
+}
+
 export interface FollowPaymentsOptions extends Pick<PollOptions, 'signal' | 'hint' | 'away'> {
   /**
-   * Returns a payment when it has left the state `state`, or after some time. Returns undefined if the
+   * Returns a payment when what `until` says has happened, or after some time. Returns undefined if the
    * payments must be submitted again.
    */
-  readonly ask: (id: string, state: 'waiting' | 'sent') => Promise<Payment | undefined>;
+  readonly ask: (id: string, until: Until) => Promise<Payment | undefined>;
+  /** Whether to follow a mined payment until its block is final. */
+  readonly final?: boolean | undefined;
   /** Submits all the payments again. Undefined if the caller only watches them. */
   readonly repeat?: (() => Promise<readonly Payment[]>) | undefined;
   readonly changed?: ((payment: Payment) => void) | undefined;
@@ -24,7 +32,16 @@ export interface FollowPaymentsOptions extends Pick<PollOptions, 'signal' | 'hin
  */
 export async function followPayments(
   submitted: readonly Payment[],
-  { ask, repeat, changed, signal, hint, away, awayMillis = MAX_UNREACHABLE_MILLIS }: FollowPaymentsOptions,
+  {
+    ask,
+    final,
+    repeat,
+    changed,
+    signal,
+    hint,
+    away,
+    awayMillis = MAX_UNREACHABLE_MILLIS,
+  }: FollowPaymentsOptions,
 ): Promise<Payment[]> {
   const payments = [...submitted];
   const update = (payment: Payment, at: number): void => {
@@ -34,15 +51,16 @@ export async function followPayments(
   };
   const poll = async (at: number): Promise<true | undefined> => {
     const { id, state } = payments[at]!;
-    if (state !== 'waiting' && state !== 'sent') return true;
-    const payment = await ask(id, state).catch((error: unknown) => {
+    if (isSettled(payments[at]!, final)) return true;
+    const until: Until = state === 'waiting' || state === 'sent' ? { while: state } : { final: true };
+    const payment = await ask(id, until).catch((error: unknown) => {
       // After a fail-over, the new party may never have heard of a payment. Repeating the call is safe.
       if (repeat === undefined || !isUnknownPayment(error)) throw error;
       return undefined;
     });
     if (payment !== undefined) update(payment, at);
     else (await repeat?.())?.forEach(update);
-    return hasEnded(payments[at]!.state) || undefined;
+    return isSettled(payments[at]!, final) || undefined;
   };
   const isLost = (error: MpcError): boolean => isTemporary(error) || isUnknownPayment(error);
   try {

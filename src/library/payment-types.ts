@@ -37,6 +37,8 @@ export interface PaidPayment extends Payment {
 export interface FollowOptions {
   /** Abort this signal to stop waiting. The payment goes on. */
   readonly signal?: AbortSignal | undefined;
+  /** Wait until the payment's block is final, so that no reorganisation of the chain can undo it. */
+  readonly final?: boolean | undefined;
   /** Called with each payment as it is at first, and again whenever it has changed. */
   readonly onChange?: ((payment: Payment) => void) | undefined;
 }

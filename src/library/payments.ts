@@ -2,7 +2,7 @@
 import { MpcError } from '../core/errors.js';
 import { hasEnded, type Payment } from '../core/payment.js';
 import { quotedId, unpaidError } from '../core/payment-error.js';
-import { followPayments } from '../endpoints/follow-payments.js';
+import { followPayments, type Until } from '../endpoints/follow-payments.js';
 import { isTemporary } from '../endpoints/poll.js';
 import { parse } from '../service/parse.js';
 import { orderSchema } from '../service/payment-schemas.js';
@@ -42,6 +42,11 @@ export class Account {
     checkFollowOptions(options, ['detach']);
     const { detach = false } = options;
     checkArgument(typeof detach === 'boolean', 'detach is neither true nor false', 'give { detach: true }');
+    checkArgument(
+      !(detach && options.final),
+      'a detached call cannot wait for a final block',
+      'leave one out',
+    );
     const [params, signal] = [{ ...this.#account, payments: parseOrders(orders) }, signalOf(options)];
     const submit = (): Promise<Submitted> => this.#endpoint.payments('pay', params, signal);
     const submitted = await submit().catch((cause: unknown) => {
@@ -99,7 +104,7 @@ export class Account {
     options: FollowOptions,
     submit?: () => Promise<Submitted>,
   ): Promise<PaidPayment[]> {
-    const [signal, changed] = [signalOf(options), options.onChange];
+    const [signal, { final, onChange: changed }] = [signalOf(options), options];
     for (const payment of submitted.payments) changed?.(payment);
     let latest = submitted;
     const repeat =
@@ -108,14 +113,21 @@ export class Account {
         latest = await submit();
         return latest.payments;
       });
-    const ask = async (id: string, state: string): Promise<Payment | undefined> => {
+    const ask = async (id: string, until: Until): Promise<Payment | undefined> => {
       // Without a listener, only the end is of interest, which saves a call.
-      const params = { ...this.#account, id, wait: WAIT_MILLIS, while: changed && state };
+      const params = { ...this.#account, id, wait: WAIT_MILLIS, ...until, while: changed && until.while };
       const { party, payment } = await this.#endpoint.payments('payment', params, signal);
       // A party continues the payment of a lost party only if it gets that payment itself.
       return party === latest.party || repeat === undefined || hasEnded(payment.state) ? payment : undefined;
     };
-    const ended = await followPayments(submitted.payments, { ask, repeat, changed, signal, hint: REPEAT });
+    const ended = await followPayments(submitted.payments, {
+      ask,
+      final,
+      repeat,
+      changed,
+      signal,
+      hint: REPEAT,
+    });
     const error = unpaidError(ended);
     if (error !== undefined) throw error;
     return ended as PaidPayment[];
@@ -123,7 +135,9 @@ export class Account {
 }
 
 function checkFollowOptions(options: FollowOptions, others: readonly string[]): void {
-  checkOptions(options, ['signal', 'onChange', ...others]);
+  checkOptions(options, ['signal', 'onChange', 'final', ...others]);
+  const { final = false } = options;
+  checkArgument(typeof final === 'boolean', 'final is neither true nor false', 'give { final: true }');
   const isFunction = options.onChange === undefined || typeof options.onChange === 'function';
   checkArgument(isFunction, 'onChange is not a function', 'give (payment) => …');
 }

@@ -15,7 +15,7 @@
  */
 import { toHex } from '../core/bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
-import { hasEnded, type Payment } from '../core/payment.js';
+import { isSettled, type Payment } from '../core/payment.js';
 import { boundOf, type KeyAccount, nameOf } from '../daemon/claims/claim.js';
 import { storedName } from '../party/choose-key.js';
 import type { ClientsContext } from '../service/clients/session.js';
@@ -132,10 +132,10 @@ export class Payments {
       const known = await this.#lookup.describeAll(submission.known.map(nameOf), user.signal);
       return { ...this.#head('pay-dry-run'), known, requests: await submission.describeRequests(user) };
     },
-    payment: async ({ wait = 0, while: state, ...params }, payer, { signal }) => {
+    payment: async ({ wait = 0, while: state, final, ...params }, payer, { signal }) => {
       const name = await this.#lookup.find(params, payer);
       const isAwaited = (payment: Payment): boolean =>
-        state === undefined ? hasEnded(payment.state) : payment.state !== state;
+        state === undefined ? isSettled(payment, final) : payment.state !== state;
       return { ...this.#head('payment'), payment: await this.#lookup.until(name, isAwaited, wait, signal) };
     },
     payments: async (params, payer, { signal }) => ({

@@ -130,7 +130,7 @@ export const PAYMENT_COMMANDS = {
   },
   /**
    * Returns one payment. With `wait`, it first waits up to that many milliseconds for the payment to end, or
-   * to leave the state `while`.
+   * to leave the state `while`. With `final`, a mined payment ends only once its block is final.
    */
   payment: {
     params: named.extend({
@@ -140,6 +140,7 @@ export const PAYMENT_COMMANDS = {
         .max(2 ** 31 - 1)
         .optional(),
       while: z.enum(['waiting', 'sent']).optional(),
+      final: z.boolean().optional(),
     }),
     result: one,
   },

@@ -204,3 +204,21 @@ test('--max-fee and --tip reach each order and a speed-up, and wrong values are 
     assert.match(stderr, problem);
   }
 });
+
+test('--final waits until the block is final, also through a reorganisation', async () => {
+  const mined =
+    (final?: true): Answer =>
+    ({ id }) => ({ event: 'payment', payment: { ...paymentOf(id, 'paid'), block: 7, final } });
+  for (const [line, first] of [
+    [PAY, submitted('sent')],
+    ['payments a', found('sent')],
+  ] as const) {
+    const { status, stdout } = await run(`${line} --final`, first, mined(), found('sent'), mined(true));
+    assert.equal(status, 0);
+    assert.match(stdout, /block 7\n"a" sent.*block 7, final\n$/s);
+    assert.deepEqual(calls[2], { do: 'payment', id: 'a', wait: 2000, final: true });
+  }
+  assert.equal((await run(`${PAY} --final`, submitted('failed'))).status, 4);
+  assert.equal((await run('payments a --final --timeout 1s', mined(), silent)).status, 3);
+  assert.equal((await run(`${PAY} --final --detach`)).status, 2);
+});

@@ -38,6 +38,7 @@ const paymentOf = (id: string, state = 'paid', note?: string): Payment => ({
   id,
   state: state as PaymentState,
   note,
+  block: state === 'paid' ? 7 : undefined,
   key: '',
   from: '',
   party: 'alice',
@@ -47,6 +48,7 @@ const paymentOf = (id: string, state = 'paid', note?: string): Payment => ({
 interface Params {
   readonly id: string;
   readonly after?: string;
+  readonly final?: true;
   readonly payments: readonly { readonly id: string; readonly note?: string }[];
 }
 let ran: [command: string, params: object][] = [];
@@ -67,7 +69,8 @@ async function run(command: string, params: Params): Promise<object> {
       payments: [paymentOf(params.after ?? 'a')],
       next: params.after ? undefined : 'b',
     };
-  if (command !== 'pay') return { event: 'payment', party, payment: paymentOf(params.id) };
+  if (command !== 'pay')
+    return { event: 'payment', party, payment: { ...paymentOf(params.id), final: params.final } };
   // The note of a payment names the state that it gets.
   const payments = params.payments.map(({ id, note }) => paymentOf(id, note?.split(',')[0], note));
   return { event: 'payments', party, payments };
@@ -178,4 +181,15 @@ test('the routes and the SDK carry `maxFee` and `tip`, and refuse wrong ones', a
     assert.equal((await call('/v1/payments/a/speed-up', { maxFee }))[0], 400);
   }
   assert.equal((await call('/v1/payments/a/cancel', fees))[0], 400);
+});
+
+test('with `final`, the routes and the SDK take a payment for open until its block is final', async () => {
+  assert.equal((await call('/v1/payments?final=true', order))[0], 202);
+  assert.equal((await call('/v1/payments?final=true&wait=1s', order))[0], 200);
+  assert.equal((await call('/v1/payments?final=yes', order))[0], 400);
+  assert.equal((await call('/v1/payments/a?final=true&wait=1s'))[1].final, true);
+  const key = await (await connect({ url, secret })).key();
+  assert.equal((await key.pay(order)).final, undefined);
+  assert.equal((await key.pay(order, { final: true })).final, true);
+  assert.equal((await key.waitForPayment('a', { final: true })).final, true);
 });

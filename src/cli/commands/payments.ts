@@ -1,7 +1,7 @@
 /** Flags and help of `ecdsa-mpc pay`, `payments` and `balances`. */
 
 import { existsSync } from 'node:fs';
-import { Command, InvalidArgumentError } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { MpcError } from '../../core/errors.js';
 import { PAYMENT_STATES, type PaymentState } from '../../core/payment.js';
 import { didYouMean } from '../../core/similar.js';
@@ -76,6 +76,7 @@ export function payCommand(context: CommandContext): Command {
   withAccount(withFees(command))
     .option('--dry-run', 'show the transaction, its fee and the rule that would decide, and send nothing')
     .option('--detach', 'exit once the payment is submitted; follow it with `payments ID --wait`')
+    .addOption(new Option('--final', "wait until the payment's block is final").conflicts('detach'))
     .action(async (amount: string | undefined, asset: string | undefined, _options, self: Command) => {
       const options = self.optsWithGlobals<PayOptions>();
       const { file, to, id } = options;
@@ -116,7 +117,10 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
     )
     .argument('[id]', 'id of a payment')
     .option('--id <id>', 'the id, if it begins with a hyphen or is the name of a subcommand', once)
-    .option('--wait', 'follow the payment until it has ended, even across daemon restarts');
+    .option('--wait', 'follow the payment until it has ended, even across daemon restarts')
+    .addOption(
+      new Option('--final', "like --wait, until the payment's block is final").implies({ wait: true }),
+    );
   const stateOf = stateFilter(program, command, `list only the payments that are ${STATES}`, PAYMENT_STATES);
   withAccount(command)
     .option(

@@ -3,11 +3,11 @@ import type { z } from 'zod';
 import { anyOf } from '../../core/abort-signal.js';
 import { formatDuration } from '../../core/duration.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { hasEnded, type Payment } from '../../core/payment.js';
+import { isSettled, type Payment } from '../../core/payment.js';
 import { quotedId, stillOpenError } from '../../core/payment-error.js';
 import { folded, WIDTH } from '../../core/untrusted.js';
 import { ask as askSocket, runCommand } from '../../endpoints/control/client.js';
-import { followPayments } from '../../endpoints/follow-payments.js';
+import { followPayments, type Until } from '../../endpoints/follow-payments.js';
 import { isAway, MAX_UNREACHABLE_MILLIS, pollUntilEnded } from '../../endpoints/poll.js';
 import { parse } from '../../service/parse.js';
 import { feesSchema, type OrderParams, type PaymentCommand } from '../../service/payment-schemas.js';
@@ -28,6 +28,7 @@ export interface AccountOptions extends SharedOptions {
   readonly path?: string;
   readonly maxFee?: string;
   readonly tip?: string;
+  readonly final?: boolean;
 }
 
 /** Parses what the command line has given. An error names the flag instead of the field. */
@@ -139,21 +140,23 @@ export class PaymentRun {
       // Of many payments, the steps between waiting and the end would bury the ends.
       if (submitted.length === 1 || this.options.json || payment.state !== 'sent') this.showState(payment);
     };
+    const { final } = this.options;
     let current: string | undefined;
-    const ask = async (id: string, state: 'waiting' | 'sent'): Promise<Payment> => {
+    const ask = async (id: string, until: Until): Promise<Payment> => {
       const wait = id === current ? WAIT_MILLIS : WAIT_MILLIS / 4;
       current = id;
-      const { payment } = await this.ask('payment', { id, wait, while: state });
+      const { payment } = await this.ask('payment', { id, wait, ...until });
       // A payment that has not moved for a whole wait holds up the command, so say what it waits for.
-      if (payment.state === state && wait === WAIT_MILLIS && !this.options.json) await this.#explain(payment);
+      if (payment.state === until.while && wait === WAIT_MILLIS && !this.options.json)
+        await this.#explain(payment);
       return payment;
     };
     const repeat = orders && (async () => (await this.ask('pay', { payments: orders })).payments);
     try {
-      return await followPayments(submitted, { ...this.#polling(hint), ask, repeat, changed });
+      return await followPayments(submitted, { ...this.#polling(hint), ask, final, repeat, changed });
     } catch (error) {
       const payments = [...latest.values()];
-      if (!this.#signal.aborted || payments.every(({ state }) => hasEnded(state))) throw error;
+      if (!this.#signal.aborted || payments.every((each) => isSettled(each, final))) throw error;
       // `main.ts` prints an error of an interrupted command only if its cause is the interruption.
       const cause: MpcError = this.#signal.reason;
       throw stillOpenError(cause.code, cause.message, payments, { hint, cause });

@@ -201,6 +201,9 @@ const waitForPayment = parameter(
   'query',
   'how long to wait for the end, up to a minute, such as 30s',
 );
+const final = parameter('final', 'query', 'treat a payment as open until its block is final', {
+  type: 'boolean',
+});
 const payment = named('Payment');
 const paymentList = {
   type: 'object',
@@ -231,7 +234,7 @@ function paymentPaths(): object {
       post: {
         operationId: 'createPayment',
         summary: 'Make one payment or several; repeating the call never pays twice',
-        parameters: [waitForPayment],
+        parameters: [waitForPayment, final],
         requestBody: body({ anyOf: [onePaymentBody, paymentsBody].map((each) => schemaOf(each, 'input')) }),
         responses: {
           200: {
@@ -265,6 +268,7 @@ function paymentPaths(): object {
           paymentId,
           ...account,
           waitForPayment,
+          final,
           parameter('while', 'query', 'wait only while the payment has this state', {
             type: 'string',
             enum: ['waiting', 'sent'],

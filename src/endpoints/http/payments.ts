@@ -5,7 +5,7 @@
 import type { Hono } from 'hono';
 import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
-import { hasEnded, type Payment } from '../../core/payment.js';
+import { isSettled, type Payment } from '../../core/payment.js';
 import { laterStateOf, unpaidError } from '../../core/payment-error.js';
 import type { CallParams } from '../../service/clients/clients.js';
 import { MAX_WAIT_MILLIS } from '../../service/clients/permissions.js';
@@ -60,7 +60,7 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
   };
 
   app.post('/v1/payments', async (call) => {
-    queryOf(call, ['wait']);
+    const final = finalOf(queryOf(call, ['wait', 'final'])[1]);
     const { clock } = call.get('session');
     const end = clock.millis() + Math.min(waitOf(call), MAX_WAIT_MILLIS);
     const body = paramsOf(call);
@@ -70,21 +70,28 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
     if (dryRun) return call.json(await run(call, 'pay-dry-run', params));
     const payments: Payment[] = [];
     for (const payment of (await run(call, 'pay', params)).payments) {
-      const wait = hasEnded(payment.state) ? 0 : Math.floor(end - clock.millis());
+      const wait = isSettled(payment, final) ? 0 : Math.floor(end - clock.millis());
       // The payment exists, so an error of the wait, as in a stopping daemon, must not look like a refusal.
       const later =
-        wait > 0 && (await run(call, 'payment', { key, path, id: payment.id, wait }).catch(ignore));
+        wait > 0 && (await run(call, 'payment', { key, path, id: payment.id, wait, final }).catch(ignore));
       payments.push(later ? laterStateOf(payment, later.payment) : payment);
     }
-    return answerSubmitted(call, isList ? { payments } : payments[0]!, payments);
+    return answerSubmitted(call, isList ? { payments } : payments[0]!, payments, final);
   });
   app.get('/v1/payments', async (call) => {
     const [key, path, state, after] = queryOf(call, ['key', 'path', 'state', 'after']);
     return call.json(await run(call, 'payments', { key, path, state, after }));
   });
   app.get('/v1/payments/:id', async (call) => {
-    const [key, path, , state] = queryOf(call, ['key', 'path', 'wait', 'while']);
-    const params = { key, path, id: call.req.param('id'), wait: waitOf(call), while: state };
+    const [key, path, , state, final] = queryOf(call, ['key', 'path', 'wait', 'while', 'final']);
+    const params = {
+      key,
+      path,
+      id: call.req.param('id'),
+      wait: waitOf(call),
+      while: state,
+      final: finalOf(final),
+    };
     return call.json((await run(call, 'payment', params)).payment);
   });
   for (const [action, [command, schema]] of Object.entries(REPLACEMENTS))
@@ -109,6 +116,9 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
 
 const ignore = (): undefined => undefined;
 
+const finalOf = (text = 'false'): true | undefined =>
+  text === 'false' ? undefined : text === 'true' || fail(400, 'final is neither true nor false');
+
 function paramsOf(call: ApiCall): CallParams {
   const params = parseBodyParams(call, MAX_STRUCTURE_BYTES);
   // The schema would first describe the faults of every entry, which takes long for a long list.
@@ -126,8 +136,8 @@ const agreed = (name: string, query: string | undefined, body: string | undefine
  * Answers with 200 only if all payments are paid, and with 202 while one is open. Otherwise the answer is an
  * error with the payments in it, so that a caller who reads only the status never takes them for paid.
  */
-function answerSubmitted(call: ApiCall, body: object, payments: readonly Payment[]): Response {
-  if (!payments.every(({ state }) => hasEnded(state))) return call.json(body, 202);
+function answerSubmitted(call: ApiCall, body: object, payments: readonly Payment[], final?: true): Response {
+  if (!payments.every((payment) => isSettled(payment, final))) return call.json(body, 202);
   const error = unpaidError(payments);
   if (error === undefined) return call.json(body);
   const { code, message, hint } = error;
