@@ -21,6 +21,7 @@ try {
   if (!(error instanceof MpcError)) throw error;
   console.error(error.message);
   // After any other error the payment may still be made, so a new id could pay twice.
-  if (error.payment?.state === 'failed') console.error('Nothing was paid. To try again, take a new id.');
+  if (error.payment?.state === 'failed')
+    console.error('Nothing was paid. To try again, add #2 to the id, then #3.');
   process.exitCode = error.exitStatus;
 }

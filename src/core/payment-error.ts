@@ -39,7 +39,7 @@ const UNPAID = [
     state: 'failed',
     code: 'REJECTED',
     verb: 'has failed',
-    hint: 'a failed payment is never made, and its id is used up: to try again, take a new id',
+    hint: 'a failed payment is never made: to try again, run `ecdsa-mpc pay` with --retry, which submits ID#2, then ID#3',
   },
 ] as const;
 

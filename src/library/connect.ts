@@ -421,7 +421,7 @@ export class Key {
    * the call with the same `id` never pays twice, at whichever party.
    *
    * Throws a {@link PaymentError} if the payment has failed (`REJECTED`), is undecided (`UNDECIDED`), or is
-   * open and cannot be followed (`UNREACHABLE`). Take a new id only if its `payment.state` is `failed`.
+   * open and cannot be followed (`UNREACHABLE`). Retry as `ID#2` only if its `payment.state` is `failed`.
    */
   pay(order: PaymentOrder, options?: FollowOptions): Promise<PaidPayment>;
   async pay(order: PaymentOrder, options: FollowOptions = {}): Promise<Payment> {

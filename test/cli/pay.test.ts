@@ -222,3 +222,54 @@ test('--final waits until the block is final, also through a reorganisation', as
   assert.equal((await run('payments a --final --timeout 1s', mined(), silent)).status, 3);
   assert.equal((await run(`${PAY} --final --detach`)).status, 2);
 });
+
+/** Plays a daemon that knows these payments, and pays each new one. Returns the ids of the call `pay`. */
+async function runWith(states: Record<string, string>, line: string) {
+  const answer: Answer = (call, signal) => {
+    if (call.do === 'payment' && call.id in states) return found(states[call.id]!)(call, signal);
+    if (call.do === 'payment') throw new MpcError('USAGE', `there is no payment "${call.id}"`);
+    const all = call.payments.map(({ id }) => paymentOf(id, states[id] ?? 'paid'));
+    if (call.do === 'pay') return { event: 'payments', payments: all };
+    return { event: 'pay-dry-run', known: all.filter(({ id }) => id in states), requests: [] };
+  };
+  const ended = await run(line, ...Array.from({ length: 30 }, () => answer));
+  return { ...ended, ids: calls.find((call) => call.do === 'pay')?.payments.map(({ id }) => id) };
+}
+
+test('--retry submits the first attempt that has not failed, from whichever attempt it starts', async () => {
+  const [failed, long] = ['failed', 'x'.repeat(127)];
+  for (const [states, id, expected] of [
+    [{}, 'a', 'a'],
+    [{ a: 'undecided' }, 'a', 'a'],
+    [{ a: 'sent' }, 'a', 'a'],
+    [{ a: failed }, 'a', 'a#2'],
+    [{ a: failed, 'a#2': 'waiting' }, 'a', 'a#2'],
+    [{ a: failed, 'a#2': 'undecided' }, 'a', 'a#2'],
+    [{ a: failed, 'a#2': failed }, 'a', 'a#3'],
+    [{ a: failed, 'a#2': failed }, 'a#2', 'a#3'],
+    [{ a: failed, 'a#2': failed, 'a#3': 'paid' }, 'a#2', 'a#3'],
+    [{ 'no#41': failed, 'no#42': 'paid' }, 'no#41', 'no#41#2'],
+    [{ 'a#2': failed, 'a#2#2': 'paid', a: failed }, 'a#2', 'a#2#2'],
+    [{ a: 'sent', 'a#2': failed }, 'a#2', /cannot be retried: .* a retry of "a"/],
+    [{ [long]: failed }, long, /more than 128 characters/],
+  ] as const) {
+    const { ids, stderr } = await runWith(states, `pay 250.5 USDC --to Acme --id ${id} --retry --detach`);
+    assert.deepEqual(ids, typeof expected === 'string' ? [expected] : undefined, stderr);
+    if (typeof expected !== 'string') assert.match(stderr, expected);
+  }
+});
+
+test('a file retries its failed rows only with --retry, and counts a paid retry without it', async () => {
+  saveFile('a;Acme;1;USDC', 'b;Acme;1;USDC');
+  const [file, states] = ['pay --file payroll.csv', { a: 'paid', b: 'failed' }];
+  const plain = await runWith(states, file);
+  assert.deepEqual([plain.status, plain.ids], [4, ['a', 'b']]);
+  assert.match(plain.stderr, /hint: .*--retry/);
+  assert.deepEqual((await runWith(states, `${file} --retry`)).ids, ['a', 'b#2']);
+  assert.equal((await runWith(states, `${file} --retry --dry-run`)).ids, undefined);
+  const later = await runWith({ ...states, 'b#2': 'paid' }, file);
+  assert.deepEqual([later.status, later.ids], [0, ['a', 'b#2']]);
+  assert.match(later.stdout, /"b" has failed, and its retry is "b#2".*2 payments: 2 paid/s);
+  saveFile('b;Acme;1;USDC', 'b#2;Acme;1;USDC');
+  assert.deepEqual((await runWith({ ...states, 'b#2': 'paid' }, file)).ids, ['b', 'b#2']);
+});

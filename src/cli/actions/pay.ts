@@ -1,9 +1,16 @@
 /** `ecdsa-mpc pay`: submits one payment or a file of them, and follows them to their end. */
+import { Semaphore } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
-import { hasEnded } from '../../core/payment.js';
+import { hasEnded, type Payment } from '../../core/payment.js';
 import { quotedId, unpaidError } from '../../core/payment-error.js';
 import { quotedText, terminalSafe } from '../../core/untrusted.js';
-import { MAX_PAYMENTS, orderSchema, type PaymentResult } from '../../service/payment-schemas.js';
+import { attemptsOf } from '../../service/payment-attempts.js';
+import {
+  MAX_PAYMENTS,
+  type OrderParams,
+  orderSchema,
+  type PaymentResult,
+} from '../../service/payment-schemas.js';
 import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
 import { dryRunLines } from '../dry-run.js';
@@ -33,6 +40,7 @@ export interface PayOptions extends AccountOptions {
   readonly chain?: number;
   readonly file?: string;
   readonly dryRun?: boolean;
+  readonly retry?: boolean;
 }
 
 type DryRun = PaymentResult<'pay-dry-run'>;
@@ -41,6 +49,8 @@ type Rows = PaymentFile['rows'];
 
 /** The daemon names one wrong payment in each answer, and checks all the others again for the next. */
 const MAX_DRY_RUNS = 10;
+
+const PARALLEL_LOOKUPS = 16;
 
 export const payOne = (
   amount: string,
@@ -54,6 +64,8 @@ export const payOne = (
       parseFlags(orderSchema, { id, amount, asset, to, chain, note: note || undefined, maxFee, tip }),
     ];
     await run.warnOfIds();
+    if (options.retry)
+      await moveToRetries(run, orders, await run.ask('pay-dry-run', { payments: orders }), true);
     if (options.dryRun) return showDryRun(run, await run.ask('pay-dry-run', { payments: orders }));
     const began = Date.now();
     let payments = await run.submit(orders);
@@ -66,6 +78,33 @@ export const payOne = (
     const error = unpaidError(payments);
     if (error !== undefined) throw error;
   });
+
+/**
+ * Gives the order of each failed payment the id of its latest retry, or with `mayBeNew` of its next one.
+ * Returns whether an id has changed.
+ */
+async function moveToRetries(
+  run: PaymentRun,
+  orders: OrderParams[],
+  { known }: DryRun,
+  mayBeNew = false,
+): Promise<boolean> {
+  const byId = new Map(orders.map((order) => [order.id, order]));
+  const turns = new Semaphore(PARALLEL_LOOKUPS);
+  const retryOf = async (failed: Payment): Promise<string> => {
+    using _turn = await turns.enter(run.signal);
+    const { latest, retryId } = await attemptsOf(failed, (id) => run.ask('payment', { id, key: failed.key }));
+    if (mayBeNew) return retryId();
+    // The user may have given an id such as `ID#2` to another payment.
+    return byId.has(latest.id) || contentOf(latest) !== contentOf(failed) ? failed.id : latest.id;
+  };
+  const failed = known.filter(({ state }) => state === 'failed');
+  const moves = await Promise.all(failed.map(async (each) => [each.id, await retryOf(each)] as const));
+  const changes = moves.filter(([from, to]) => from !== to);
+  for (const [from, to] of changes) byId.get(from)!.id = to;
+  run.say(changes.map(([from, to]) => `${quotedId(from)} has failed, and its retry is ${quotedId(to)}`));
+  return changes.length > 0;
+}
 
 const shellWord = (text: string): string =>
   /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
@@ -82,17 +121,17 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     const name = displayPath(path);
     const fees = feesOf(options);
     const file = readPaymentFile(readBytes(path, { hint }, MAX_PAYMENT_FILE_BYTES), name, options);
-    for (const { order } of file.rows) Object.assign(order, fees);
+    const orders = file.rows.map(({ order }) => Object.assign(order, fees));
     if (file.ignored.length > 0)
       run.say([`Ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}`]);
-    const dryRun = await checkRows(run, file, name);
+    let dryRun = await checkRows(run, file, name);
+    if (await moveToRetries(run, orders, dryRun, options.retry)) dryRun = await checkRows(run, file, name);
     const mayPayAgain = await run.warnOfIds();
     if (options.dryRun) return showDryRun(run, dryRun);
     checkVerdicts(dryRun);
     run.say(planLines(dryRun));
     if (mayPayAgain && dryRun.requests.length > 0 && process.stdin.isTTY) await confirmNew(context.signal);
 
-    const orders = file.rows.map(({ order }) => order);
     let payments = await run.submit(orders).catch((error: unknown) => {
       const problem = problemOf(error, file.rows);
       throw problem === undefined ? error : wrongRows(run, name, [problem], error as MpcError);

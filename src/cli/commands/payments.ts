@@ -47,7 +47,8 @@ const withFees = (command: Command): Command =>
 
 const PAY_EXAMPLES = `  $ ecdsa-mpc pay 250 USDC --to "Acme Ltd" --id invoice-2041 --note "March"
   $ ecdsa-mpc pay 0.5 ETH --to "Acme Ltd" --id invoice-2042 --chain 1 --dry-run
-  $ ecdsa-mpc pay --file payroll.csv`;
+  $ ecdsa-mpc pay --file payroll.csv
+  $ ecdsa-mpc pay --file payroll.csv --retry`;
 
 export function payCommand(context: CommandContext): Command {
   const command = new Command('pay')
@@ -74,6 +75,7 @@ export function payCommand(context: CommandContext): Command {
     )
     .option('--note <text>', 'comment shown to approvers, at most 500 characters', once);
   withAccount(withFees(command))
+    .option('--retry', 'if a payment has failed, submit it as ID#2, then as ID#3, and so on; safe to repeat')
     .option('--dry-run', 'show the transaction, its fee and the rule that would decide, and send nothing')
     .option('--detach', 'exit once the payment is submitted; follow it with `payments ID --wait`')
     .addOption(new Option('--final', "wait until the payment's block is final").conflicts('detach'))

@@ -72,7 +72,6 @@ export async function withPayments(
 
 export class PaymentRun {
   readonly #context: CommandContext;
-  readonly #signal: AbortSignal;
   #socket: Promise<string> | undefined;
   /** The lines that were printed last about a payment's state. */
   #shown = '';
@@ -82,25 +81,24 @@ export class PaymentRun {
     readonly self: PartyName,
     readonly options: AccountOptions,
     context: CommandContext,
-    signal: AbortSignal,
+    readonly signal: AbortSignal,
   ) {
     this.#context = context;
-    this.#signal = signal;
   }
 
   /** Runs a command of the daemon for the account of `--key` and `--path`. */
   async ask<N extends PaymentCommand>(
     name: N,
-    params: Omit<CommandParams<N>, 'key' | 'path'>,
+    params: Omit<CommandParams<N>, 'key' | 'path'> & { readonly key?: string },
   ): Promise<CommandResult<N>> {
     const { key, path } = this.options;
-    const client = { socket: await this.#findDaemon(), signal: this.#signal };
+    const client = { socket: await this.#findDaemon(), signal: this.signal };
     return await runCommand(client, name, { key, path, ...params } as CommandParams<N>);
   }
 
   /** Prints the daemon's warnings about the payment ids of the key. Returns whether some may be lost. */
   async warnOfIds(): Promise<boolean> {
-    const client = { socket: await this.#findDaemon(), signal: this.#signal };
+    const client = { socket: await this.#findDaemon(), signal: this.signal };
     const { paymentIdProblems = [] } = await askSocket(
       client,
       { do: 'status', limits: true },
@@ -122,8 +120,8 @@ export class PaymentRun {
       const ask = async (): Promise<Payment[]> => (await this.ask('pay', { payments })).payments;
       return await pollUntilEnded(ask, { ...this.#polling(REPEAT), outlook, isLost: isAway });
     } catch (error) {
-      if (!this.#signal.aborted) throw error;
-      const cause: MpcError = this.#signal.reason;
+      if (!this.signal.aborted) throw error;
+      const cause: MpcError = this.signal.reason;
       throw new MpcError(cause.code, `${cause.message}; ${outlook}`, { hint: REPEAT, cause });
     }
   }
@@ -156,9 +154,9 @@ export class PaymentRun {
       return await followPayments(submitted, { ...this.#polling(hint), ask, final, repeat, changed });
     } catch (error) {
       const payments = [...latest.values()];
-      if (!this.#signal.aborted || payments.every((each) => isSettled(each, final))) throw error;
+      if (!this.signal.aborted || payments.every((each) => isSettled(each, final))) throw error;
       // `main.ts` prints an error of an interrupted command only if its cause is the interruption.
-      const cause: MpcError = this.#signal.reason;
+      const cause: MpcError = this.signal.reason;
       throw stillOpenError(cause.code, cause.message, payments, { hint, cause });
     }
   }
@@ -177,7 +175,7 @@ export class PaymentRun {
     this.showState(payment);
     const { state, request: id } = payment;
     if (state !== 'waiting' || id === undefined) return;
-    const client = { socket: await this.#findDaemon(), signal: this.#signal };
+    const client = { socket: await this.#findDaemon(), signal: this.signal };
     // The request may have ended, or be unknown here. The payment's own state tells what matters.
     const lines = await runCommand(client, 'waits-for', { id, limits: true }).then(waitingLines, () => []);
     if (lines.join() !== this.#explained) this.say(lines.map((line) => `  ${line}`));
@@ -199,7 +197,7 @@ export class PaymentRun {
     const away = (): void =>
       void process.stderr.write(`[${this.self}] Waiting for the daemon to come back\n`);
     const awayMillis = this.options.connectTimeout ?? MAX_UNREACHABLE_MILLIS;
-    return { signal: this.#signal, hint, away, awayMillis };
+    return { signal: this.signal, hint, away, awayMillis };
   }
 }
 

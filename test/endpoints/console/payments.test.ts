@@ -166,6 +166,14 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await tap(`Cancel ${second}`);
   await tap('Cancel with passkey');
   await page.getByRole('listitem').filter({ hasText: second }).getByText('failed', { exact: true }).waitFor();
+  await tap(`Retry ${second}`);
+  await page.getByRole('dialog', { name: 'Send 20 USDC?' }).getByText(`${second}#2`).waitFor();
+  await tap('Send with passkey');
+  await page.getByRole('button', { name: `Cancel ${second}#2` }).waitFor();
+  await tap(`Retry ${second}`);
+  await page.getByText(`already retried as ${second}#2`).waitFor();
+  const again = ['pay', '20', 'USDC', `--to=${PAYEE}`, `--id=${second}`, '--retry', '--detach'];
+  assert.match(await run('bob', ...again), /its retry is ".*#2".*Already submitted at alice/s);
   await tap('Send…');
   assert.notEqual(await id.inputValue(), second);
   await tap('Cancel');

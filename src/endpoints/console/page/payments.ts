@@ -21,7 +21,7 @@ import { type DomContent, element } from './elements.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { receivingAddress } from './receive.js';
 import { line } from './rules.js';
-import { askToReplace, askToSend, money, recipient } from './send.js';
+import { askToReplace, askToRetry, askToSend, money, recipient } from './send.js';
 import { readable } from './text.js';
 import { capital, fact, time } from './words.js';
 
@@ -91,6 +91,7 @@ export const PAYMENTS: ConsolePage<PaymentsView> = {
     },
     send: (_, pageContext, view) =>
       once(() => askToSend(view!.account!, assetsOf(view!.account!.key), pageContext)),
+    retry: (id, pageContext, view) => once(() => askToRetry(view!.account!, withId(view, id), pageContext)),
     'speed-up': (id, pageContext, view) =>
       once(() => askToReplace('speed-up', withId(view, id), pageContext)),
     cancel: (id, pageContext, view) => once(() => askToReplace('cancel', withId(view, id), pageContext)),
@@ -254,6 +255,7 @@ function item(payment: ShownPayment, mayCancel: boolean, maySend: boolean): HTML
       block === undefined ? undefined : fact('block', `${block}${payment.final ? '' : ', not final yet'}`),
       request && fact('request', requestLink(request, 'Open the request')),
     ),
+    maySend && state === 'failed' ? buttons(action('Retry', 'retry')) : undefined,
     mayCancel && payment.actions.length > 0
       ? buttons(
           maySend && payment.actions.includes('speed-up') ? action('Speed up', 'speed-up') : undefined,

@@ -178,6 +178,64 @@ function withoutId(error: unknown): never {
   throw error;
 }
 
+/** Shows the reviewed payment, and sends it if the user confirms. Returns whether that happened. */
+function confirmToSend(
+  { key, name }: AccountView,
+  request: DryRun['requests'][number],
+  { note, chainName }: Pick<Payment, 'note'> & { readonly chainName: string },
+  pageContext: PageContext,
+): Promise<boolean> {
+  const { payments, verdict } = request;
+  if (verdict.decision === 'rejected') throw denial(verdict);
+  const payment = payments[0]!;
+  const { id, chain, asset, to, fee, maxFee, feeAsset } = payment;
+  return confirmWithPasskey(
+    { kind: 'send', key, id, chain, asset, to, amount: payment.amount, note },
+    {
+      title: `Send ${money(payment.amount, asset)}?`,
+      content: [
+        element(
+          'dl',
+          {},
+          fact('to', recipient(payment)),
+          fact('network', chainName),
+          fact('from', name),
+          fact('fee', [
+            `about ${money(fee, feeAsset)}`,
+            element('br'),
+            quiet(`at most ${money(maxFee, feeAsset)}`),
+          ]),
+          fact('id', id),
+          note && fact('note', element('bdi', {}, note)),
+          ruleLines(verdict),
+        ),
+        verdict.decision === 'approved'
+          ? notice('caution', 'This payment needs no approval. It is sent at once, and cannot be undone.')
+          : notice(
+              'plain',
+              `${verdict.summary.replace('The request would', 'The payment will')} Sending is no approval.`,
+            ),
+      ],
+      verb: 'Send with passkey',
+      dismissal: 'Back',
+    },
+    pageContext,
+  );
+}
+
+export async function askToRetry(
+  account: AccountView,
+  failed: AccountView['payments'][number],
+  pageContext: PageContext,
+): Promise<unknown> {
+  const { key, id, amount, asset, chain, to, note } = failed;
+  const order = { key, id, amount, asset, chain, to, note, retry: true };
+  const { known, requests } = await ask<DryRun>('/payments/review', order).catch(withoutId);
+  if (known[0] !== undefined)
+    throw new Error(`this payment was already retried as ${known[0].id}, whose state is “${known[0].state}”`);
+  return confirmToSend(account, requests[0]!, failed, pageContext);
+}
+
 export function askToSend(account: AccountView, balances: Balances, pageContext: PageContext): Promise<void> {
   const { key, name } = account;
   const form = sendForm(account, balances);
@@ -192,44 +250,12 @@ export function askToSend(account: AccountView, balances: Balances, pageContext:
         throw new Error(
           known[0].state === 'waiting'
             ? 'this payment was already submitted, and still waits. Cancel it before you send it under a new id, or both may be paid'
-            : `this payment was already submitted, and its state is “${known[0].state}”. Only if you want to pay again, tap New id`,
+            : known[0].state === 'failed'
+              ? 'this payment has failed: tap Retry in the list of payments'
+              : `this payment was already submitted, and its state is “${known[0].state}”. Only if you want to pay again, tap New id`,
         );
-      const { payments, verdict } = requests[0]!;
-      if (verdict.decision === 'rejected') throw denial(verdict);
-      const payment = payments[0]!;
-      const { id, chain, asset, to, fee, maxFee, feeAsset } = payment;
-      const isSent = await confirmWithPasskey(
-        { kind: 'send', key, id, chain, asset, to, amount: payment.amount, note: order.note },
-        {
-          title: `Send ${money(payment.amount, asset)}?`,
-          content: [
-            element(
-              'dl',
-              {},
-              fact('to', recipient(payment)),
-              fact('network', balances.find((each) => each.chain === chain)?.chainName),
-              fact('from', name),
-              fact('fee', [
-                `about ${money(fee, feeAsset)}`,
-                element('br'),
-                quiet(`at most ${money(maxFee, feeAsset)}`),
-              ]),
-              fact('id', id),
-              order.note && fact('note', element('bdi', {}, order.note)),
-              ruleLines(verdict),
-            ),
-            verdict.decision === 'approved'
-              ? notice('caution', 'This payment needs no approval. It is sent at once, and cannot be undone.')
-              : notice(
-                  'plain',
-                  `${verdict.summary.replace('The request would', 'The payment will')} Sending is no approval.`,
-                ),
-          ],
-          verb: 'Send with passkey',
-          dismissal: 'Back',
-        },
-        pageContext,
-      );
+      const { chainName } = balances.find(({ chain }) => chain === order.chain)!;
+      const isSent = await confirmToSend(account, requests[0]!, { note: order.note, chainName }, pageContext);
       if (!isSent) return 'stay';
       nextId.renew(key);
       return undefined;

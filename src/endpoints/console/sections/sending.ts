@@ -16,6 +16,7 @@ import { chooseKey } from '../../../party/choose-key.js';
 import { freezesOf } from '../../../party/freezes/freezes.js';
 import { printId } from '../../../protocol/key-share.js';
 import { parse } from '../../../service/parse.js';
+import { attemptsOf } from '../../../service/payment-attempts.js';
 import { orderSchema as anyOrderSchema, type PaymentResult } from '../../../service/payment-schemas.js';
 import type { Service } from '../../../service/service.js';
 import { nameOf } from '../../../storage/keystore/attributes.js';
@@ -40,7 +41,7 @@ const actionSchema = z.discriminatedUnion('kind', [
 ]);
 export type PaymentAction = z.output<typeof actionSchema>;
 
-const reviewSchema = orderSchema.extend({ key });
+const reviewSchema = orderSchema.extend({ key, retry: z.literal(true).optional() });
 const signedActionSchema = z.strictObject({ action: actionSchema, signed: signedNonceSchema });
 
 interface Sender {
@@ -127,10 +128,15 @@ export const withLabel = <P extends Pick<Payment, 'to' | 'payee'>>(
   payee: policy && labelsAt(policy, new Date()).get(payment.to.toLowerCase()),
 });
 
-/** Says what sending would do. Creates nothing. */
+/** Says what sending would do, with `retry` under the id that `pay --retry` would take. Creates nothing. */
 export async function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-run'>> {
-  const { key, ...order } = parse(reviewSchema, call.input);
+  const { key, retry, ...order } = parse(reviewSchema, call.input);
   const { person, policy } = senderOf(call, key);
+  if (retry) {
+    const ask = (id: string) => call.service.run('payment', { key, id }, call.user);
+    const { payment } = await ask(order.id);
+    if (payment.state === 'failed') order.id = (await attemptsOf(payment, ask)).retryId();
+  }
   const result = await call.service.run(
     'pay-dry-run',
     { key, payments: [order] },

@@ -1,0 +1,60 @@
+/**
+ * Names the retries of a failed payment: `ID#2`, `ID#3` and so on. The daemon knows them only as ids. A
+ * failure is final, so all callers arrive at the same id, and that id pays once.
+ */
+import { MpcError } from '../core/errors.js';
+import type { Payment } from '../core/payment.js';
+import { isUnknownPayment, quotedId } from '../core/payment-error.js';
+import { paymentIdField } from '../party/payment-fields.js';
+
+export interface Attempts {
+  /** The last attempt that was submitted. */
+  readonly latest: Payment;
+  /** Returns the id to submit for a retry. That is the id of `latest`, unless it has failed. */
+  retryId(): string;
+}
+
+const isId = (text: string): boolean => paymentIdField.safeParse(text).success;
+
+/** `ask` runs the command `payment` for the account of `given`. */
+export async function attemptsOf(
+  given: Payment,
+  ask: (id: string) => Promise<{ readonly payment: Payment }>,
+): Promise<Attempts> {
+  const find = async (id: string): Promise<Payment | undefined> => {
+    try {
+      return isId(id) ? (await ask(id)).payment : undefined;
+    } catch (error) {
+      if (!isUnknownPayment(error)) throw error;
+      return undefined;
+    }
+  };
+  const refuse = (why: string): never => {
+    throw new MpcError('USAGE', `payment ${quotedId(given.id)} cannot be retried: ${why}`, {
+      hint: 'check in `ecdsa-mpc payments` that it is not paid, and pay it under a new id',
+    });
+  };
+  // An id such as `invoice#41` is a retry only if `invoice` is a payment, and it has no retries of its own.
+  const [, stem] = /^(.+)#(?:[2-9]|[1-9]\d+)$/.exec(given.id) ?? [];
+  const first = (stem && !(await find(`${given.id}#2`)) && (await find(stem))) || given;
+  const all = [first];
+  const nextId = (): string => `${first.id}#${all.length + 1}`;
+  while (all.at(-1)!.state === 'failed') {
+    const next = await find(nextId());
+    if (next === undefined) break;
+    all.push(next);
+  }
+  if (!all.some(({ id }) => id === given.id))
+    return {
+      latest: given,
+      retryId: () => refuse(`its id is that of a retry of ${quotedId(first.id)}, but no retry is due there`),
+    };
+  const latest = all.at(-1)!;
+  const retryId = (): string => {
+    if (latest.state !== 'failed') return latest.id;
+    return isId(nextId())
+      ? nextId()
+      : refuse(`with #${all.length + 1}, its id would have more than 128 characters`);
+  };
+  return { latest, retryId };
+}
