@@ -2,18 +2,46 @@
 
 import type { Copies } from '../daemon/claims/copies.js';
 import type { PublicContext } from '../daemon/context.js';
+import { chooseKey, storedName } from '../party/choose-key.js';
 import { printId } from '../protocol/key-share.js';
-import type { Status } from './schemas.js';
-
-/** How long a possible loss of ids is reported. That covers a file that is paid once a month. */
-const LOST_MILLIS = 30 * 24 * 60 * 60_000;
+import type { PublicParts } from './parts.js';
+import type { CommandParams, CommandResult, Status } from './schemas.js';
 
 const IGNORE = 'ecdsa-mpc approvals ignore-totals';
 
+export function lostIdsText(
+  { self, store }: Pick<PublicContext, 'self' | 'store'>,
+  key: string,
+  lostBefore: number,
+): string {
+  const name = storedName(store, key) ?? key;
+  return `payment ids of the key ${name} from before ${new Date(lostBefore).toISOString()} may be lost, so a repeated payment could be paid again. An operator must cancel the waiting payments that are on the chain, and then run \`ecdsa-mpc payments confirm-ids --key ${name} --self ${self}\``;
+}
+
+/** Lets payments go on at this party after a loss of ids. Without `key`, it does so for all keys. */
+export function confirmPaymentIds(
+  { context: { self, store, record, sync }, daemon }: Pick<PublicParts, 'context' | 'daemon'>,
+  params: CommandParams<'confirm-payment-ids'>,
+): CommandResult<'confirm-payment-ids'> {
+  const { copies } = daemon.claims;
+  const wanted = params.key === undefined ? undefined : printId(chooseKey(store, params.key).keyId);
+  const keys = copies.troubled().flatMap(({ listed, lostBefore }) => {
+    const key = printId(listed.keyId);
+    if (lostBefore === 0 || key !== (wanted ?? key)) return [];
+    // The record comes first, so that no payment goes on without it.
+    record({ event: 'payment-ids-confirmed', key, lostBefore: new Date(lostBefore).toISOString() });
+    sync();
+    copies.confirmLoss(key, lostBefore);
+    return key;
+  });
+  return { event: 'payment-ids-confirmed', party: self, keys };
+}
+
 export function paymentIdProblems(
-  { self, clock, limits }: Pick<PublicContext, 'self' | 'clock' | 'limits'>,
+  context: Pick<PublicContext, 'self' | 'store' | 'limits'>,
   copies: Pick<Copies, 'troubled'>,
 ): NonNullable<Status['paymentIdProblems']> {
+  const { self, limits } = context;
   const problems: NonNullable<Status['paymentIdProblems']> = limits.ignored.map((peer) => ({
     kind: 'ignored',
     message: `${self} ignores ${peer}: it takes no part in payments that are submitted there, and disregards its payment ids. To undo this: ${IGNORE} ${peer} --off`,
@@ -21,17 +49,17 @@ export function paymentIdProblems(
   for (const { listed, awaited, lostBefore } of copies.troubled()) {
     const about = { key: printId(listed.keyId), keyName: listed.terms.name ?? undefined };
     const name = about.keyName ?? about.key;
-    if (clock.now().getTime() < lostBefore + LOST_MILLIS)
+    if (lostBefore > 0)
       problems.push({
         kind: 'lost',
         ...about,
-        message: `payment ids of the key ${name} from before ${new Date(lostBefore).toISOString()} may be lost, so repeating such a payment can pay it again. Compare with the chain first`,
+        message: `new payments wait, because ${lostIdsText(context, about.key, lostBefore)}`,
       });
     if (awaited.length > 0)
       problems.push({
         kind: 'awaited',
         ...about,
-        message: `${self} takes part in payments of the key ${name} once it has copied the payment ids from ${awaited.join(', ')}. Keep their daemons running. If they have lost the ids too, or you give one up with \`${IGNORE} PARTY\`, an earlier id can be paid again`,
+        message: `${self} takes part in payments of the key ${name} once it has copied the payment ids from ${awaited.join(', ')}. Keep their daemons running. If they have lost the ids too, or you give one up with \`${IGNORE} PARTY\`, new payments wait for your confirmation`,
       });
   }
   return problems;

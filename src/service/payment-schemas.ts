@@ -175,6 +175,12 @@ export const PAYMENT_COMMANDS = {
   },
 } as const;
 
+/** Only the operator has this command. `keys` are those whose payments were waiting for it. */
+export const CONFIRM_PAYMENT_IDS = {
+  params: z.strictObject({ key: account.key }),
+  result: z.strictObject({ event: z.literal('payment-ids-confirmed'), party, keys: z.array(z.string()) }),
+} as const;
+
 type Commands = typeof PAYMENT_COMMANDS;
 export type PaymentCommand = keyof Commands;
 export type PaymentParams<N extends PaymentCommand> = z.output<Commands[N]['params']>;

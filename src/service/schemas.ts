@@ -18,7 +18,7 @@ import { DURABLE_COMMANDS, requestIdField as id } from './durable-schemas.js';
 import { FREEZE_COMMANDS } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
 import { LIMIT_COMMANDS, limitsParam, waitsBecause } from './limit-schemas.js';
-import { PAYMENT_COMMANDS } from './payment-schemas.js';
+import { CONFIRM_PAYMENT_IDS, PAYMENT_COMMANDS } from './payment-schemas.js';
 import { SETUP_COMMANDS } from './setup-schemas.js';
 import { keyList, network, publicKey, solana, status } from './status-schemas.js';
 import { WAITING_COMMANDS } from './waiting-schemas.js';
@@ -321,6 +321,7 @@ export const COMMANDS = {
   ...DRY_RUN_COMMANDS,
   ...LIMIT_COMMANDS,
   ...PAYMENT_COMMANDS,
+  'confirm-payment-ids': CONFIRM_PAYMENT_IDS,
   /**
    * Erases this party's share of a key that is scheduled for deletion. The deletion's waiting period must be
    * over according to this party's clock.

@@ -220,20 +220,21 @@ test('the daemon and the commands call nodes, webhooks and the chat through the 
   await daemons.stopAll();
 });
 
-test('once all holders have lost the payment ids, status and pay warn, and so does ignore-totals', async () => {
+test('once all holders have lost the payment ids, status names the command that confirms it', async () => {
   for (const self of NAMES) {
     const folder = daemons.stateOf(self);
     for (const name of readdirSync(folder)) if (name.startsWith('journal-')) rmSync(join(folder, name));
     daemons.configure(self, {});
   }
   await daemons.startAll();
-  const LOST = /payment ids of the key treasury from before/;
+  const LOST = /payment ids of the key treasury from before.*confirm-ids/s;
   await until(async () => LOST.test((await daemons.run('alice', 'status')).stdout), 'the line in status');
-  assert.match(
-    (await daemons.run('bob', 'pay', '1', 'ETH', `--to=${PAYEE}`, '--id=first', '--dry-run')).stderr,
-    /an earlier id can be paid again|can pay it again/,
-  );
+  const confirm = (...flags: string[]) => daemons.run('alice', 'payments', 'confirm-ids', ...flags);
+  for (const wrong of ['--path=0/1', '--key=tresury']) assert.equal((await confirm(wrong)).status, 2);
+  assert.match((await confirm('--key=treasury')).stdout, /go on at alice/);
+  assert.match((await confirm()).stdout, /knows of no loss/);
+  assert.doesNotMatch((await daemons.run('alice', 'status')).stdout, LOST);
   const { stderr } = await daemons.run('alice', 'approvals', 'ignore-totals', 'bob');
-  assert.match(stderr, /no part in payments that are submitted at bob.*ids can be paid again/s);
+  assert.match(stderr, /no part in payments that are submitted at bob/);
   await daemons.stopAll();
 });

@@ -7,7 +7,7 @@ import { after, test } from 'node:test';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { MpcError } from '#src/core/errors.js';
 import { ControlServer } from '#src/endpoints/control/server.js';
-import { command, LAUNCHER, start, startCommand } from '../support/processes/command.js';
+import { command, startCommand } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 
@@ -24,13 +24,11 @@ type Answer = (call: Call, signal: AbortSignal) => object | Promise<object>;
 
 let answers: Answer[] = [];
 let calls: Call[] = [];
-let paymentIdProblems: object[] = [];
 const listen = (): Promise<ControlServer> =>
   ControlServer.listen({
     path: join(cwd, 'state', 'alice', 'control.sock'),
     party: 'alice',
     handle: async (call, { signal }) => {
-      if ((call as Call).do === 'status') return { event: 'status', paymentIdProblems };
       calls.push(call as Call);
       return { party: 'alice', ...(await answers.shift()!(call as Call, signal)) };
     },
@@ -158,29 +156,6 @@ test('`payments` reaches the id "cancel", and a cancellation succeeds only if th
   assert.match((await run('payments cancel a --wait', found('sent'), found('paid'))).stderr, /too late/);
   await run('payments --state Sent', () => ({ event: 'payments', payments: [] }));
   assert.deepEqual(calls, [{ do: 'payments', state: 'sent' }]);
-});
-
-test('`pay` warns if payment ids may have been lost', async () => {
-  paymentIdProblems = [{ kind: 'lost', key: 'k', message: 'ids may be lost' }];
-  const { stderr } = await run(PAY, submitted('paid'));
-  paymentIdProblems = [];
-  assert.match(stderr, /warning: ids may be lost/);
-});
-
-test('at a terminal, a file is paid after a loss of ids only if the operator confirms it', async (context) => {
-  saveFile('a;Acme;1;USDC', 'b;Acme;1;USDC');
-  paymentIdProblems = [{ kind: 'lost', key: 'k', message: 'ids may be lost' }];
-  context.after(() => (paymentIdProblems = []));
-  const terminal = ['--import', 'data:text/javascript,process.stdin.isTTY=true', LAUNCHER];
-  for (const [input, status, isPaid] of [
-    ['no\n', 2, false],
-    ['yes\n', 0, true],
-  ] as const) {
-    [answers, calls] = [[dryRun, submitted('paid')], []];
-    const args = [...terminal, 'pay', '--file', 'payroll.csv', '--self', 'alice'];
-    const ended = await start(process.execPath, args, { cwd, input }).ended;
-    assert.deepEqual([ended.status, calls.some((call) => call.do === 'pay')], [status, isPaid], ended.stderr);
-  }
 });
 
 test('--max-fee and --tip reach each order and a speed-up, and wrong values are named', async () => {

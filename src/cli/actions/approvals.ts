@@ -12,7 +12,6 @@ import { findRequest, printEnded } from '../find-request.js';
 import { limitLines } from '../limit-lines.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { warnOfOtherVersions } from '../other-versions.js';
-import { warnOfLostIds } from '../payments/lost-ids.js';
 import { printFolded, printJson, printLine } from '../ui.js';
 import { lockOutOf, removalByHand, warnOfLockOut } from './approvals-surroundings.js';
 
@@ -65,10 +64,8 @@ export async function ignoreTotals(
 ): Promise<void> {
   const told = await askDaemon('ignore-totals', { peer, on: !options.off }, options, context);
   const { party, ignored } = told;
-  if (ignored) {
+  if (ignored)
     warn(`${party} takes no part in payments that are submitted at ${peer}, so they may wait for ever`);
-    warnOfLostIds(`if ${party} has not copied the payment ids of ${peer}`);
-  }
   if (options.json) return printJson(told);
   if (!ignored) return printLine(`the spend totals of ${peer} count at ${party}`);
   printLine(`${party} ignores the spend totals of ${peer}; each other operator decides for their own party`);

@@ -39,7 +39,6 @@ import { findDaemon } from '../daemon.js';
 import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { hasStateFolder } from '../party-files.js';
-import { warnOfLostHolders } from '../payments/lost-ids.js';
 import { replacedKeyOfSettings } from '../replaced-key.js';
 import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
@@ -175,7 +174,6 @@ export async function recoverFolder(
     using log = new CommandLog(store, programVersion(), () => {});
     files?.restoreState(store, log);
     const outcome = await recoverInto(store, cluster, job, options.trust, log);
-    if (store.list().some(({ terms }) => terms.kinds.includes('ethereum'))) warnOfLostHolders();
     finish(party, outcome, found, options, {
       state: displayPath(store.folder),
       request: await requestCertificate(cluster, party),

@@ -28,7 +28,6 @@ import { warn } from '../backup-warnings.js';
 import { hexLine } from '../exported-key.js';
 import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
-import { warnOfLostHolders } from '../payments/lost-ids.js';
 import { withStore } from '../store.js';
 import { printLine } from '../ui.js';
 import { programVersion } from '../version.js';
@@ -136,7 +135,6 @@ async function recoverIntoStore(
     if (overruled !== undefined) warn(`${foundManifest!.file} is skipped: ${overruled}`);
     const manifest = overruled === undefined ? foundManifest : undefined;
     if (trust !== undefined) recoveryStateOf(keystore).trust(trust);
-    if (backup.subject.curve.name === 'secp256k1') warnOfLostHolders();
     const keyId = printId(backup.subject.keyId);
     const state = displayPath(keystore.folder);
     const next = `stored in ${state}; next, refresh the key: ecdsa-mpc refresh --key ${keyId.slice(0, 8)} --self ${self}`;

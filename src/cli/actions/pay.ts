@@ -12,7 +12,6 @@ import {
   type PaymentResult,
 } from '../../service/payment-schemas.js';
 import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
-import { Answers } from '../answers.js';
 import { dryRunLines } from '../dry-run.js';
 import type { CommandContext } from '../options.js';
 import type { PaymentFile, RowProblem } from '../payments/file.js';
@@ -63,7 +62,6 @@ export const payOne = (
     const orders = [
       parseFlags(orderSchema, { id, amount, asset, to, chain, note: note || undefined, maxFee, tip }),
     ];
-    await run.warnOfIds();
     if (options.retry)
       await moveToRetries(run, orders, await run.ask('pay-dry-run', { payments: orders }), true);
     if (options.dryRun) return showDryRun(run, await run.ask('pay-dry-run', { payments: orders }));
@@ -126,11 +124,9 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
       run.say([`Ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}`]);
     let dryRun = await checkRows(run, file, name);
     if (await moveToRetries(run, orders, dryRun, options.retry)) dryRun = await checkRows(run, file, name);
-    const mayPayAgain = await run.warnOfIds();
     if (options.dryRun) return showDryRun(run, dryRun);
     checkVerdicts(dryRun);
     run.say(planLines(dryRun));
-    if (mayPayAgain && dryRun.requests.length > 0 && process.stdin.isTTY) await confirmNew(context.signal);
 
     let payments = await run.submit(orders).catch((error: unknown) => {
       const problem = problemOf(error, file.rows);
@@ -154,14 +150,6 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     const error = unpaidError(payments);
     if (error !== undefined) throw error;
   });
-
-async function confirmNew(signal: AbortSignal): Promise<void> {
-  using answers = new Answers(signal);
-  if ((await answers.ask('Type "yes" if none of the new payments is on the chain: ')) === 'yes') return;
-  throw new MpcError('USAGE', 'the payments are not confirmed; nothing was sent', {
-    hint: 'remove the rows that were paid before, and repeat the command',
-  });
-}
 
 /**
  * Returns the dry run of a file. If a row is wrong, prints all the wrong rows that it can find, and throws.

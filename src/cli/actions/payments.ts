@@ -3,6 +3,7 @@ import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment, type PaymentState } from '../../core/payment.js';
 import { quotedId, unpaidError } from '../../core/payment-error.js';
 import { legible, printable } from '../../core/untrusted.js';
+import { askDaemon } from '../daemon.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
 import {
   type AccountOptions,
@@ -12,7 +13,7 @@ import {
   withPayments,
 } from '../payments/follow.js';
 import { contentOf, paymentLines, stateLines } from '../payments/text.js';
-import { printJson } from '../ui.js';
+import { printJson, printLine } from '../ui.js';
 
 export interface PaymentsOptions extends AccountOptions {
   readonly id?: string;
@@ -96,6 +97,15 @@ function checkReplacement({ id, state, replacement }: Payment, what: string): vo
         hint: `payment ${quotedId(id)} may still be paid`,
       },
     );
+}
+
+export async function confirmIds(options: AccountOptions, context: CommandContext): Promise<void> {
+  const confirmed = await askDaemon('confirm-payment-ids', { key: options.key }, options, context);
+  const { party, keys } = confirmed;
+  if (options.json) return printJson(confirmed);
+  if (keys.length === 0) printLine(`${party} knows of no loss of payment ids that needs a confirmation`);
+  for (const key of keys)
+    printLine(`payments of the key ${key} go on at ${party}; each holder confirms for itself`);
 }
 
 export const balances = (options: AccountOptions, context: CommandContext): Promise<void> =>

@@ -2,11 +2,10 @@
 
 import { MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
-import { type HolderChanges, lostBy } from '../../party/operations/holder-changes.js';
+import type { HolderChanges } from '../../party/operations/holder-changes.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { warnOfLostHolders } from '../payments/lost-ids.js';
 import { printResult } from '../ui.js';
 import { backupLines, backupOf } from './backup-destination.js';
 import { type BatchOperationOptions, isForAll, performBatchOperation } from './batch-operation.js';
@@ -20,7 +19,6 @@ interface ReshareOptions extends BatchOperationOptions {
 }
 
 export async function reshare(options: ReshareOptions, context: CommandContext): Promise<void> {
-  if (lostBy(changesOf(options)).length > 0) warnOfLostHolders();
   if (isForAll(options))
     return await performBatchOperation('reshare-all', () => changesOf(options), options, context);
   const self = requireSelf(options);

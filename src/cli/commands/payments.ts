@@ -148,6 +148,7 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
             'exit status is 0 only then.',
         ),
     )
+    .addCommand(confirmIdsCommand(context))
     .action(async (given: string | undefined, _options, self: Command) => {
       const options = self.optsWithGlobals<PaymentsOptions>();
       const [state, folder] = [stateOf()?.toLowerCase() as PaymentState | undefined, options.state];
@@ -180,6 +181,23 @@ function replacementCommand(name: string, action: 'speedUp' | 'cancel', context:
       await (await actions())[action](id, options, context);
     });
   return addExamples(command, `  $ ecdsa-mpc payments ${name} invoice-2041 --wait`);
+}
+
+function confirmIdsCommand(context: CommandContext): Command {
+  const command = new Command('confirm-ids')
+    .summary('let payments go on after payment ids may have been lost')
+    .description(
+      'Let new payments go on at this party, although an id from before a loss can be paid again. First stop ' +
+        'the retries of applications, and cancel each waiting payment that is already on the chain. It applies ' +
+        'to all accounts of --key, or without that to all keys.',
+    )
+    .action(async (_options, self: Command) => {
+      const options = self.optsWithGlobals<PaymentsOptions>();
+      if (options.path !== undefined || options.id !== undefined)
+        throw usage('a confirmation applies to all payments of a key', 'leave out --path and --id');
+      await (await actions()).confirmIds(options, context);
+    });
+  return addExamples(command, '  $ ecdsa-mpc payments confirm-ids --key treasury');
 }
 
 export function balancesCommand(context: CommandContext): Command {

@@ -6,22 +6,18 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { isSettled, type Payment } from '../../core/payment.js';
 import { quotedId, stillOpenError } from '../../core/payment-error.js';
 import { folded, WIDTH } from '../../core/untrusted.js';
-import { ask as askSocket, runCommand } from '../../endpoints/control/client.js';
+import { runCommand } from '../../endpoints/control/client.js';
 import { followPayments, type Until } from '../../endpoints/follow-payments.js';
 import { isAway, MAX_UNREACHABLE_MILLIS, pollUntilEnded } from '../../endpoints/poll.js';
 import { parse } from '../../service/parse.js';
 import { feesSchema, type OrderParams, type PaymentCommand } from '../../service/payment-schemas.js';
 import type { CommandParams, CommandResult } from '../../service/schemas.js';
-import { status } from '../../service/status-schemas.js';
-import { warn } from '../backup-warnings.js';
 import { whenDaemonIsUp } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { printJson, printLine } from '../ui.js';
 import { waitingLines } from '../waiting.js';
 import { stateLines } from './text.js';
-
-const idProblemsSchema = status.pick({ event: true, paymentIdProblems: true });
 
 export interface AccountOptions extends SharedOptions {
   readonly key?: string;
@@ -94,22 +90,6 @@ export class PaymentRun {
     const { key, path } = this.options;
     const client = { socket: await this.#findDaemon(), signal: this.signal };
     return await runCommand(client, name, { key, path, ...params } as CommandParams<N>);
-  }
-
-  /** Prints the daemon's warnings about the payment ids of the key. Returns whether some may be lost. */
-  async warnOfIds(): Promise<boolean> {
-    const client = { socket: await this.#findDaemon(), signal: this.signal };
-    const { paymentIdProblems = [] } = await askSocket(
-      client,
-      { do: 'status', limits: true },
-      idProblemsSchema,
-    );
-    const { key: wanted = '' } = this.options;
-    const problems = paymentIdProblems.filter(
-      ({ key, keyName }) => keyName === wanted || key?.startsWith(wanted.toLowerCase()),
-    );
-    for (const { message } of problems) warn(message);
-    return problems.some(({ kind }) => kind === 'lost');
   }
 
   /** Submits payments. If the daemon goes away before it answers, submits them again when it is back. */

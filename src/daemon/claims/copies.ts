@@ -45,6 +45,8 @@ export class Copies implements Disposable {
   readonly #bases: JournalTable<Basis>;
   /** Up to which time the claims of a peer have been copied, by `PEER KEY`. */
   readonly #cursors: JournalTable<z.output<typeof cursorSchema>>;
+  /** For each key, the `lostBefore` that this party's operator has confirmed. */
+  readonly #confirmed: JournalTable<number>;
   readonly #readBases = new Map<string, Basis | undefined>();
   /** For each key with gaps, the peers that have been copied to the end since its `state` began. */
   readonly #copied = new Map<string, { readonly state: string; readonly peers: Map<PartyName, Standing> }>();
@@ -62,6 +64,7 @@ export class Copies implements Disposable {
     this.#take = take;
     this.#bases = context.journal.table('claim bases', basisSchema);
     this.#cursors = context.journal.table('claim cursors', cursorSchema);
+    this.#confirmed = context.journal.table('confirmed losses', z.int());
     const { store } = context;
     // The operator has moved a damaged journal away.
     if (recoveryStateOf(store).hasClaims && this.#bases.keys().length === 0)
@@ -98,10 +101,10 @@ export class Copies implements Disposable {
       completeAt: own.epoch,
       handovers: own.handovers.filter(({ epoch }) => epoch > own.epoch),
       hasGaps: false,
-      lostBefore: isIncomplete ? clock.now().getTime() : own.lostBefore,
+      lostBefore: isIncomplete ? Math.max(clock.now().getTime(), own.lostBefore + 1) : own.lostBefore,
     });
     this.#copied.delete(key);
-    // The other holders must warn their operators, too. They ask back, and so get this party's standing.
+    // The other holders must hold their payments, too. They ask back, and so get this party's standing.
     for (const peer of isIncomplete ? this.#connected : [])
       this.#context.post(peer, 'claims-held', { keys: [key] });
     return [];
@@ -126,9 +129,19 @@ export class Copies implements Disposable {
       if (!listed.terms.kinds.includes('ethereum')) return [];
       const key = toHex(listed.keyId);
       const awaited = this.isBehind(key) ? this.awaited(key) : [];
-      const { lostBefore } = this.#standing(key);
+      const lostBefore = this.unconfirmedLoss(key);
       return awaited.length > 0 || lostBefore > 0 ? { listed, awaited, lostBefore } : [];
     });
+  }
+
+  /** Returns the time before which claims of the key may be lost, or 0 if the operator has confirmed that. */
+  unconfirmedLoss(key: string): number {
+    const { lostBefore } = this.#standing(key);
+    return lostBefore > 0 && lostBefore !== this.#confirmed.getIfIntact(key) ? lostBefore : 0;
+  }
+
+  confirmLoss(key: string, lostBefore: number): void {
+    this.#confirmed.put(key, lostBefore);
   }
 
   linkUp(peer: PartyName): void {

@@ -102,6 +102,7 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> |
   'backup-all': NEVER,
   'backup-status': NEVER,
   clients: NEVER,
+  'confirm-payment-ids': NEVER,
   console: NEVER,
   'dry-run': NEVER,
   enrol: NEVER,

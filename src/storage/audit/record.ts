@@ -230,6 +230,8 @@ export const recordSchema = z.discriminatedUnion('event', [
   }),
   /** The operator is about to ignore the spend totals and reservations of `peer`, or has ceased to. */
   record('totals-ignored', { peer: party, ignored: z.boolean() }),
+  /** The operator is about to let payments go on, although ids from before that time may be lost. */
+  record('payment-ids-confirmed', { key, lostBefore: z.iso.datetime() }),
   /**
    * This party is about to release (give out) its partial signatures. From this record on, it never creates
    * other partial signatures for this request.

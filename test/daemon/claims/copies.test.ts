@@ -69,7 +69,7 @@ test('a key that version 0.4 has reshared pays with two of three holders', async
   await pay(cluster, 'alice');
 });
 
-test('all holders warn for 30 days once one of them has given up a party whose ids it needs', async () => {
+test('each holder waits for its operator once one of them has given up a party whose ids it needs', async () => {
   const cluster = await heldBy(THREE);
   await cluster.kill('charlie');
   await replaceMachine(cluster.daemons, 'alice', { trust: ['bob'] });
@@ -81,9 +81,56 @@ test('all holders warn for 30 days once one of them has given up a party whose i
   await cluster.pass(5_000);
   await cluster.kill('bob');
   await cluster.up('bob');
-  assert.match(problemsAt(cluster, 'bob'), /^lost: .* treasury from before .* can pay it again/);
-  cluster.clock.pass(30 * 86_400_000);
+  assert.match(
+    problemsAt(cluster, 'bob'),
+    /^lost: .* treasury from before .* confirm-ids --key treasury --self bob/,
+  );
+  for (const id of ['invoice', 'old'])
+    assert.match((await cluster.pay('bob', id)).reason!, /may be lost.*confirm-ids/);
+  assert.equal((await cluster.run('bob', 'cancel-payment', { id: 'old' })).payment.state, 'failed');
+  await cluster.run('alice', 'confirm-payment-ids', {});
+  await cluster.pass(10_000);
+  assert.deepEqual([(await cluster.get('bob', 'invoice')).state, cluster.ledger.paid], ['waiting', []]);
+  assert.deepEqual((await cluster.run('bob', 'confirm-payment-ids', { key: 'treasury' })).keys, [
+    cluster.key,
+  ]);
+  assert.equal(
+    cluster.daemons.at('bob').context.audit.newest.filter(({ event }) => event === 'payment-ids-confirmed')
+      .length,
+    1,
+  );
+  await cluster.reaches('bob', 'invoice', 'paid');
+  await cluster.kill('bob');
+  await cluster.up('bob');
   assert.equal(problemsAt(cluster, 'bob'), '');
+});
+
+test('a payment that is repeated during a loss of ids is not paid again, and each loss needs a confirmation', async () => {
+  const cluster = await heldBy(THREE);
+  await pay(cluster, 'alice');
+  const loseJournals = async (selves: string[]): Promise<void> => {
+    for (const self of selves) {
+      await cluster.kill(self);
+      const folder = cluster.daemons.homes.folderOf(self);
+      for (const name of readdirSync(folder)) if (name.startsWith('journal-')) rmSync(join(folder, name));
+    }
+  };
+  await loseJournals(THREE);
+  await cluster.up('alice');
+  assert.match((await cluster.pay('alice', 'invoice')).reason!, /^waits for bob, charlie/);
+  assert.deepEqual((await cluster.run('alice', 'confirm-payment-ids', {})).keys, []);
+  for (const self of ['bob', 'charlie']) await cluster.up(self);
+  await cluster.pass(20_000);
+  cluster.clock.pass(31 * 86_400_000);
+  await cluster.pass(20_000);
+  assert.match((await cluster.get('alice', 'invoice')).reason!, /^waits, because .* may be lost/);
+  assert.equal(cluster.ledger.paid.length, 1);
+  await cluster.run('alice', 'cancel-payment', { id: 'invoice' });
+  await cluster.run('alice', 'confirm-payment-ids', {});
+  await loseJournals(['bob', 'charlie']);
+  for (const self of ['bob', 'charlie']) await cluster.up(self);
+  await cluster.pass(20_000);
+  assert.match((await cluster.pay('alice', 'next')).reason!, /may be lost/);
 });
 
 test('an ignored party does not count as copied from, although it answers', async () => {

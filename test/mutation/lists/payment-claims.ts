@@ -12,6 +12,19 @@ const WITHDRAWN = { test: 'simulation/product/invoices/seeds', named: 'a withdra
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'payments go on after a loss of ids without a confirmation',
+    file: 'payments/lost-ids',
+    edits: [['lostBefore > 0', 'false']],
+    test: 'daemon/claims/copies',
+    named: 'repeated during a loss of ids',
+  },
+  {
+    name: 'the confirmation of one loss of ids counts for the next',
+    ...COPIES,
+    edits: [['lostBefore !== this.#confirmed.getIfIntact(key)', '!this.#confirmed.has(key)']],
+    named: 'each loss needs a confirmation',
+  },
+  {
     name: 'the rest of a withdrawn file is paid without approvers',
     file: 'payments/jobs',
     edits: [['stored.isWithdrawn === true ||', '']],

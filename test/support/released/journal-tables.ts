@@ -28,6 +28,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'claim cursors': cursorSchema,
   'claimed nonces': nonceGroupSchema,
   claims: storedClaimSchema,
+  'confirmed losses': z.int(),
   'ethereum outcomes': transactionField,
   'ethereum transactions': storedSchema,
   'kept requests': keptSchema,

@@ -37,6 +37,8 @@ function sentence(record: AuditRecord, words: OperationWords): string {
       return record.ignored
         ? `the operator ignores the spend totals of ${record.peer}`
         : `the spend totals of ${record.peer} count again`;
+    case 'payment-ids-confirmed':
+      return `the operator lets the key ${record.key.slice(0, 8)} pay after a loss of payment ids`;
     case 'freeze':
       return `${record.person ?? 'the operator'} has frozen the key ${record.key.slice(0, 8)}`;
     case 'unfreeze':

@@ -171,7 +171,14 @@ export class Invoices {
     const { trace, world } = cluster;
     const holders = holdersOf(sharingOf(trace, 'treasury')!.policy).map((name) => cluster.at(name));
     const ids = [...new Set(this.#withIds.map(({ id }) => id))];
-    await world.sleep(4 * MINUTE);
+    // An operator confirms a loss of ids, once the party has found it.
+    const confirmIds = () =>
+      Promise.all(
+        holders.map((site) => succeeds(cluster, site.name, site.command('confirm-payment-ids', {}))),
+      );
+    await world.sleep(MINUTE);
+    await confirmIds();
+    await world.sleep(3 * MINUTE);
     for (const id of ids) {
       const site = world.dice.pick(holders);
       const { state, block, reason } = (await this.#ask(site, 'payment', id)) ?? {};
@@ -186,6 +193,7 @@ export class Invoices {
         });
     }
     for (let round = 0, open = ids; round < 4 && open.length > 0; round += 1) {
+      await confirmIds();
       const answers = open.map(async (id) => {
         const site = world.dice.pick(holders);
         const known = await this.#ask(site, 'payment', id);
