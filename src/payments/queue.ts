@@ -16,6 +16,7 @@ import { Gaps } from './gaps.js';
 import { JobRequests } from './job-requests.js';
 import { type Job, type Jobs, mustPark } from './jobs.js';
 import { Leading } from './leading.js';
+import { whyPaymentsWait } from './lost-ids.js';
 import { type ChainAccount, NonceLine } from './nonce-line.js';
 import { idText, nodeOf, type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS } from './parts.js';
 import { requestOf } from './signing.js';
@@ -134,7 +135,9 @@ export class Queue {
     // Frequent rounds keep the timer from firing.
     this.#isPollDue ||= now >= this.#polledAt + TICK_MILLIS;
     if (this.#isPollDue) this.#polledAt = now;
-    await this.#requests.readResults();
+    const held = whyPaymentsWait(this.#parts, this.#account.key);
+    // A held payment may have been made before, so it must not fail by expiring.
+    if (held === undefined) await this.#requests.readResults();
     await this.#finishChosen();
     this.#gather();
     this.#reviewParked();
@@ -145,7 +148,8 @@ export class Queue {
     const active = ready.filter(
       (job) => this.#jobs.has(job) && job.stored.closing === undefined && !job.stored.isParked,
     );
-    if (active.some((job) => this.#isPollDue || this.#mayAdvance(job)))
+    if (held !== undefined) for (const job of active) [job.reason, job.isPlaced] = [held, true];
+    else if (active.some((job) => this.#isPollDue || this.#mayAdvance(job)))
       await this.#requests.unlessFailing(active, () => this.#advance(active));
     this.#isPollDue = false;
     await this.#finishChosen();
