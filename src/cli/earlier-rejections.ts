@@ -1,12 +1,17 @@
-/** Formats the warning that an approver has rejected the same message in an earlier request. */
+/** Formats the warnings about earlier requests: a rejection of the same message, or a similar payment. */
 import { folded, quotedText } from '../core/untrusted.js';
 import type { RequestDescription } from '../service/schemas.js';
 
-export const earlierRejectionLines = (
-  { earlierRejections = [] }: Pick<RequestDescription, 'earlierRejections'>,
+export const earlierRequestLines = (
+  {
+    earlierRejections = [],
+    paymentWarnings = [],
+  }: Pick<RequestDescription, 'earlierRejections' | 'paymentWarnings'>,
   indent = '',
-): string[] =>
-  earlierRejections.flatMap(({ id, person, time, reason }) => [
+): string[] => [
+  ...paymentWarnings.flatMap((text) => folded(text, `${indent}warning: `, `${indent}  > `)),
+  ...earlierRejections.flatMap(({ id, person, time, reason }) => [
     `${indent}warning: ${person} rejected the same message at ${time}, in the request ${id.slice(0, 16)}`,
     ...(reason === undefined ? [] : folded(quotedText(reason, 2000), `${indent}  reason: `, `${indent}  > `)),
-  ]);
+  ]),
+];

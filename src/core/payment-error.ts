@@ -1,9 +1,15 @@
 /** The error for payments that are not paid. The command line, the REST API and the SDK all report it. */
 import { MpcError, type MpcErrorDetails, UNDECIDED_PAYMENT } from './errors.js';
-import { hasEnded, type Payment } from './payment.js';
+import { type Duplicate, hasEnded, type Payment } from './payment.js';
 import { legible, quoted } from './untrusted.js';
 
 export const quotedId = (id: string): string => quoted(id, Number.POSITIVE_INFINITY);
+
+export function duplicateText(id: string, { id: other, from, since, same }: Duplicate): string {
+  const why = same === 'id' ? 'whose id differs only in case' : 'which has the same payee, asset and amount';
+  const account = from === undefined ? '' : ` from ${from}`;
+  return `the payment ${quotedId(id)} may be a duplicate of ${quotedId(other)}${account} (${since.slice(0, 10)}), ${why}`;
+}
 
 /** Says that a payment has been accepted and is not paid: it has failed, is undecided, or is still open. */
 export class PaymentError extends MpcError {
@@ -74,13 +80,14 @@ export const isUnknownPayment = (error: unknown): boolean =>
   error instanceof MpcError && error.code === 'USAGE' && error.message.startsWith('there is no payment ');
 
 /**
- * Returns `later`, which is a newer state of `payment`. Throws `DISAGREEMENT` if the id has gone to another
- * order, as it can if a caller has submitted two at different parties.
+ * Returns `later`, which is a newer state of `payment`, with the warning of its submission. Throws
+ * `DISAGREEMENT` if the id has gone to another order, as it can if a caller has submitted two at different
+ * parties.
  */
 export function laterStateOf(payment: Payment, later: Payment): Payment {
   const { id, amount, asset, to, chain } = later;
   if (amount === payment.amount && asset === payment.asset && to === payment.to && chain === payment.chain)
-    return later;
+    return payment.duplicateOf ? { ...later, duplicateOf: payment.duplicateOf } : later;
   throw new MpcError(
     'DISAGREEMENT',
     `the id ${quotedId(id)} belongs to a payment of ${amount} ${asset} to ${to} on chain ${chain}`,

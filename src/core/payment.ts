@@ -19,6 +19,16 @@ export const hasEnded = (state: PaymentState): boolean => state !== 'waiting' &&
 export const isSettled = ({ state, block, final }: Payment, needsFinal = false): boolean =>
   hasEnded(state) && (!needsFinal || block === undefined || final === true);
 
+/** Another payment that has not failed, and may be for the same invoice. */
+export interface Duplicate {
+  readonly id: string;
+  /** The address that pays it, if that is another account. */
+  readonly from?: string | undefined;
+  readonly since: string;
+  /** `content`: the same payee, asset and amount within 30 days. `id`: the ids differ only in case. */
+  readonly same: 'content' | 'id';
+}
+
 export interface Payment {
   /** The caller's own id, such as the number of an invoice. It belongs to the account `from`. */
   readonly id: string;
@@ -61,6 +71,8 @@ export interface Payment {
   readonly behind?: { readonly nonce: number; readonly payment?: string | undefined } | undefined;
   /** Set if this party cannot reach its node. Another party may know more, or be able to continue. */
   readonly nodeIsDown?: true | undefined;
+  /** A warning, which only the calls that submit a payment give. It does not stop the payment. */
+  readonly duplicateOf?: Duplicate | undefined;
   /** The latest speed-up or cancellation of a sent payment. It fails if it is denied or rejected. */
   readonly replacement?:
     | {

@@ -18,6 +18,7 @@ import { type ControlSubject, encodeControl } from './control-messages.js';
 import { Daemon, type DaemonOptions } from './daemon.js';
 import { DiskWatch } from './disk-watch.js';
 import { EarlierRejections } from './history/earlier-rejections.js';
+import { EarlierRequests } from './history/earlier-requests.js';
 import { KeptRequests } from './history/kept-requests.js';
 import { rememberDecision } from './history/remember.js';
 import { Backups } from './keys/backups.js';
@@ -188,6 +189,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       () => (assembled?.context.settings ?? settings).keepMessagesMillis,
     ),
     earlierRejections: new EarlierRejections(parts.journal),
+    earlierRequests: new EarlierRequests(store.folder, audit.unfinished(), signal),
     compute: peers.compute,
     isUp,
     reconnectingMillis: peers.reconnectingMillis,

@@ -21,6 +21,7 @@ import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import type { ControlBody, ControlSubject } from './control-messages.js';
 import type { DiskWatch } from './disk-watch.js';
 import type { EarlierRejections } from './history/earlier-rejections.js';
+import type { EarlierRequests } from './history/earlier-requests.js';
 import type { KeptRequests } from './history/kept-requests.js';
 import type { Backups } from './keys/backups.js';
 import type { ClusterLimits } from './limits/cluster-limits.js';
@@ -97,6 +98,7 @@ export interface DaemonContext extends Recording {
   readonly backups: Backups;
   readonly kept: KeptRequests;
   readonly earlierRejections: EarlierRejections;
+  readonly earlierRequests: EarlierRequests;
   readonly policyApprovals: PolicyApprovals;
   readonly limits: ClusterLimits;
   readonly statements: Statements;
@@ -125,6 +127,7 @@ export interface PublicContext
       | 'otherVersionOf'
       | 'backups'
       | 'kept'
+      | 'earlierRequests'
     >,
     Pick<
       DaemonContext,

@@ -45,9 +45,10 @@ export async function followPayments(
 ): Promise<Payment[]> {
   const payments = [...submitted];
   const update = (payment: Payment, at: number): void => {
-    if (isDeepStrictEqual(payment, payments[at])) return;
-    payments[at] = laterStateOf(payments[at]!, payment);
-    changed?.(payment);
+    const later = laterStateOf(payments[at]!, payment);
+    if (isDeepStrictEqual(later, payments[at])) return;
+    payments[at] = later;
+    changed?.(later);
   };
   const poll = async (at: number): Promise<true | undefined> => {
     const { id, state } = payments[at]!;

@@ -51,7 +51,7 @@ export interface PaymentFilter {
 
 /** A transaction that a payment would have. */
 export interface PlannedPayment
-  extends Pick<Payment, 'id' | 'from' | 'chain' | 'asset' | 'amount' | 'to' | 'payee'> {
+  extends Pick<Payment, 'id' | 'from' | 'chain' | 'asset' | 'amount' | 'to' | 'payee' | 'duplicateOf'> {
   readonly nonce: number;
   readonly gas: number;
   /** The fee at the present prices, and the most that the transaction could cost, in `feeAsset`. */

@@ -21,6 +21,7 @@ import { storedName } from '../party/choose-key.js';
 import type { ClientsContext } from '../service/clients/session.js';
 import { Transactions } from '../service/ethereum/transactions.js';
 import type { User } from '../service/parts.js';
+import { type Duplicates, duplicatesOf } from '../service/payment-duplicates.js';
 import type { PaymentCommand, PaymentParams, PaymentResult } from '../service/payment-schemas.js';
 import { Changes } from './changes.js';
 import { checksummed } from './describe.js';
@@ -65,6 +66,7 @@ export class Payments {
   readonly #lookup: Lookup;
   readonly #queues: Queues;
   readonly #changes: Changes;
+  readonly #duplicates: Duplicates;
 
   constructor({ context, nodes, most = 1_000, warn: log }: PaymentsOptions) {
     const { service } = context;
@@ -84,6 +86,7 @@ export class Payments {
     this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
     this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker);
     this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
+    this.#duplicates = duplicatesOf(service.daemon, service.context);
     claims.isLeading = (name) => this.#queues.isLeading(name);
     claims.rejected = (payment, from, reason) => this.#changes.closeForPeer(nameOf(payment), from, reason);
     service.daemon.initiator.holdWhile(({ content, facts }) => {
@@ -124,13 +127,19 @@ export class Payments {
   readonly #handlers: Handlers = {
     pay: async (params, payer, user) => ({
       ...this.#head('payments'),
-      payments: await this.#pay(params, payer, user),
+      payments: this.#duplicates.mark(await this.#pay(params, payer, user), payer.filter({})),
     }),
     'pay-dry-run': async (params, payer, user) => {
       const submission = await this.#submissionOf(params, payer);
       await submission.check(() => {}, true);
       const known = await this.#lookup.describeAll(submission.known.map(nameOf), user.signal);
-      return { ...this.#head('pay-dry-run'), known, requests: await submission.describeRequests(user) };
+      const requests = await submission.describeRequests(user);
+      const planned = this.#duplicates.mark(
+        requests.flatMap(({ payments }) => payments),
+        payer.filter({}),
+      );
+      for (const request of requests) request.payments = planned.splice(0, request.payments.length);
+      return { ...this.#head('pay-dry-run'), known, requests };
     },
     payment: async ({ wait = 0, while: state, final, ...params }, payer, { signal }) => {
       const name = await this.#lookup.find(params, payer);

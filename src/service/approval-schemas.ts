@@ -10,7 +10,7 @@ import { z } from 'zod';
 import { approverField, firstUse, passkeyField } from '../approvals/approver-fields.js';
 import { receivedDecisionSchema } from '../approvals/assertion.js';
 import { requestIdField as id } from './durable-schemas.js';
-import { earlierRejections } from './history-schemas.js';
+import { earlierRejections, paymentWarnings } from './history-schemas.js';
 import { limitFigure, limitsParam, waitsBecause } from './limit-schemas.js';
 
 const party = z.string();
@@ -150,6 +150,7 @@ export const APPROVAL_COMMANDS = {
       unreached,
       waitsBecause,
       earlierRejections,
+      paymentWarnings,
     }),
   },
   /** Submits an approval or rejection that an approver has signed with a passkey. */

@@ -13,6 +13,7 @@ import { approvalRequest } from '../daemon/validate-request.js';
 import { clampedDate } from '../storage/audit/fields.js';
 import { limitFiguresOf } from './limits.js';
 import { findRequest, waitReasonOf } from './open-requests.js';
+import { paymentWarningsOf } from './payment-duplicates.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 import { voidedByChange } from './voided-by-change.js';
 
@@ -125,6 +126,7 @@ export function explain(
     unreached: unlessEmpty(statements.reports.unreached),
     waitsBecause: limits ? waitReasonOf(context, listed) : undefined,
     earlierRejections: earlierRejections.of(id, listed.request.facts),
+    paymentWarnings: limits ? paymentWarningsOf(daemon, context, listed) : undefined,
   };
 }
 

@@ -10,6 +10,9 @@ import { filterSchema } from '../storage/history/filter.js';
  */
 export const earlierRejections = z.array(earlierRejectionSchema).optional();
 
+/** Why a request may pay something twice. Sent only with `limits`, and never to clients. */
+export const paymentWarnings = z.array(z.string()).optional();
+
 /**
  * Returns the schemas of the history commands. `id` is the schema of a request id, and `message` is the
  * schema of a decoded message.

@@ -77,6 +77,9 @@ export const paymentSchema = z.strictObject({
   final: z.literal(true).optional(),
   behind: z.strictObject({ nonce: z.int(), payment: text }).optional(),
   nodeIsDown: z.literal(true).optional(),
+  duplicateOf: z
+    .strictObject({ id: z.string(), from: text, since: z.iso.datetime(), same: z.enum(['content', 'id']) })
+    .optional(),
   replacement: z
     .strictObject({
       kind: z.enum(['speed-up', 'cancel']),
@@ -113,6 +116,7 @@ export const PAYMENT_COMMANDS = {
             paymentSchema
               .pick({ id: true, from: true, chain: true, asset: true, amount: true, to: true, payee: true })
               .extend({
+                duplicateOf: paymentSchema.shape.duplicateOf,
                 nonce: z.int(),
                 gas: z.int(),
                 /** The fee at the present prices, and the most that the transaction could cost. */

@@ -16,7 +16,7 @@ import { MAX_KEEP_MILLIS } from './clients/rotation.js';
 import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
 import { DURABLE_COMMANDS, requestIdField as id } from './durable-schemas.js';
 import { FREEZE_COMMANDS } from './freeze-schemas.js';
-import { earlierRejections, historyCommands } from './history-schemas.js';
+import { earlierRejections, historyCommands, paymentWarnings } from './history-schemas.js';
 import { LIMIT_COMMANDS, limitsParam, waitsBecause } from './limit-schemas.js';
 import { CONFIRM_PAYMENT_IDS, PAYMENT_COMMANDS } from './payment-schemas.js';
 import { SETUP_COMMANDS } from './setup-schemas.js';
@@ -86,6 +86,7 @@ const requestDescription = z.strictObject({
   /** All risk flags of the messages; see docs/approvals/hooks.md. Missing if there are none. */
   grave: z.array(z.string()).optional(),
   earlierRejections,
+  paymentWarnings,
   /**
    * The ids of earlier requests for the same Ethereum payment with other nonces, according to the party
    * `from`. If one of them is rejected, this request is rejected too.

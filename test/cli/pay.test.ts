@@ -248,3 +248,23 @@ test('a file retries its failed rows only with --retry, and counts a paid retry 
   saveFile('b;Acme;1;USDC', 'b#2;Acme;1;USDC');
   assert.deepEqual((await runWith({ ...states, 'b#2': 'paid' }, file)).ids, ['b', 'b#2']);
 });
+
+test('`pay` warns of a likely duplicate, and keeps it in the last line of JSON', async () => {
+  const duplicateOf = { id: 'A', since, same: 'id' };
+  const marked =
+    (answer: Answer): Answer =>
+    (call, signal) =>
+      JSON.parse(JSON.stringify(answer(call, signal)), (_, value) =>
+        value.amount ? { ...value, duplicateOf } : value,
+      );
+  const warning = /^warning: the payment "[ab]" may be a duplicate of "A" \(1970-01-01\), whose id/;
+  const { stdout, stderr } = await run(`${PAY} --json`, marked(submitted('sent')), found('paid'));
+  assert.match(stderr, warning);
+  assert.deepEqual(JSON.parse(stdout.trim().split('\n').at(-1)!).duplicateOf, duplicateOf);
+  saveFile('a;Acme;1;USDC', 'b;Acme;1;USDC');
+  for (const flag of ['--detach', '--dry-run'])
+    assert.match(
+      (await run(`pay --file payroll.csv ${flag}`, marked(dryRun), submitted('paid'))).stderr,
+      warning,
+    );
+});

@@ -1,10 +1,16 @@
-// Tests retries, the warnings of duplicates, and the wait for a final block, with daemons in memory.
+// Tests the warnings of duplicates and of repeated ids, and the wait for a final block, with daemons in memory.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { HashIndex } from '#src/core/hash-index.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { nameOf } from '#src/daemon/claims/claim.js';
+import { EarlierRequests } from '#src/daemon/history/earlier-requests.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
-import { PayingDaemons } from '../support/daemons/payments.js';
+import { ACME, PayingDaemons } from '../support/daemons/payments.js';
+import { writerIn } from '../support/storage/history.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
@@ -17,4 +23,132 @@ test('with `final`, the command `payment` waits for a final block', async () => 
   const wait = (final: boolean) => cluster.run('alice', 'payment', { id: 'a', wait: 50_000, final });
   assert.equal((await wait(false)).payment.final, undefined);
   assert.equal((await wait(true)).payment.final, true);
+});
+
+const DAY = 86_400_000;
+const row = (id: string, amount: string, asset = 'ETH') => ({ id, amount, asset, to: ACME });
+
+/** Returns the duplicates that a dry run finds, as `ID: SAME OTHER`. */
+async function duplicates(cluster: PayingDaemons, self: string, payments: object[], client?: string) {
+  const { requests } = await cluster.run(self, 'pay-dry-run', { payments }, client ? { client } : {});
+  return requests
+    .flatMap((each) => each.payments)
+    .flatMap(({ id, duplicateOf: other }) => (other ? `${id}: ${other.same} ${other.id}` : []));
+}
+
+const warningsAt = async (cluster: PayingDaemons, self: string, id: string | undefined) =>
+  (await cluster.run(self, 'request', { id, limits: true })).request.paymentWarnings?.join('\n') ?? '';
+
+async function waiting(cluster: PayingDaemons, id: string, amount: string): Promise<string> {
+  await cluster.pay('alice', id, amount);
+  await cluster.pass(5_000);
+  return (await cluster.get('alice', id)).request!;
+}
+
+test('a payment is a likely duplicate by its content for 30 days, and by the case of its id for longer', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  assert.equal((await cluster.pay('alice', 'inv-1', '0.5')).duplicateOf, undefined);
+  await cluster.reaches('alice', 'inv-1', 'paid');
+  await cluster.kill('bob');
+  await cluster.up('bob');
+  const rows = [
+    row('a', '0.50'),
+    row('INV-1', '0.1'),
+    row('b', '0.2'),
+    row('c', '0.2'),
+    row('B', '0.5', 'USDC'),
+  ];
+  const lasting = ['B: id b', 'INV-1: id inv-1', 'c: content b'];
+  cluster.clock.pass(29 * DAY);
+  assert.deepEqual((await duplicates(cluster, 'bob', rows)).sort(), [...lasting, 'a: content inv-1'].sort());
+  cluster.clock.pass(2 * DAY);
+  assert.deepEqual((await duplicates(cluster, 'bob', rows)).sort(), lasting);
+  const { payments } = await cluster.run('bob', 'pay', { payments: rows.slice(1, 4) });
+  assert.deepEqual(
+    payments.map(({ duplicateOf }) => duplicateOf?.id),
+    ['inv-1', undefined, 'b'],
+  );
+});
+
+test('a client is not told of a duplicate in an account that it may not see', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.pay('alice', 'secret', '0.5');
+  const { clients } = cluster.daemons.at('alice');
+  clients.add({ name: 'all', keys: ['treasury'], may: ['sign'] });
+  clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'], path: ['0/*'] });
+  const params = { path: '0/1', payments: [row('a', '0.5')] };
+  const seenBy = async (client: string) => [
+    (await cluster.run('alice', 'pay-dry-run', params, { client })).requests[0]?.payments[0]?.duplicateOf?.id,
+    (await cluster.run('alice', 'pay', params, { client })).payments[0]!.duplicateOf?.id,
+  ];
+  assert.deepEqual(await seenBy('shop'), [undefined, undefined]);
+  assert.equal((await seenBy('all'))[1], 'secret');
+});
+
+test('approvers at each party are warned of a duplicate, but not of a retry', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  await waiting(cluster, 'a', '2');
+  await cluster.run('alice', 'cancel-payment', { id: 'a' });
+  const retry = await waiting(cluster, 'a#2', '2');
+  for (const self of ['alice', 'bob']) assert.equal(await warningsAt(cluster, self, retry), '');
+  const again = await waiting(cluster, 'b', '2');
+  for (const self of ['alice', 'bob'])
+    assert.match(
+      await warningsAt(cluster, self, again),
+      /^the payment "b" may be a duplicate of "a#2" [^\n]*amount$/,
+    );
+  assert.equal((await cluster.run('bob', 'explain', { id: again, limits: true })).paymentWarnings?.length, 1);
+});
+
+test('approvers are warned of a payment id that was in an earlier request, also without its claim', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const first = await waiting(cluster, 'a', '2');
+  assert.equal(await warningsAt(cluster, 'bob', first), '');
+  cluster.approve(first);
+  await cluster.reaches('alice', 'a', 'paid');
+  await cluster.pass(20_000);
+  for (const self of ['alice', 'bob', 'charlie']) {
+    const { store } = cluster.daemons.at(self).daemon.claims;
+    store.delete(store.get(nameOf({ key: cluster.key, path: '', id: 'a' }))!);
+  }
+  const second = await waiting(cluster, 'a', '3');
+  const warning = new RegExp(`^the payment id "a" is also in the request ${first.slice(0, 16)}:[^\n]*$`);
+  assert.match(await warningsAt(cluster, 'bob', second), warning);
+  const folder = cluster.daemons.homes.folderOf('bob');
+  const afterRestart = async (): Promise<string> => {
+    await cluster.kill('bob');
+    await cluster.up('bob');
+    await cluster.pass(5_000);
+    return await warningsAt(cluster, 'bob', second);
+  };
+  assert.match(await afterRestart(), warning);
+  await writerIn(folder).close();
+  assert.match(await afterRestart(), warning);
+  mkdirSync(join(folder, 'history', '2001-01.jsonl'));
+  assert.match(await afterRestart(), /bob has not read all earlier payments/);
+});
+
+test('replacements, signings of a payment request, and other accounts share no payment id', () => {
+  const [first, second] = ['1'.repeat(64), '2'.repeat(64)];
+  const plain = { key: 'k', items: ['ethereum 00 1'], payments: [{ id: 'a' }] };
+  const count = (earlier: object, later: object): number => {
+    const unfinished = new Map([[first, { request: earlier }]]);
+    return new EarlierRequests('none', unfinished, AbortSignal.abort()).of(second, later).shared.size;
+  };
+  assert.equal(count(plain, plain), 1);
+  for (const change of [
+    { payments: [{ id: 'a', replaces: first }] },
+    { payments: [{ id: 'a', request: first }] },
+    { items: ['ethereum 00 1 0/1'] },
+    { key: 'other' },
+  ])
+    assert.deepEqual([count(plain, { ...plain, ...change }), count({ ...plain, ...change }, plain)], [0, 0]);
+});
+
+test('the index finds the numbers of each text, the last added first', () => {
+  const index = new HashIndex(2);
+  for (let at = 0; at < 20_000; at += 1) index.add(String(at % 10_000), [at, 2 ** 32 - 1]);
+  for (let at = 0; at < 10_000; at += 1)
+    assert.deepEqual([...index.find(String(at))].join(' '), `${at + 10_000},4294967295 ${at},4294967295`);
+  assert.deepEqual([...index.find('other')], []);
 });

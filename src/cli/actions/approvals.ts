@@ -7,7 +7,7 @@ import { shortFingerprint } from '../../approvals/enrolments.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { warn } from '../backup-warnings.js';
 import { askDaemon, withLimits, withParam } from '../daemon.js';
-import { earlierRejectionLines } from '../earlier-rejections.js';
+import { earlierRequestLines } from '../earlier-rejections.js';
 import { findRequest, printEnded } from '../find-request.js';
 import { limitLines } from '../limit-lines.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -122,7 +122,7 @@ export async function explainRequest(
   if (options.json) return printJson(found);
   printLine(found.decision);
   if (found.waitsBecause !== undefined) printLine(`${found.waitsBecause}: see \`ecdsa-mpc status\``);
-  earlierRejectionLines(found).forEach(printLine);
+  earlierRequestLines(found).forEach(printLine);
   for (const { person, console, decision, until } of found.given)
     printLine(`${person} has ${decision} the request at the console of ${console}, until ${until}`);
   for (const { rule, state, reasons } of found.verdicts) {

@@ -2,7 +2,7 @@
 import { Semaphore } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
-import { quotedId, unpaidError } from '../../core/payment-error.js';
+import { duplicateText, quotedId, unpaidError } from '../../core/payment-error.js';
 import { quotedText, terminalSafe } from '../../core/untrusted.js';
 import { attemptsOf } from '../../service/payment-attempts.js';
 import {
@@ -12,6 +12,7 @@ import {
   type PaymentResult,
 } from '../../service/payment-schemas.js';
 import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
+import { warn } from '../backup-warnings.js';
 import { dryRunLines } from '../dry-run.js';
 import type { CommandContext } from '../options.js';
 import type { PaymentFile, RowProblem } from '../payments/file.js';
@@ -70,6 +71,7 @@ export const payOne = (
     const payment = payments[0]!;
     const earlier = `Already submitted at ${payment.party}, ${payment.since}: it is not paid twice`;
     run.say([`Payment of ${contentOf(payment)}`, ...(Date.parse(payment.since) < began ? [earlier] : [])]);
+    warnOfDuplicates(payments);
     run.showState(payment);
     if (!options.detach) payments = await run.follow(payments, orders);
     else if (!hasEnded(payment.state)) run.say([followHint(run, ` --id ${shellWord(payment.id)} --wait`)]);
@@ -104,6 +106,10 @@ async function moveToRetries(
   return changes.length > 0;
 }
 
+function warnOfDuplicates(payments: readonly Pick<Payment, 'id' | 'duplicateOf'>[]): void {
+  for (const { id, duplicateOf } of payments) if (duplicateOf) warn(duplicateText(id, duplicateOf));
+}
+
 const shellWord = (text: string): string =>
   /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
@@ -127,6 +133,7 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     if (options.dryRun) return showDryRun(run, dryRun);
     checkVerdicts(dryRun);
     run.say(planLines(dryRun));
+    warnOfDuplicates(dryRun.requests.flatMap(({ payments }) => payments));
 
     let payments = await run.submit(orders).catch((error: unknown) => {
       const problem = problemOf(error, file.rows);
@@ -263,5 +270,6 @@ function showDryRun(run: PaymentRun, dryRun: DryRun): void {
     }
     run.say([...(isSingle && planned.length === 1 ? [] : planLines(dryRun)), 'Nothing was sent']);
   }
+  warnOfDuplicates(planned);
   checkVerdicts(dryRun);
 }

@@ -14,7 +14,7 @@ import type { CommandResult, RequestDescription } from '../../service/schemas.js
 import { Answers } from '../answers.js';
 import { briefSummary } from '../brief.js';
 import { askDaemon, withLimits } from '../daemon.js';
-import { earlierRejectionLines } from '../earlier-rejections.js';
+import { earlierRequestLines } from '../earlier-rejections.js';
 import { findRequest, printEnded } from '../find-request.js';
 import { noteLines, requesterOf } from '../narrator.js';
 import { type CommandContext, LISTED_REQUESTS, type SharedOptions } from '../options.js';
@@ -184,7 +184,7 @@ const requestLines = (request: RequestDescription, options: SharedOptions): stri
   request.id,
   ...summaryLines(request, options),
   `  ${stateText(request)}, since ${request.since}`,
-  ...earlierRejectionLines(request, '  '),
+  ...earlierRequestLines(request, '  '),
   ...(request.predecessors ?? []).map((id) => `  moved to another nonce from the request ${id}`),
   ...contentLines(request),
 ];

@@ -9,7 +9,8 @@
  * - This file writes the history files.
  * - `kept-requests.ts` stores the messages that approvers decided on.
  * - `earlier-rejections.ts` remembers the messages that approvers rejected.
- * - `remember.ts` passes each decision to those two stores.
+ * - `earlier-requests.ts` remembers the requests that each payment id was in.
+ * - `remember.ts` passes requests and decisions to those three.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Clock } from '../../core/clock.js';

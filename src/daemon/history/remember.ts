@@ -1,6 +1,6 @@
 /**
  * When a human decides on a request, the daemon writes an audit record. This file stores two more things: the
- * messages of the request, and whether they were rejected.
+ * messages of the request, and whether they were rejected. It also notes the payment ids of each request.
  */
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
@@ -10,11 +10,9 @@ import type { Daemon } from '../daemon.js';
 const isRejection = (event: AuditEventOf<'approval' | 'decided'>): boolean =>
   event.decision === 'rejected' && (event.event === 'approval' || event.by === 'user');
 
-/**
- * Called with each audit record that the daemon has just written. Ignores records that are not about a
- * decision.
- */
+/** Called with each audit record that the daemon has just written. */
 export function rememberDecision(event: AuditEvent, context: DaemonContext, daemon: Daemon): void {
+  if (event.event === 'requested') context.earlierRequests.add(event.id, event);
   if ((event.event === 'approval' || event.event === 'decided') && isRejection(event)) {
     const { content } =
       daemon.initiator.find(event.id)?.request ?? daemon.participant.find(event.id)?.valid ?? {};

@@ -179,7 +179,7 @@ export class ConsoleSnapshot {
 }
 
 function show(service: Service, listed: ListedRequest): ShownRequest {
-  const described = describeForApprovers(service.context, listed, { limits: true });
+  const described = describeForApprovers(service.daemon, service.context, listed, { limits: true });
   const first = listed.valid?.messages[0];
   const { note, receiver } = listed.request.facts;
   const { policyApprovals } = service.context;

@@ -174,9 +174,15 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await page.getByText(`already retried as ${second}#2`).waitFor();
   const again = ['pay', '20', 'USDC', `--to=${PAYEE}`, `--id=${second}`, '--retry', '--detach'];
   assert.match(await run('bob', ...again), /its retry is ".*#2".*Already submitted at alice/s);
-  await tap('Send…');
-  assert.notEqual(await id.inputValue(), second);
-  await tap('Cancel');
+  await openForm('20');
+  const third = await id.inputValue();
+  assert.notEqual(third, second);
+  await tap('Review');
+  await page.getByText(`may be a duplicate of the payment ${second}#2`).waitFor();
+  await tap('Send with passkey');
+  await page.getByRole('listitem').filter({ hasText: third }).getByRole('link').click();
+  await page.getByText(`The payment "${third}" may be a duplicate of "${second}#2"`).waitFor();
+  await ann.goTo('Payments');
 
   await chain.node.call('evm_mine');
   await payment.getByText('paid', { exact: true }).waitFor();

@@ -12,6 +12,20 @@ const WITHDRAWN = { test: 'simulation/product/invoices/seeds', named: 'a withdra
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'a client is told of duplicates in all accounts',
+    file: 'service/payment-duplicates',
+    edits: [['isVisible(order) && ', '']],
+    test: 'payments/ids',
+    named: 'may not see',
+  },
+  {
+    name: 'the payment ids of new requests are not remembered',
+    file: 'daemon/history/remember',
+    edits: [["event.event === 'requested'", 'false']],
+    test: 'payments/ids',
+    named: 'was in an earlier request',
+  },
+  {
     name: 'payments go on after a loss of ids without a confirmation',
     file: 'payments/lost-ids',
     edits: [['lostBefore > 0', 'false']],

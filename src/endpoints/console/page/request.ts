@@ -51,6 +51,7 @@ export function content(request: ConsoleRequest, messages: RequestMessages | und
   return [
     riskNotices(request.warnings),
     earlierRejections(request),
+    request.paymentWarnings?.map((text) => notice('caution', `${capital(text)}.`)),
     request.voids.map((text) => notice('caution', `${capital(text)}.`)),
     request.predecessors?.map((id) =>
       notice(

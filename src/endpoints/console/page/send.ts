@@ -188,7 +188,7 @@ function confirmToSend(
   const { payments, verdict } = request;
   if (verdict.decision === 'rejected') throw denial(verdict);
   const payment = payments[0]!;
-  const { id, chain, asset, to, fee, maxFee, feeAsset } = payment;
+  const { id, chain, asset, to, fee, maxFee, feeAsset, duplicateOf } = payment;
   return confirmWithPasskey(
     { kind: 'send', key, id, chain, asset, to, amount: payment.amount, note },
     {
@@ -209,6 +209,14 @@ function confirmToSend(
           note && fact('note', element('bdi', {}, note)),
           ruleLines(verdict),
         ),
+        duplicateOf &&
+          notice(
+            'caution',
+            `This may be a duplicate of the payment ${duplicateOf.id} of ${duplicateOf.since.slice(0, 10)}, `,
+            duplicateOf.same === 'id'
+              ? 'whose id differs only in case.'
+              : 'which has the same payee, asset and amount.',
+          ),
         verdict.decision === 'approved'
           ? notice('caution', 'This payment needs no approval. It is sent at once, and cannot be undone.')
           : notice(
