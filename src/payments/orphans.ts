@@ -125,7 +125,7 @@ export class Orphans {
     const { order } = account;
     const node = claims.copies.holdersOf(order.key).length > 0 ? nodes.of(order.chain) : undefined;
     account.hasChanged = false;
-    const next = node && Number(await transactionCountOf(await node.turnToPoll(), order.from, 'latest'));
+    const next = node && Number(await transactionCountOf(node, order.from, 'latest'));
     const boundAt = (nonce: number): Claim | undefined => {
       const claim = claims.holderOf(order, nonce);
       return boundOf(claim)?.nonce === nonce ? claim : undefined;

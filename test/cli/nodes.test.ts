@@ -112,7 +112,7 @@ test('running daemons with default settings take a node without a restart, and p
 });
 
 test('while no node works, a payment is refused with the reasons, and is made once one is added', async () => {
-  standIn.instead = (_, response) => response.writeHead(429, { 'retry-after': '1' }).end();
+  standIn.instead = (_, response) => response.writeHead(429, { 'retry-after': '60' }).end();
   await useNodes(down, unknown.url, standIn.url);
   await assert.rejects(pay('second'), {
     code: 'UNREACHABLE',

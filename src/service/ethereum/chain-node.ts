@@ -17,10 +17,11 @@ export interface ChainNode {
 /** The node of a chain, as used by all of the daemon's Ethereum accounts on that chain. */
 export interface SharedNode extends ChainNode {
   /**
-   * Waits for this account's turn to poll the node, because all accounts share one rate limit. Poll through
-   * the returned node, so that the calls count against that limit.
+   * Waits until the node's rate limit has room for a call of `lane`. Lanes alternate, so a long one delays no
+   * other. `call` does this for reads, with one lane for each method. It never holds a transaction back, so
+   * take a turn before the last check that the transaction may be sent, and dispose of it after the answer.
    */
-  turnToPoll(): Promise<ChainNode>;
+  turn(lane: string): Promise<Disposable>;
 }
 
 /** A JSON-RPC error that a node has returned. */

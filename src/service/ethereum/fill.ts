@@ -27,6 +27,8 @@ export interface TransactionParams extends Omit<TransactionFields, 'nonce' | 'ga
 const PAYMENT_GAS = 21_000n;
 /** The maximum gas of a transaction on a chain with EIP-7825. */
 const TRANSACTION_GAS_CAP = 2n ** 24n;
+/** The blocks of every chain have room for this much gas. */
+const SMALL_GAS = 1_000_000n;
 
 /** Returns the node that is needed to fill in `field`. Throws `USAGE` if the chain has no node. */
 export function nodeFor(field: string, node: ChainNode | undefined): ChainNode {
@@ -51,12 +53,13 @@ export async function gasOf(
   const asked = nodeFor('gas', node);
   const estimate = await askNumber(asked, 'eth_estimateGas', call);
   if (estimate === PAYMENT_GAS) return estimate;
-  // Add a margin of 20 %, because contract state can change while the request waits for approval. Cap the
-  // result at the EIP-7825 limit and at the block gas limit. Ignore a cap that is below the node's estimate:
-  // such a cap evidently does not apply to this chain.
+  // Add a margin of 20 %, because contract state can change while the request waits for approval.
+  const roomy = estimate + estimate / 5n;
+  if (roomy <= SMALL_GAS) return roomy;
+  // Ignore a cap that is below the node's estimate: such a cap evidently does not apply to this chain.
   return [TRANSACTION_GAS_CAP, await ofLatestBlock(asked, 'gasLimit')].reduce<bigint>(
     (gas, cap) => (cap !== undefined && cap >= estimate && cap < gas ? cap : gas),
-    estimate + estimate / 5n,
+    roomy,
   );
 }
 

@@ -146,11 +146,6 @@ export class TransactionOutbox {
   #isFinalityDue = false;
   #isResendDue = false;
   #waitsToPoll = false;
-  /**
-   * The node for the next round, if the timer has started that round. Calls to it count against the rate
-   * limit for polling.
-   */
-  #rateLimitedNode: ChainNode | undefined;
   /** The reason why the last round failed, if it did. */
   #nodeFailure: string | undefined;
   #nextRound: Promise<void> | undefined;
@@ -237,15 +232,14 @@ export class TransactionOutbox {
   async #poll(): Promise<void> {
     if (this.#waitsToPoll) return;
     this.#waitsToPoll = true;
-    this.#rateLimitedNode = await this.#options.node()?.turnToPoll();
+    using _turn = await this.#options.node()?.turn('polls');
     this.#waitsToPoll = false;
     this.wake();
   }
 
   async #round(): Promise<void> {
     const { from } = this.#options;
-    const node = this.#rateLimitedNode ?? this.#options.node();
-    this.#rateLimitedNode = undefined;
+    const node = this.#options.node();
     for (const each of this.#active.filter(isToSend)) if (!this.#hasOwner(each)) this.#store.stop(each);
     if (node === undefined) throw new MpcError('UNREACHABLE', 'the settings name no node for its chain');
     const [isFinalityDue, isResendDue] = [this.#isFinalityDue, this.#isResendDue];
@@ -407,6 +401,7 @@ export class TransactionOutbox {
     // ecdsa-mpc 0.3.0 did not store the signed bytes, so a transaction from that version cannot be resent.
     // Stop watching it, which frees its nonce for the next payment.
     if (signed === undefined) return this.#store.advance(tracked, 'sent', { final: true });
+    using _turn = this.#maySend(tracked) ? await this.#options.node()?.turn(this.#options.from) : undefined;
     if (!this.#maySend(tracked)) return;
     if (tracked.head.paymentId !== undefined) {
       const obstacle = await this.#options.obstacleTo(tracked);

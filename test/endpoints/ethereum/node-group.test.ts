@@ -85,6 +85,15 @@ test('a slow node delays one call, and the calls stay with the next node until t
   ]);
 });
 
+test('a read that the only working node has refused for its rate limit is repeated there', async () => {
+  set(first, (response) => response.writeHead(429).end());
+  const price = nodesOf(first, foreign).of(1)!.call('eth_gasPrice');
+  await until(() => foreign.calls.length, 'the second node is called');
+  first.instead = undefined;
+  clock.pass(1_000);
+  assert.equal(await price, '0x6b');
+});
+
 test('a slow node still answers if the others are down', async () => {
   let held: ServerResponse | undefined;
   set(first, (response) => {
@@ -251,9 +260,10 @@ test("one node's pause outlasts a reload, and holds up neither calls nor polls a
   const group = nodes.of(1)!;
   set(first, limited);
   await assert.rejects(group.call('eth_gasPrice'), /the node of chain 1 limits its calls/);
-  const turn = group.turnToPoll();
+  const turn = group.turn('polls');
   nodes.use(listOf(first, second));
-  assert.equal(await (await turn).call('eth_gasPrice'), '0x6b');
+  await turn;
+  assert.equal(await group.call('eth_gasPrice'), '0x6b');
   assert.equal(callsOf(first).length, 1);
   nodes.use([]);
   assert.deepEqual([nodes.chains, nodes.of(1)], [[], undefined]);

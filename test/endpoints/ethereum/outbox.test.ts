@@ -7,7 +7,7 @@ import { after, beforeEach, test } from 'node:test';
 import { keccak256, Transaction } from 'ethers';
 import { detailLines } from '#src/cli/history-text.js';
 import { historyDetailsOf } from '#src/endpoints/console/sections/history-story.js';
-import { POLL_MILLIS } from '#src/endpoints/http/ethereum/rate-limit.js';
+import { NodeGroup } from '#src/endpoints/http/ethereum/node-group.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isDefinite } from '#src/service/ethereum/chain-queries.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
@@ -68,12 +68,8 @@ node.instead = (method, response) => {
 const timers = new Set<() => void>();
 const { clock } = pair.alice.context;
 const { after: plan } = clock;
-/** Whether polls follow each other without a pause. */
-let isHurried: boolean;
-const isPoll = (millis: number) => millis % POLL_MILLIS === 0 && millis < 100 * POLL_MILLIS;
 clock.after = (millis, act) => {
-  if (millis !== TICK_MILLIS)
-    return plan(millis === HEAD_START_MILLIS || (isHurried && isPoll(millis)) ? 0 : millis, act);
+  if (millis !== TICK_MILLIS) return plan(millis === HEAD_START_MILLIS ? 0 : millis, act);
   timers.add(act);
   return { [Symbol.dispose]: () => timers.delete(act) };
 };
@@ -92,7 +88,7 @@ async function rounds(): Promise<void> {
 
 beforeEach(async () => {
   timers.clear();
-  [faults, endpoint.decision, isHurried] = [{}, APPROVED, true];
+  [faults, endpoint.decision] = [{}, APPROVED];
   account = await endpoint.newAccount();
   // Until the account has changed, the previous test's transactions would still be recorded.
   sent = [];
@@ -543,19 +539,28 @@ test('a waiting cancellation does not get the hash of the payment that was mined
   assert.match((await answer).error!.message, new RegExp(`was not signed: the transaction ${hash} has used`));
 });
 
-test('the outboxes of all accounts poll in turn', async () => {
-  await anvil.call('evm_setAutomine', false);
-  for (const _ of [1, 2, 3]) {
-    account = await endpoint.newAccount();
-    await anvil.fund(account.from);
-    await pay(1);
-  }
-  isHurried = false;
-  const [start, before] = [performance.now(), node.calls.length];
-  const polls = () => node.calls.slice(before).filter(({ text }) => text.includes('"latest"]')).length;
-  await ticking(() => polls() >= 12, 'twelve polls');
-  // A poll makes at least one call, and the first poll of each account need not wait.
-  assert.ok(performance.now() - start >= 8 * POLL_MILLIS);
+test('a transaction that waits for its turn at the node is not sent after a freeze', async (t) => {
+  let release: (() => void) | undefined;
+  const turn = t.mock.method(NodeGroup.prototype, 'turn', async (lane: string) => {
+    if (lane === account.from.toLowerCase())
+      await new Promise<void>((resolve) => {
+        release = resolve;
+      });
+    return { [Symbol.dispose]: () => {} };
+  });
+  const call = pay(1);
+  await until(() => release, 'the transaction waits');
+  await pair.run('freeze', { key: 'treasury' }, nobody());
+  release!();
+  const { error } = await call;
+  await rounds();
+  const whileFrozen = [sent.length, store().ofRequest(lastId())!.head.offered];
+  assert.ok(turn.mock.calls.some(({ arguments: [lane] }) => lane === 'polls'));
+  turn.mock.restore();
+  await pair.run('freeze', { key: 'treasury', on: false }, nobody());
+  assert.match(error!.message, /paused while its key is frozen/);
+  assert.deepEqual(whileFrozen.map(Boolean), [false, false]);
+  await becomes(lastId(), 'mined');
 });
 
 test('a transaction that the node drops keeps its nonce, and is resent until its block is final', async (t) => {

@@ -4,6 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { beforeEach, type TestContext, test } from 'node:test';
 import { Transaction } from 'ethers';
+import { NodeRateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { FOUNDRY_MILLIS } from '#src/endpoints/http/ethereum.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
@@ -475,20 +476,25 @@ test('a payment counts as sent if the node reports it as already known, even if 
   assert.equal((await answer(9, 'unknown transaction type', { nonce: 0 })).error?.code, -32005);
 });
 
-test("a node's rate limit error is not a refusal, and does not cause an extra request", async () => {
+test("a node's rate limit error is not a refusal, and does not cause an extra request", async (t) => {
+  // The clock of these tests stands still, so the pace would never recover.
+  t.after(() => endpoint.restart());
   endpoint.decision = APPROVED;
-  const limit = (name: string, code: number) => {
-    node.instead = (method, response) =>
-      method === name && response.end(JSON.stringify({ error: { code, message: 'too many calls' } }));
+  const codes = new Map([
+    ['eth_estimateGas', -32005],
+    ['eth_sendRawTransaction', 429],
+  ]);
+  node.instead = (method, response) => {
+    const code = codes.get(method);
+    return (
+      codes.delete(method) && response.end(JSON.stringify({ error: { code, message: 'too many calls' } }))
+    );
   };
-  limit('eth_estimateGas', -32005);
-  assert.equal((await pay(1)).error?.code, -32000);
-  limit('eth_sendRawTransaction', 429);
-  lengths.set(5_000, 20);
+  t.mock.method(NodeRateLimit.prototype, 'turn', async () => {});
+  lengths.set(1_000, 20).set(5_000, 20);
   assert.equal((await pay(1)).error?.code, -32005);
-  node.instead = undefined;
   await untilPaid(1);
-  assert.equal(asked(), 1);
+  assert.deepEqual([asked(), codes.size], [1, 0]);
 });
 
 test('removing a client ends its payment and frees the nonce', async () => {

@@ -1,12 +1,14 @@
 // All calls to one node share its rate limit.
 import assert from 'node:assert/strict';
-import type { ServerResponse } from 'node:http';
+import { subscribe } from 'node:diagnostics_channel';
+import type { ClientRequest, ServerResponse } from 'node:http';
 import { after, beforeEach, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { NODE_TIMEOUT_MILLIS } from '#src/endpoints/http/ethereum/node.js';
-import type { NodeGroup } from '#src/endpoints/http/ethereum/node-group.js';
+import { pause } from '#src/core/clock.js';
+import { MAX_TRIES, NODE_TIMEOUT_MILLIS } from '#src/endpoints/http/ethereum/node.js';
+import { MAX_TURNS, type NodeGroup } from '#src/endpoints/http/ethereum/node-group.js';
 import { Nodes } from '#src/endpoints/http/ethereum/nodes.js';
-import { NodeRateLimit, POLL_MILLIS } from '#src/endpoints/http/ethereum/rate-limit.js';
+import { NodeRateLimit, RECOVERY_MILLIS } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { Quota } from '#src/service/clients/quota.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { TestNode } from '../../support/network/chain-node.js';
@@ -37,24 +39,65 @@ async function isPaused(): Promise<boolean> {
   );
 }
 
-async function meet(answer: (response: ServerResponse) => unknown, call = () => own.call('eth_gasPrice')) {
+const send = () => own.call('eth_sendRawTransaction');
+
+async function meet(answer: (response: ServerResponse) => unknown, call = send) {
   node.instead = (method, response) => method !== 'eth_chainId' && answer(response);
   await assert.rejects(call());
+}
+
+/** Returns the result of `call`. Time passes while no call to the node is under way. */
+async function passingTime<T>(call: Promise<T>): Promise<T> {
+  let isOver = false;
+  const end = (): void => {
+    isOver = true;
+  };
+  call.then(end, end);
+  while (!isOver) {
+    for (const _ of [1, 2, 3, 4, 5]) await setImmediate();
+    if (underWay === 0) clock.pass(10);
+  }
+  return await call;
+}
+
+let underWay = 0;
+subscribe('http.client.request.start', (message) => {
+  underWay += 1;
+  (message as { request: ClientRequest }).request.once('close', () => {
+    underWay -= 1;
+  });
+});
+
+/** Makes the node refuse each call above `rate` in any second, without a body. Counts the refusals. */
+function limitTo(rate: number): { refused: number } {
+  const [count, served] = [{ refused: 0 }, [] as number[]];
+  node.instead = (_, response) => {
+    if ((served.at(-rate) ?? -1_000) <= clock.millis() - 1_000) {
+      served.push(clock.millis());
+      return response.end('{"result":"0x1"}');
+    }
+    count.refused += 1;
+    return response.writeHead(429).end();
+  };
+  return count;
+}
+
+const many = <T>(count: number, call: () => Promise<T>) => Promise.all(Array.from({ length: count }, call));
+async function sendInTurn(account: string): Promise<boolean> {
+  using _turn = await own.turn(account);
+  return await send().then(Boolean, () => false);
 }
 
 test('no call reaches a node before its Retry-After has passed', async () => {
   await meet((response) => response.writeHead(429, { 'retry-after': '50' }).end());
   node.instead = undefined;
-  const early = assert.rejects(own.call('eth_gasPrice'), /has asked for a pause/);
+  await assert.rejects(own.call('eth_gasPrice'), /has asked for a pause/);
+  clock.pass(50_000 - NODE_TIMEOUT_MILLIS);
+  const waiting = Promise.all([own.call('eth_gasPrice'), forClient('eth_call'), own.turn('polls')]);
   await setImmediate();
-  clock.pass(NODE_TIMEOUT_MILLIS);
-  await early;
-  const waiting = [own.call('eth_gasPrice'), forClient('eth_call'), own.turnToPoll()];
-  await setImmediate();
-  clock.pass(50_000 - NODE_TIMEOUT_MILLIS - 1);
+  clock.pass(NODE_TIMEOUT_MILLIS - 1);
   assert.deepEqual([await isPaused(), node.calls.length], [true, 1]);
-  clock.pass(1);
-  await Promise.all(waiting);
+  await passingTime(waiting);
   assert.equal(node.calls.length, 3);
 });
 
@@ -100,15 +143,77 @@ test('without Retry-After, the pause doubles up to a minute, and a successful ca
   assert.equal(seconds(), 1);
 });
 
-test('accounts poll in turn, each call delays the next turn, and other calls do not wait', async () => {
-  const turns: number[] = [];
-  const first = await own.turnToPoll();
-  for (const _ of [1, 2]) void own.turnToPoll().then(() => turns.push(clock.millis() / POLL_MILLIS));
-  for (const _ of [1, 2, 3]) await first.call('eth_gasPrice');
-  await own.call('eth_gasPrice');
-  for (let step = 0; step < 9; step += 1) {
-    clock.pass(POLL_MILLIS);
-    await setImmediate();
+test("the daemon's own read is repeated after each form of refusal, and no other call is", async () => {
+  const answers: ((response: ServerResponse) => unknown)[] = [
+    (response) => response.writeHead(429).end('<h1>slow down</h1>'),
+    (response) => response.writeHead(429).end(error(-32007)),
+    (response) => response.writeHead(503, { 'retry-after': '2' }).end(),
+    (response) => response.end(error(-32005)),
+  ];
+  // The check of the chain is due again, and meets the first refusal.
+  clock.pass(60_000);
+  node.instead = (_, response) => answers.shift()?.(response) ?? false;
+  assert.equal(await passingTime(own.call('eth_gasPrice')), '0x6b');
+  for (const call of [send, () => forClient('eth_call')]) {
+    node.calls.length = 0;
+    await passingTime(meet((response) => response.writeHead(429).end(), call));
+    assert.equal(node.calls.length, 1);
   }
-  assert.deepEqual(turns, [4, 5]);
+});
+
+test('a read fails within its time limit if the node serves nothing, and also if it serves only others', async () => {
+  node.instead = (_, response) => response.writeHead(429).end();
+  await assert.rejects(
+    passingTime(own.call('eth_gasPrice')),
+    /limits its calls, and answers with status 429/,
+  );
+  assert.ok(node.calls.length > 3 && clock.millis() <= NODE_TIMEOUT_MILLIS);
+  clock.pass(RECOVERY_MILLIS);
+  node.instead = (method, response) => method === 'eth_call' && response.end(error(-32005));
+  const others = many(200, () => own.call('eth_gasPrice').then(() => own.call('eth_gasPrice')));
+  await assert.rejects(passingTime(own.call('eth_call')), /limits its calls: too many/);
+  await passingTime(others);
+  assert.equal(node.calls.filter(({ method }) => method === 'eth_call').length, MAX_TRIES);
+});
+
+test('calls wait for no clock before the node has refused one, nor once it has recovered', async () => {
+  const burst = () => many(100, () => sendInTurn('account').then(() => own.call('eth_gasPrice')));
+  limitTo(1e6);
+  await burst();
+  await meet((response) => response.writeHead(429).end());
+  limitTo(1e6);
+  for (const millis of [1_000, RECOVERY_MILLIS]) clock.pass(millis);
+  await burst();
+});
+
+for (const rate of [15, 25])
+  test(`1,000 reads get through at nearly ${rate} calls a second, and delay no other kind of call`, async () => {
+    const count = limitTo(rate);
+    const bulk = many(1_000, () => own.call('eth_estimateGas'));
+    await passingTime(pause(clock, 10_000, signal));
+    const [start, refused] = [clock.millis(), count.refused];
+    await passingTime(
+      Promise.all([
+        own.call('eth_getBalance'),
+        forClient('eth_estimateGas'),
+        own.turn('polls'),
+        sendInTurn('a'),
+      ]),
+    );
+    assert.ok(clock.millis() - start < 2_000);
+    await passingTime(bulk);
+    assert.ok(clock.millis() < 1_000_000 / (0.75 * rate), `${clock.millis()} ms`);
+    assert.ok(count.refused - refused < 10, `${count.refused - refused} refusals`);
+  });
+
+test("1,000 transactions that take turns are rarely refused, and delay no other account's", async () => {
+  const count = limitTo(25);
+  const bulk = many(1_000, () => sendInTurn('payroll'));
+  await passingTime(pause(clock, 5_000, signal));
+  await passingTime(sendInTurn('other'));
+  assert.ok(clock.millis() < 6_500);
+  const taken = (await passingTime(bulk)).filter(Boolean).length;
+  assert.ok(clock.millis() < 50_000 && count.refused < MAX_TURNS + 10, `${clock.millis()} ms`);
+  assert.ok(taken > 1_000 - MAX_TURNS - 10, `${taken} are taken`);
+  assert.ok(node.calls.length <= 1_001);
 });

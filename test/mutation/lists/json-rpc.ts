@@ -282,6 +282,18 @@ export const mutants: readonly Mutant[] = [
     ['status === 429 ||', 'false ||'],
     'every form of rate limit response starts a pause',
   ),
+  limit(
+    'a transaction waits for the pace and is repeated inside the client of the node',
+    `${ENDPOINT}/node`,
+    ['if (method === SEND) return await', 'if (false) return await'],
+    'is repeated after each form of refusal, and no other call is',
+  ),
+  outbox(
+    'a transaction is sent without a turn at the node',
+    `${SERVICE}/outbox`,
+    ['this.#maySend(tracked) ? await', 'false ? await'],
+    'waits for its turn at the node is not sent after a freeze',
+  ),
   repeat(
     'a disconnect that arrives together with the call is not noticed',
     ENDPOINT,

@@ -4,7 +4,7 @@
  */
 import { Transaction } from 'micro-eth-signer';
 import { MpcError } from '#src/core/errors.js';
-import { type ChainNode, hexOf, NodeRefusal, type SharedNode } from '#src/service/ethereum/chain-node.js';
+import { hexOf, NodeRefusal, type SharedNode } from '#src/service/ethereum/chain-node.js';
 
 export const TOKEN = `0x${'70'.repeat(20)}`;
 export const [ETHER, GWEI] = [10n ** 18n, 10n ** 9n];
@@ -74,8 +74,8 @@ export class Ledger implements SharedNode {
     return this.mined.filter(({ status, from, to }) => status === 1 && to !== from).map(transferOf);
   }
 
-  async turnToPoll(): Promise<ChainNode> {
-    return this;
+  async turn(): Promise<Disposable> {
+    return { [Symbol.dispose]: () => {} };
   }
 
   async call(method: string, ...params: readonly unknown[]): Promise<unknown> {

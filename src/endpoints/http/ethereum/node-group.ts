@@ -2,15 +2,16 @@
  * The nodes of one chain, which serve its calls in turn.
  *
  * Nodes lag behind the chain by different amounts, so all calls stay with one node for as long as it works.
- * If it fails, a call goes on to the next node. If it is slow, the next node is asked as well, and the first
- * answer counts. The node that has answered then gets the later calls.
+ * If it fails, a call goes on to the next node. If it is slow or asks for a pause, the next node is asked as
+ * well, and the first answer counts. The node that has answered then gets the later calls.
  */
 import { Condition } from '../../../core/condition.js';
 import { MpcError } from '../../../core/errors.js';
 import { valueIn } from '../../../core/json-parts.js';
-import { type ChainNode, NodeRefusal, type SharedNode } from '../../../service/ethereum/chain-node.js';
+import { NodeRefusal, type SharedNode } from '../../../service/ethereum/chain-node.js';
 import { isDefinite } from '../../../service/ethereum/chain-queries.js';
 import {
+  type Attempt,
   CHECK_NODES,
   type ForwardingClient,
   HttpNode,
@@ -19,10 +20,12 @@ import {
   NodeFailure,
   SEND,
 } from './node.js';
-import { PollTurns } from './rate-limit.js';
+import { Lanes } from './rate-limit.js';
 
 /** How long a call waits for a node before it also asks the next one. */
 export const SLOW_MILLIS = 3_000;
+/** The turns that one lane may hold. When a node begins to refuse a burst, only these are under way. */
+export const MAX_TURNS = 16;
 
 export interface Member {
   /** The node's number in the settings. Messages use it, because the URL may be secret. */
@@ -43,7 +46,7 @@ export class NodeGroup implements SharedNode {
   readonly chain: number;
   readonly #context: NodeContext;
   readonly #warn: (reason: string) => void;
-  readonly #turns: PollTurns;
+  readonly #turns = new Lanes(MAX_TURNS);
   /** Notified when a node's pause ends, and when the nodes change. */
   readonly #changed = new Condition();
   #members: readonly Member[] = [];
@@ -54,7 +57,6 @@ export class NodeGroup implements SharedNode {
     this.chain = chain;
     this.#context = context;
     this.#warn = warn;
-    this.#turns = new PollTurns(context.clock, context.signal);
   }
 
   /** Replaces the nodes. One that stays keeps its connections and its pause, and stays in use. */
@@ -73,7 +75,7 @@ export class NodeGroup implements SharedNode {
     const members = this.#members;
     const at = members.findIndex(({ node }) => node === this.#current);
     return (at > 0 ? [...members.slice(at), ...members.slice(0, at)] : [...members]).sort(
-      (one, other) => Number(one.node.isPaused) - Number(other.node.isPaused),
+      (one, other) => Number(one.node.limit.isPaused) - Number(other.node.limit.isPaused),
     );
   }
 
@@ -81,15 +83,15 @@ export class NodeGroup implements SharedNode {
     return valueIn(await this.callRaw(method, JSON.stringify(params)));
   }
 
-  async turnToPoll(): Promise<ChainNode> {
-    await this.#turns.turnToPoll(() =>
-      this.#changed.until(() => !this.inTurn[0]?.node.isPaused, this.#context.signal),
-    );
-    const call: ChainNode['call'] = (method, ...params) => {
-      this.#turns.polled();
-      return this.call(method, ...params);
-    };
-    return { chain: this.chain, call };
+  async turn(lane: string): Promise<Disposable> {
+    const { signal } = this.#context;
+    const turn = await this.#turns.enter(lane, signal);
+    for (;;) {
+      await this.#changed.until(() => !this.inTurn[0]?.node.limit.isPaused, signal);
+      const limit = this.inTurn[0]?.node.limit;
+      await limit?.turn(lane, signal);
+      if (!limit?.isPaused) return turn;
+    }
   }
 
   /**
@@ -108,8 +110,8 @@ export class NodeGroup implements SharedNode {
       sends += 1;
     };
     const isLookup = client === undefined && LOOKUPS.includes(method);
-    const answer = await this.#firstAnswer(members, failures, isLookup, (node, signal) =>
-      node.callRaw(method, params, client, { signal, onSend }),
+    const answer = await this.#firstAnswer(members, failures, isLookup, (node, attempt) =>
+      node.callRaw(method, params, client, { ...attempt, onSend }),
     );
     if (answer === undefined) throw this.#errorOf(failures);
     const { from, result } = answer;
@@ -132,7 +134,7 @@ export class NodeGroup implements SharedNode {
     members: readonly Member[],
     failures: Failures,
     isLookup: boolean,
-    ask: (node: HttpNode, signal: AbortSignal) => Promise<string>,
+    ask: (node: HttpNode, attempt: Attempt) => Promise<string>,
   ): Promise<Answer | undefined> {
     const over = new AbortController();
     let asked = 0;
@@ -148,7 +150,8 @@ export class NodeGroup implements SharedNode {
           }
           asked += 1;
           timer = this.#context.clock.after(SLOW_MILLIS, askNext);
-          ask(from.node, over.signal).then(
+          const onPause = (): void => void (from === members[asked - 1] && askNext());
+          ask(from.node, { signal: over.signal, onPause }).then(
             (result) => resolve({ from, result }),
             (error: unknown) => {
               if (isPassedOver(error, isLookup)) {
@@ -173,7 +176,7 @@ export class NodeGroup implements SharedNode {
     this.#current = next.node;
     if (last.node === next.node) return;
     const failure = failures.get(last);
-    const what = last.node.isPaused ? 'limits its calls' : failure ? whatOf(failure) : 'is slow';
+    const what = last.node.limit.isPaused ? 'limits its calls' : failure ? whatOf(failure) : 'is slow';
     this.#warn(`node ${last.number} of chain ${this.chain} ${what}, so node ${next.number} takes over`);
   }
 

@@ -26,6 +26,8 @@ export const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
 /** How often the node's chain id is verified again. */
 const CHAIN_CHECK_INTERVAL_MILLIS = 60_000;
 const MAX_CONNECTIONS = 32;
+/** The most tries of a read that the node refuses for its rate limit, while it serves other calls. */
+export const MAX_TRIES = 10;
 /**
  * JSON-RPC error codes that mean "rate limit exceeded" and say nothing about the call itself. The provider
  * QuickNode uses -32007.
@@ -76,6 +78,8 @@ export interface Attempt {
   readonly signal: AbortSignal;
   /** Called before the call leaves the daemon. */
   readonly onSend?: () => void;
+  /** Called before the call waits for the end of a pause. */
+  readonly onPause?: () => void;
 }
 
 /** An error that says that a node does not work. It says nothing about the call. */
@@ -121,7 +125,7 @@ export class HttpNode implements ChainNode {
   #pools: Pools | undefined;
   /** Aborted when the daemon stops. */
   readonly #signal: AbortSignal;
-  readonly #limit: NodeRateLimit;
+  readonly limit: NodeRateLimit;
   #checked: { readonly until: number; readonly done: Promise<void> } | undefined;
 
   /** `resumed` is notified when a pause for the node's rate limit ends. */
@@ -131,12 +135,8 @@ export class HttpNode implements ChainNode {
     this.#secrets = secretsOf(this.#url);
     this.#clock = clock;
     this.#signal = signal;
-    this.#limit = new NodeRateLimit(clock, resumed);
+    this.limit = new NodeRateLimit(clock, resumed);
     this.#proxy = proxy;
-  }
-
-  get isPaused(): boolean {
-    return this.#limit.isPaused;
   }
 
   async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
@@ -146,6 +146,11 @@ export class HttpNode implements ChainNode {
   /**
    * Like {@link call}, but the parameters and the result are JSON text. `client` is given if the call is
    * forwarded for a client.
+   *
+   * A read waits for its turn and for the end of a pause, and the daemon's own read is repeated after one. It
+   * fails if the node serves nothing for {@link NODE_TIMEOUT_MILLIS}, so a long line alone cannot fail it. A
+   * transaction must not wait: it could be cancelled, or its key frozen, and it would still be sent
+   * afterwards. Its sender waits for a turn beforehand.
    */
   async callRaw(
     method: string,
@@ -153,7 +158,35 @@ export class HttpNode implements ChainNode {
     client?: ForwardingClient,
     attempt?: Attempt,
   ): Promise<string> {
-    this.#checkSendable(method);
+    if (method === SEND) return await this.#checkedExchange(method, params, client, attempt);
+    using ending = anyOf(this.#signal, client?.signal, attempt?.signal);
+    const [{ limit }, start] = [this, this.#clock.millis()];
+    let failure: NodeFailure | undefined;
+    for (let tries = 1; ; ) {
+      if (limit.isPaused) {
+        attempt?.onPause?.();
+        if (!(await limit.resumesWithin(NODE_TIMEOUT_MILLIS, start, ending.signal)))
+          throw failure ?? this.#nodeError(PAUSED);
+      }
+      // The node may refuse only this read. Let others go first, or it would start one pause after another.
+      if (tries > 2) await limit.turn(method, ending.signal);
+      await limit.turn(client === undefined ? method : 'clients', ending.signal);
+      try {
+        if (!limit.isPaused) return await this.#checkedExchange(method, params, client, attempt);
+      } catch (error) {
+        const isLimited = error instanceof NodeFailure && limit.isPaused;
+        if (!isLimited || client !== undefined || tries === MAX_TRIES) throw error;
+        [failure, tries] = [error, tries + 1];
+      }
+    }
+  }
+
+  async #checkedExchange(
+    method: string,
+    params: string,
+    client?: ForwardingClient,
+    attempt?: Attempt,
+  ): Promise<string> {
     if (this.#checked === undefined || this.#clock.millis() >= this.#checked.until) {
       const done = this.#checkChain();
       this.#checked = { until: this.#clock.millis() + CHAIN_CHECK_INTERVAL_MILLIS, done };
@@ -162,7 +195,6 @@ export class HttpNode implements ChainNode {
       });
     }
     await this.#checked.done;
-    this.#checkSendable(method);
     return await this.#exchange(method, params, client, attempt);
   }
 
@@ -180,20 +212,10 @@ export class HttpNode implements ChainNode {
 
   /** Verifies the node's chain anew, and returns the number of its latest block. Waits for no pause. */
   async probe(attempt: Attempt): Promise<number> {
-    if (this.isPaused) throw this.#nodeError(PAUSED);
     await this.#checkChain(attempt);
     const block = quantityOf(valueIn(await this.#exchange('eth_blockNumber', '[]', undefined, attempt)));
     if (block === undefined) throw this.#nodeError('does not name its latest block');
     return block;
-  }
-
-  /**
-   * Throws if `method` sends a transaction during a pause for the node's rate limit. Other calls wait until
-   * the pause ends. A transaction must not wait: it could be cancelled, or its key frozen, and it would still
-   * be sent afterwards.
-   */
-  #checkSendable(method: string): void {
-    if (method === SEND && this.#limit.isPaused) throw this.#nodeError(PAUSED);
   }
 
   async #checkChain(attempt?: Attempt): Promise<void> {
@@ -213,15 +235,11 @@ export class HttpNode implements ChainNode {
     client?: ForwardingClient,
     attempt?: Attempt,
   ): Promise<string> {
+    if (this.limit.isPaused) throw this.#nodeError(PAUSED);
     using ending = anyOf(this.#signal, client?.signal, attempt?.signal);
     using _timer = this.#clock.after(NODE_TIMEOUT_MILLIS, () =>
-      ending.abort(
-        this.#nodeError(
-          this.#limit.isPaused ? PAUSED : `gives no answer within ${NODE_TIMEOUT_MILLIS / 1000} seconds`,
-        ),
-      ),
+      ending.abort(this.#nodeError(`gives no answer within ${NODE_TIMEOUT_MILLIS / 1000} seconds`)),
     );
-    if (this.#limit.isPaused) await this.#limit.resumed(ending.signal);
     const call = `{"jsonrpc":"2.0","id":1,"method":${JSON.stringify(method)},"params":${params}}`;
     attempt?.onSend?.();
     const { status, text, retryAfter } = await this.#post(call, ending, client, method !== SEND);
@@ -238,9 +256,9 @@ export class HttpNode implements ChainNode {
         TOO_MANY_CALLS.includes(number) ||
         (number === LIMIT_EXCEEDED && (isOwnQuery || retryAfter !== undefined))
       ) {
-        this.#limit.exceeded(retryAfter);
+        this.limit.exceeded(retryAfter);
         if (isOwnQuery) throw this.#nodeError(`limits its calls: ${words}`);
-      }
+      } else if (status === 200) this.limit.served();
       const [isUsualStatus, isRevert] = [status === 200 || status === 400, /revert/i.test(words)];
       // The daemon must not take a provider's outage for an answer, such as that a transaction is unknown.
       if (isOwnQuery && !isUsualStatus && !isRevert && number !== METHOD_NOT_FOUND)
@@ -254,7 +272,7 @@ export class HttpNode implements ChainNode {
     }
     if (status !== 200) throw this.#nodeError(httpError);
     if (result === undefined) throw this.#nodeError('does not answer in JSON-RPC');
-    this.#limit.served();
+    this.limit.served();
     return result;
   }
 
@@ -309,8 +327,7 @@ export class HttpNode implements ChainNode {
           const [status, body] = [response.statusCode ?? 0, new CollectedBytes()];
           const retryAfter = response.headers['retry-after'];
           response.on('error', fail);
-          if (status === 429 || (status === 503 && retryAfter !== undefined))
-            this.#limit.exceeded(retryAfter);
+          if (status === 429 || (status === 503 && retryAfter !== undefined)) this.limit.exceeded(retryAfter);
           response.on('data', (chunk: Buffer) => {
             try {
               if (body.length + chunk.length > MAX_ANSWER_BYTES)
