@@ -2,8 +2,11 @@
  * Fills in the gas and the fees that a client has left out of an Ethereum transaction. The values come from
  * the chain's JSON-RPC node.
  */
+import { z } from 'zod';
+import { larger } from '../../content/amount.js';
 import type { Fees, TransactionFields } from '../../content/ethereum/unsigned.js';
 import { MpcError } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
 import { askNumber, type ChainNode, hexOf, NodeRefusal, numberFrom } from './chain-node.js';
 
 /**
@@ -57,7 +60,7 @@ export async function gasOf(
   const roomy = estimate + estimate / 5n;
   if (roomy <= SMALL_GAS) return roomy;
   // Ignore a cap that is below the node's estimate: such a cap evidently does not apply to this chain.
-  return [TRANSACTION_GAS_CAP, await ofLatestBlock(asked, 'gasLimit')].reduce<bigint>(
+  return [TRANSACTION_GAS_CAP, (await latestBlock(asked))('gasLimit')].reduce<bigint>(
     (gas, cap) => (cap !== undefined && cap >= estimate && cap < gas ? cap : gas),
     roomy,
   );
@@ -73,7 +76,8 @@ export async function feesOf(params: TransactionParams, given: ChainNode | undef
     usesGasPrice ? 'gasPrice' : givenMaxFee === undefined ? 'maxFeePerGas' : 'maxPriorityFeePerGas',
     given,
   );
-  const base = usesGasPrice ? undefined : await ofLatestBlock(node, 'baseFeePerGas');
+  const ofBlock = usesGasPrice ? undefined : await latestBlock(node);
+  const base = ofBlock?.('baseFeePerGas');
   if (base === undefined && type !== 2 && type !== 4)
     return { gasPrice: await askNumber(node, 'eth_gasPrice') };
   if (base === undefined)
@@ -84,22 +88,19 @@ export async function feesOf(params: TransactionParams, given: ChainNode | undef
         hint: 'send a transaction of type 0, with gasPrice',
       },
     );
-  const priorityFee = tip ?? (await tipOf(node, base));
+  const priorityFee =
+    tip ?? larger(...(await Promise.all([tipOf(node, base), tipFloorOf(node, ofBlock?.('number'))])));
   const maxFeePerGas = givenMaxFee ?? 2n * base + priorityFee;
   return { maxFeePerGas, maxPriorityFeePerGas: priorityFee < maxFeePerGas ? priorityFee : maxFeePerGas };
 }
 
-/**
- * Returns a field of the latest block, or undefined if the block lacks it. For example, a chain without
- * EIP-1559 has no base fee.
- */
-async function ofLatestBlock(
-  node: ChainNode,
-  field: 'baseFeePerGas' | 'gasLimit',
-): Promise<bigint | undefined> {
+/** Returns a reader of the latest block's fields. One may be missing, such as a base fee without EIP-1559. */
+async function latestBlock(node: ChainNode): Promise<(field: string) => bigint | undefined> {
   const block = (await node.call('eth_getBlockByNumber', 'latest', false)) as Record<string, unknown> | null;
-  const value = block?.[field] ?? undefined;
-  return value === undefined ? undefined : numberFrom(node, value, `${field} of the latest block`);
+  return (field) => {
+    const value = block?.[field] ?? undefined;
+    return value === undefined ? undefined : numberFrom(node, value, `${field} of the latest block`);
+  };
 }
 
 async function tipOf(node: ChainNode, base: bigint): Promise<bigint> {
@@ -111,4 +112,33 @@ async function tipOf(node: ChainNode, base: bigint): Promise<bigint> {
     const price = await askNumber(node, 'eth_gasPrice');
     return price > base ? price - base : 0n;
   }
+}
+
+/** The floor needs `MIN_BLOCKS` with transactions among `HISTORY_BLOCKS`, and lasts for `FLOOR_BLOCKS`. */
+const [HISTORY_BLOCKS, MIN_BLOCKS, FLOOR_BLOCKS] = [20, 5, 5n];
+const historySchema = z.object({
+  gasUsedRatio: z.array(z.number()),
+  reward: z.array(z.tuple([z.string().regex(/^0x[0-9a-f]{1,64}$/i)])),
+});
+const floorAt = memoized((_: ChainNode): { block?: bigint; tip?: Promise<bigint> } => ({}));
+
+/** Some nodes suggest a tip that is far below what the chain's blocks take. */
+function tipFloorOf(node: ChainNode, block = 0n): Promise<bigint> {
+  const floor = floorAt(node);
+  // The block can be lower than before, after a change of nodes.
+  if (floor.block === undefined || (block - floor.block) ** 2n >= FLOOR_BLOCKS ** 2n)
+    [floor.block, floor.tip] = [block, recentTipOf(node)];
+  return floor.tip!;
+}
+
+/**
+ * Returns the median of the tips that the cheapest quarter of each recent block has paid, so that a few
+ * generous senders raise nothing. An empty block reports the tip 0, although it shows nothing.
+ */
+async function recentTipOf(node: ChainNode): Promise<bigint> {
+  // Providers refuse a method in many ways, and a payment must not depend on this one.
+  const answer = await node.call('eth_feeHistory', hexOf(HISTORY_BLOCKS), 'latest', [25]).catch(() => {});
+  const { reward = [], gasUsedRatio = [] } = historySchema.safeParse(answer).data ?? {};
+  const tips = reward.flatMap(([tip], at) => (gasUsedRatio[at] ? [BigInt(tip)] : []));
+  return tips.length < MIN_BLOCKS ? 0n : tips.sort((a, b) => Number(a - b))[(tips.length - 1) >> 1]!;
 }

@@ -53,6 +53,8 @@ export class Ledger implements SharedNode {
   final = 100;
   forks: readonly number[] = [];
   baseFee = 10n * GWEI;
+  /** The tip of each recent block for `eth_feeHistory`, or undefined for an empty block. */
+  tips: readonly (bigint | undefined)[] = [];
   /** What each account had at the start. */
   funds = { coin: 100n * ETHER, token: 1_000_000_000n };
   isAutomatic = true;
@@ -164,6 +166,11 @@ export class Ledger implements SharedNode {
         return hexOf(first.to === TOKEN ? 50_000 : 21_000);
       case 'eth_maxPriorityFeePerGas':
         return hexOf(GWEI);
+      case 'eth_feeHistory':
+        return {
+          gasUsedRatio: this.tips.map((tip) => (tip === undefined ? 0 : 0.5)),
+          reward: this.tips.map((tip) => [hexOf(tip ?? 0n)]),
+        };
       case 'eth_getTransactionCount': {
         let count = this.#count(first, second.startsWith('0x') ? Number(second) : this.height);
         const pool = second === 'pending' && this.showsPool ? this.pool : [];

@@ -125,6 +125,10 @@ export class Node {
         return hexOf(GAS);
       case 'eth_maxPriorityFeePerGas':
         return hexOf(USUAL_TIP);
+      case 'eth_feeHistory': {
+        const blocks = Array.from({ length: Number(first) });
+        return { gasUsedRatio: blocks.map(() => 0.5), reward: blocks.map(() => [hexOf(USUAL_TIP)]) };
+      }
       case 'eth_sendRawTransaction':
         return this.#send(String(first));
       case 'eth_getTransactionCount':
