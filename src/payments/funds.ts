@@ -1,13 +1,19 @@
 /** Reads the balances of an account, and checks that they cover new payments. */
+import { createHash } from 'node:crypto';
 import { decimal } from '../content/amount.js';
 import { COIN_DECIMALS, chainName, coinName, payableCoinOf } from '../content/ethereum/assets.js';
-import { balanceCallOf, DECIMALS_CALL } from '../content/ethereum/transfer.js';
+import {
+  balanceCallOf,
+  DECIMALS_CALL,
+  type TransactionContent,
+  wordOf,
+} from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import type { Order } from '../daemon/claims/claim.js';
 import { askNumber, type ChainNode, NodeRefusal } from '../service/ethereum/chain-node.js';
-import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import { transactionCountOf, unlessRefused } from '../service/ethereum/chain-queries.js';
 import type { PaymentResult } from '../service/payment-schemas.js';
 import { currentFees } from './drafts.js';
 import { type Asset, assetsOf } from './orders.js';
@@ -28,10 +34,11 @@ async function askContract(node: ChainNode, to: string, data: string): Promise<b
     .catch((error: unknown) =>
       error instanceof NodeRefusal && CONTRACT_FAILURE.test(error.message) ? '' : Promise.reject(error),
     );
-  return typeof answer === 'string' && /^0x[0-9a-f]{64}/i.test(answer)
-    ? BigInt(answer.slice(0, 66))
-    : undefined;
+  return wordIn(answer);
 }
+
+const wordIn = (answer: unknown): bigint | undefined =>
+  typeof answer === 'string' && /^0x[0-9a-f]{64}/i.test(answer) ? BigInt(answer.slice(0, 66)) : undefined;
 
 /** What each token's contract has answered to `decimals()`. */
 const decimalsAt = memoized((_: ChainNode) => new Map<string, bigint | undefined>());
@@ -87,6 +94,44 @@ export async function balancesOf(
   return (await Promise.all(parts.nodes.chains.map(ofChain))).flat();
 }
 
+/** The `GasPriceOracle` of the OP Stack, and its `getL1Fee(bytes)` and `getOperatorFee(uint256)`. */
+const [ORACLE, L1_FEE, OPERATOR_FEE] = [`0x42${'0'.repeat(37)}f`, '0x49948e0e', '0x275aedd2'];
+/** An unsigned transaction has at most this many bytes besides its data. The oracle adds the signature. */
+const ENVELOPE_BYTES = 96;
+/** `prices` has the oracle's answers since the latest read of funds, by the data of the call. */
+const oracleAt = memoized((_: ChainNode) => ({
+  isMissing: false,
+  prices: new Map<string, Promise<bigint>>(),
+}));
+
+function askOracle(node: ChainNode, data: string): Promise<bigint> {
+  const oracle = oracleAt(node);
+  if (oracle.isMissing) return Promise.resolve(0n);
+  const price =
+    oracle.prices.get(data) ??
+    // An oracle from before the operator fee reverts, and an address without code answers with no bytes.
+    unlessRefused(node.call('eth_call', { to: ORACLE, data }, 'latest')).then((answer) => {
+      oracle.isMissing ||= answer === '0x' && data.startsWith(L1_FEE);
+      return wordIn(answer) ?? 0n;
+    });
+  oracle.prices.set(data, price);
+  return price;
+}
+
+/**
+ * Returns a safe estimate of what a chain of the OP Stack charges besides gas, and 0 on other chains. Its
+ * nodes take a transaction only if the balance covers that, too. Call it after {@link fundsFor}, which
+ * renews the prices. Size and gas are rounded up, so that the rows of a file share a few calls.
+ */
+export async function dataFeeOf(node: ChainNode, { data }: TransactionContent, gas: bigint): Promise<bigint> {
+  const size = ENVELOPE_BYTES + 32 * Math.ceil((data.length - 2) / 64);
+  // The fee depends on the compressed size, and the output of a hash does not compress.
+  const filler = createHash('shake128', { outputLength: size }).digest('hex');
+  const l1Fee = await askOracle(node, `${L1_FEE}${wordOf(32)}${wordOf(size)}${filler}`);
+  // Like the base fee, the price of data may double before the transaction is mined.
+  return 2n * l1Fee + (await askOracle(node, `${OPERATOR_FEE}${wordOf(2 ** gas.toString(2).length)}`));
+}
+
 /** An order with the most that its transaction may cost, in wei. */
 export interface CostedOrder {
   readonly order: Order;
@@ -121,6 +166,7 @@ export function fundsFor(parts: PaymentParts, orders: readonly Order[]): Promise
 }
 
 async function readFunds(node: ChainNode, from: string, assets: ReadonlyMap<string, Asset>): Promise<Funds> {
+  oracleAt(node).prices.clear();
   const balances = Array.from(
     assets,
     async ([token, asset]) => [token, await balanceOf(node, from, asset)] as const,

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { currentFees, estimateGas } from '#src/payments/drafts.js';
+import { dataFeeOf } from '#src/payments/funds.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons } from '../support/daemons/payments.js';
@@ -72,4 +73,20 @@ test('the estimate of a token payment takes one call', async () => {
   const ledger = new Ledger();
   await estimateGas(ledger, ACME, { to: TOKEN, value: 0n, data: '0xa9059cbb' });
   assert.deepEqual(ledger.calls, ['eth_estimateGas']);
+});
+
+test('the data fee covers an incompressible transaction and its gas, in a few calls for any number of rows', async () => {
+  const transfer = { to: TOKEN, value: 0n, data: `0x${'00'.repeat(68)}` };
+  const feesAt = (ledger: Ledger) =>
+    Promise.all(Array.from({ length: 1_000 }, (_, row) => dataFeeOf(ledger, transfer, BigInt(65_000 + row))));
+  for (const [rollup, least, calls] of [
+    [{ perByte: 1n }, 2 * (50 + 68 + 68), 3],
+    [{ perByte: 0n, perGas: 1n }, 65_999, 3],
+    [undefined, 0, 1],
+  ] as const) {
+    const ledger = Object.assign(new Ledger(), { rollup });
+    const fee = (await feesAt(ledger)).at(-1)!;
+    assert.ok(fee >= least && fee <= 2 * least, `${fee}`);
+    assert.equal(ledger.calls.length, calls);
+  }
 });

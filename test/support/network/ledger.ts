@@ -2,6 +2,8 @@
  * An Ethereum chain and its node in memory, with balances, one token, a mempool, finality and
  * reorganisations. A test mines the blocks itself, unless `isAutomatic` is set.
  */
+import { deflateRawSync } from 'node:zlib';
+import { getBytes, Interface } from 'ethers';
 import { Transaction } from 'micro-eth-signer';
 import { MpcError } from '#src/core/errors.js';
 import { hexOf, NodeRefusal, type SharedNode } from '#src/service/ethereum/chain-node.js';
@@ -9,6 +11,8 @@ import { hexOf, NodeRefusal, type SharedNode } from '#src/service/ethereum/chain
 export const TOKEN = `0x${'70'.repeat(20)}`;
 export const [ETHER, GWEI] = [10n ** 18n, 10n ** 9n];
 const TRANSFER_EVENT = '0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef';
+const ORACLE = '0x420000000000000000000000000000000000000f';
+const oracle = new Interface(['function getL1Fee(bytes)', 'function getOperatorFee(uint256)']);
 
 export interface Sent {
   readonly hash: string;
@@ -55,6 +59,8 @@ export class Ledger implements SharedNode {
   baseFee = 10n * GWEI;
   /** The tip of each recent block for `eth_feeHistory`, or undefined for an empty block. */
   tips: readonly (bigint | undefined)[] = [];
+  /** What the oracle of an OP Stack chain asks for each byte and each gas. An old one has no `perGas`. */
+  rollup: { readonly perByte: bigint; readonly perGas?: bigint } | undefined;
   /** What each account had at the start. */
   funds = { coin: 100n * ETHER, token: 1_000_000_000n };
   isAutomatic = true;
@@ -157,6 +163,7 @@ export class Ledger implements SharedNode {
       case 'eth_getBalance':
         return hexOf(this.#balance(first, false));
       case 'eth_call':
+        if (first.to === ORACLE && this.rollup !== undefined) return wordOf(this.#oracleFee(first.data));
         if (first.to === TOKEN && first.data === '0x313ce567') {
           if (this.decimals === undefined) throw new NodeRefusal(3, 'execution reverted', undefined);
           return wordOf(this.decimals);
@@ -210,6 +217,14 @@ export class Ledger implements SharedNode {
       default:
         throw new NodeRefusal(-32601, `the method ${method} does not exist`, undefined);
     }
+  }
+
+  #oracleFee(call: string): bigint {
+    const { perByte, perGas } = this.rollup!;
+    const { name, args } = oracle.parseTransaction({ data: call })!;
+    if (name === 'getL1Fee') return perByte * BigInt(deflateRawSync(getBytes(args[0])).length + 68);
+    if (perGas === undefined) throw new NodeRefusal(3, 'execution reverted', undefined);
+    return perGas * args[0];
   }
 
   #count(from: string, block = this.height): number {
