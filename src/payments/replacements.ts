@@ -13,7 +13,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { boundOf, type Claim, MAX_EARLIER, nameOf } from '../daemon/claims/claim.js';
 import type { JournalTable } from '../storage/journal/journal.js';
 import { capOf, currentFees, draft, estimateGas } from './drafts.js';
-import { checkFunds, fundsFor } from './funds.js';
+import { checkFunds, dataFeeOf, fundsFor } from './funds.js';
 import { idText, nodeOf, type PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';
 import { requestOf, requestSignatures, resultOf, signingSchema, signingsOf, withdraw } from './signing.js';
@@ -103,7 +103,7 @@ export class Replacements {
       checkFunds(
         parts,
         (await fundsFor(parts, [order])).balances,
-        [{ order, maxFee: gas * capOf(fees) }],
+        [{ order, maxFee: gas * capOf(fees) + (await dataFeeOf(node, content, gas)) }],
         [],
       );
     await this.#withdraw(name, 'the payment is being cancelled');

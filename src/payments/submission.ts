@@ -2,7 +2,7 @@
  * Checks the payments of one call before anything is created. It tells known ids from new ones, and tries the
  * new ones against the account's balances, the node's estimate of their gas and, for several, the rules.
  */
-import { decimal } from '../content/amount.js';
+import { decimal, larger } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { contentOf } from '../content/ethereum/transfer.js';
 import { fromHex, toHex } from '../core/bytes.js';
@@ -18,7 +18,15 @@ import type { User } from '../service/parts.js';
 import type { OrderParams, PaymentResult } from '../service/payment-schemas.js';
 import { describeOrder } from './describe.js';
 import { capOf, type Draft, type Drafted, estimateGas, signParamsOf } from './drafts.js';
-import { type CostedOrder, checkFunds, coinOfChain, type Funds, fundsFor, needsOf } from './funds.js';
+import {
+  type CostedOrder,
+  checkFunds,
+  coinOfChain,
+  dataFeeOf,
+  type Funds,
+  fundsFor,
+  needsOf,
+} from './funds.js';
 import type { Job, Jobs } from './jobs.js';
 import { NonceLine } from './nonce-line.js';
 import { orderOf, otherOrderError, repeats } from './orders.js';
@@ -40,6 +48,8 @@ type DraftedOrder = NewOrder & Draft;
 /** The new orders for one chain, with what the node has said about their account. */
 interface OnChain extends Funds {
   readonly orders: readonly NewOrder[];
+  /** The highest data fee of these orders. */
+  readonly dataFee: bigint;
   /** Set for a dry run, and for a call with several payments. */
   readonly requests?: readonly PlannedRequest<DraftedOrder>[];
 }
@@ -257,17 +267,21 @@ export class Submission {
         throw error;
       }
     });
-    return { orders: await Promise.all(estimates), fees, balances, latest };
+    const estimated = await Promise.all(estimates);
+    const dataFees = await Promise.all(
+      estimated.map(({ order, gas }) => dataFeeOf(node, contentOf(order), gas)),
+    );
+    return { orders: estimated, dataFee: dataFees.reduce(larger), fees, balances, latest };
   }
 
   #checkFunds(onChain: OnChain): void {
-    const { orders, fees, balances } = onChain;
-    const costed = orders.map(({ order, gas }) => ({ order, maxFee: gas * capOf(fees) }));
+    const { orders, fees, balances, dataFee } = onChain;
+    const costed = orders.map(({ order, gas }) => ({ order, maxFee: gas * capOf(fees) + dataFee }));
     checkFunds(this.#parts, balances, costed, this.#openOrders(onChain));
   }
 
   /** The account's payments that are not mined, at all parties. Their fees are only estimated. */
-  #openOrders({ orders, fees, latest }: OnChain): CostedOrder[] {
+  #openOrders({ orders, fees, latest, dataFee }: OnChain): CostedOrder[] {
     const { order: account, gas } = orders[0]!;
     const { claims } = this.#parts;
     const open = new Map<string, Order>();
@@ -279,7 +293,7 @@ export class Submission {
     for (const { order, stored } of this.#jobs.all)
       if (order.from === account.from && order.chain === account.chain && stored.closing === undefined)
         open.set(order.id, order);
-    return Array.from(open.values(), (order) => ({ order, maxFee: gas * capOf(fees) }));
+    return Array.from(open.values(), (order) => ({ order, maxFee: gas * capOf(fees) + dataFee }));
   }
 
   /**

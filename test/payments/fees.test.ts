@@ -8,7 +8,7 @@ import { dataFeeOf } from '#src/payments/funds.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons } from '../support/daemons/payments.js';
-import { GWEI, Ledger, TOKEN } from '../support/network/ledger.js';
+import { ETHER, GWEI, Ledger, TOKEN } from '../support/network/ledger.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
@@ -89,4 +89,27 @@ test('the data fee covers an incompressible transaction and its gas, in a few ca
     assert.ok(fee >= least && fee <= 2 * least, `${fee}`);
     assert.equal(ledger.calls.length, calls);
   }
+});
+
+test("the check of funds includes a rollup's present data fee, also for open payments and a speed-up", async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const { ledger } = cluster;
+  const lacksFunds = { code: 'USAGE', message: /needs [\d.]+ ETH with the fees/ };
+  // The data of a payment costs about 0.034 ETH.
+  const rollup = { perByte: ETHER / 10_000n };
+  Object.assign(ledger, { rollup, isAutomatic: false, funds: { coin: ETHER, token: 0n } });
+  await assert.rejects(cluster.pay('alice', 'first', '0.99'), lacksFunds);
+  await cluster.pay('alice', 'first', '0.9');
+  await cluster.reaches('alice', 'first', 'sent');
+  await assert.rejects(cluster.pay('alice', 'second', '0.05'), lacksFunds);
+  ledger.rollup = { ...rollup, perGas: ETHER / 100_000n };
+  await assert.rejects(cluster.run('alice', 'speed-up-payment', { id: 'first' }), lacksFunds);
+  ledger.rollup = { perByte: 1n };
+  await cluster.pay('alice', 'second', '0.05');
+});
+
+test('a chain without the oracle is asked for it only once', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  for (const id of ['first', 'second']) await cluster.pay('alice', id);
+  assert.equal(countOf(cluster.ledger, 'eth_call'), 1);
 });
