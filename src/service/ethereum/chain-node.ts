@@ -37,6 +37,9 @@ export class NodeRefusal extends MpcError {
   }
 }
 
+/** A transaction has met a node's rate limit. It is worth another try in the next turn. */
+export class NodeBusy extends MpcError {}
+
 export const hexOf = (number: bigint | number): string => `0x${number.toString(16)}`;
 
 /**

@@ -26,7 +26,7 @@ import { freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
 import { describeFrozen } from '../describe-frozen.js';
 import type { PublicParts } from '../parts.js';
-import { type ChainNode, isKnownTo, type SharedNode } from './chain-node.js';
+import { type ChainNode, isKnownTo, NodeBusy, type SharedNode } from './chain-node.js';
 import {
   finalBlock,
   findTransactionWithNonce,
@@ -393,7 +393,8 @@ export class TransactionOutbox {
       this.#resent.add(nonce);
       if (!isForced && (await isKnownTo(node, hash!))) return this.#markSent(newest);
     }
-    await this.#offer(newest, node, nonce <= pending);
+    const offer = (): Promise<void> => this.#offer(newest, node, nonce <= pending);
+    await offer().catch((error: unknown) => (error instanceof NodeBusy ? offer() : Promise.reject(error)));
   }
 
   async #offer(tracked: TrackedTransaction, node: ChainNode, isDue: boolean): Promise<void> {
@@ -401,7 +402,9 @@ export class TransactionOutbox {
     // ecdsa-mpc 0.3.0 did not store the signed bytes, so a transaction from that version cannot be resent.
     // Stop watching it, which frees its nonce for the next payment.
     if (signed === undefined) return this.#store.advance(tracked, 'sent', { final: true });
-    using _turn = this.#maySend(tracked) ? await this.#options.node()?.turn(this.#options.from) : undefined;
+    // A repeat must not queue behind the later nonces, which cannot be mined without it.
+    const lane = tracked.head.offered ? 'repeats' : this.#options.from;
+    using _turn = this.#maySend(tracked) ? await this.#options.node()?.turn(lane) : undefined;
     if (!this.#maySend(tracked)) return;
     if (tracked.head.paymentId !== undefined) {
       const obstacle = await this.#options.obstacleTo(tracked);

@@ -4,6 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { beforeEach, type TestContext, test } from 'node:test';
 import { Transaction } from 'ethers';
+import { NodeGroup } from '#src/endpoints/http/ethereum/node-group.js';
 import { NodeRateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { FOUNDRY_MILLIS } from '#src/endpoints/http/ethereum.js';
 import { ClientSession } from '#src/service/clients/session.js';
@@ -491,10 +492,14 @@ test("a node's rate limit error is not a refusal, and does not cause an extra re
     );
   };
   t.mock.method(NodeRateLimit.prototype, 'turn', async () => {});
-  lengths.set(1_000, 20).set(5_000, 20);
-  assert.equal((await pay(1)).error?.code, -32005);
-  await untilPaid(1);
+  lengths.set(1_000, 200);
+  const turn = t.mock.method(NodeGroup.prototype, 'turn');
+  assert.equal((await pay(1)).result, node.of(account.from)[0]!.hash);
   assert.deepEqual([asked(), codes.size], [1, 0]);
+  assert.deepEqual(
+    turn.mock.calls.map(({ arguments: [lane] }) => lane).filter((lane) => lane !== 'polls'),
+    [account.from.toLowerCase(), 'repeats'],
+  );
 });
 
 test('removing a client ends its payment and frees the nonce', async () => {

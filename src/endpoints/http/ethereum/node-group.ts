@@ -8,7 +8,7 @@
 import { Condition } from '../../../core/condition.js';
 import { MpcError } from '../../../core/errors.js';
 import { valueIn } from '../../../core/json-parts.js';
-import { NodeRefusal, type SharedNode } from '../../../service/ethereum/chain-node.js';
+import { NodeBusy, NodeRefusal, type SharedNode } from '../../../service/ethereum/chain-node.js';
 import { isDefinite } from '../../../service/ethereum/chain-queries.js';
 import {
   type Attempt,
@@ -80,7 +80,15 @@ export class NodeGroup implements SharedNode {
   }
 
   async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
-    return valueIn(await this.callRaw(method, JSON.stringify(params)));
+    try {
+      return valueIn(await this.callRaw(method, JSON.stringify(params)));
+    } catch (error) {
+      if (method !== SEND || !this.#members.some(({ node }) => node.limit.isPaused)) throw error;
+      if (!isPassedOver(error, false)) throw error;
+      throw new NodeBusy('UNREACHABLE', `the node of chain ${this.chain} ${whatOf(error)}`, {
+        hint: CHECK_NODES,
+      });
+    }
   }
 
   async turn(lane: string): Promise<Disposable> {
