@@ -65,6 +65,8 @@ export interface Payment {
   readonly block?: number | undefined;
   readonly fee?: string | undefined;
   readonly feeAsset?: string | undefined;
+  /** The time of that block, in ISO 8601. */
+  readonly minedAt?: string | undefined;
   /** Set once the block is final. Before that, a reorganisation can take a payment from `paid` to `sent`. */
   readonly final?: true | undefined;
   /** Set if a lower nonce must be used first. `payment` is the id of the payment that has it, if any. */

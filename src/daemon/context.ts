@@ -150,7 +150,8 @@ type EndpointTable =
   | 'ethereum transactions'
   | 'ethereum outcomes'
   | 'payment jobs'
-  | 'payment replacements';
+  | 'payment replacements'
+  | 'finished claims';
 
 /** Called when an operation that a peer asked for fails here. */
 export type FailureListener = (initiator: PartyName, error: MpcError) => void;

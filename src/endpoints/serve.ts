@@ -237,9 +237,9 @@ class DaemonServer implements ServiceControl {
     for (const record of this.#earlyRecords.splice(0)) this.#notifications.onAuditRecord(record);
     const endpointContext = this.#endpointContext();
     this.#webhooks = startWebhooks(endpointContext.service, logger, () => this.#proxy);
-    endpointContext.payments.onEnd((payment, owner) => {
-      if (owner !== undefined) postPaymentEnd(this.#webhooks!, context, payment, owner);
-      this.#notifications?.onPaymentEnd(payment);
+    endpointContext.payments.onEnd((payment, owner, returns) => {
+      if (owner !== undefined) postPaymentEnd(this.#webhooks!, context, payment, owner, returns);
+      this.#notifications?.onPaymentEnd(payment, returns);
     });
     this.#schedule = scheduleOf(endpointContext.service, (reason) =>
       logger.warn({ reason }, 'refresh by schedule'),

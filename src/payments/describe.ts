@@ -1,7 +1,6 @@
 /** Describes a payment to callers, from what this party knows. It asks neither a node nor a peer. */
 import { decimal } from '../content/amount.js';
 import { COIN_DECIMALS, tokenAt } from '../content/ethereum/assets.js';
-import { transactionHash } from '../content/ethereum/unsigned.js';
 import { loadEthSigner } from '../content/packages.js';
 import { memoized } from '../core/memoized.js';
 import { hasEnded, type Payment } from '../core/payment.js';
@@ -11,6 +10,7 @@ import { freezesOf } from '../party/freezes/freezes.js';
 import { accountOf, type TrackedTransaction, transactionsOf } from '../service/ethereum/transaction-store.js';
 import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
+import { hashesOf } from './outcome.js';
 import { idText, type PaymentParts } from './parts.js';
 import { requestOf } from './signing.js';
 
@@ -182,7 +182,8 @@ function unsignedBelow({ claims }: PaymentParts, order: Order, nonce = 0): Payme
   return behind;
 }
 
-const hashOf = memoized(({ transaction }: NonceBinding) => transactionHash(transaction));
+const UNLISTED_TEXT =
+  'an equal transaction that is not on record for this payment has used its nonce: if that was meant as a second payment, the recipient has got the amount only once';
 
 async function sent(
   parts: PaymentParts,
@@ -193,13 +194,17 @@ async function sent(
   const { claims } = parts;
   const { nonce, request } = binding;
   const { mined, replacement } = claims.store.progressOf(nameOf(order)) ?? {};
+  const hashes = await hashesOf(binding);
   if (mined !== undefined) {
-    const { state, reason, hash, block, fee, final } = mined;
+    const { state, hash, block, time, fee, final } = mined;
+    // A peer may tell of a replacement after it was mined.
+    const reason = state !== 'paid' ? mined.reason : hashes.includes(hash) ? undefined : UNLISTED_TEXT;
+    const minedAt = time === undefined ? undefined : new Date(time).toISOString();
     const paidFee =
       fee === undefined
         ? {}
         : { fee: decimal(BigInt(fee), COIN_DECIMALS), feeAsset: coinOfChain(parts, order.chain).asset };
-    return { state, reason, request, nonce, hash, block, ...paidFee, final, replacement };
+    return { state, reason, request, nonce, hash, block, minedAt, ...paidFee, final, replacement };
   }
   const tracked = trackedOf(parts, order, nonce);
   const next = parts.answers.get(accountOf(order));
@@ -214,7 +219,7 @@ async function sent(
     reason,
     request,
     nonce,
-    hash: await hashOf(binding),
+    hash: hashes[0],
     behind,
     replacement,
   };
@@ -224,7 +229,7 @@ function troubleOf(
   { head, nodeError, delay }: TrackedTransaction,
   held: string | undefined,
 ): string | undefined {
-  if (head.stopped)
+  if (head.stopped && head.block === undefined)
     return "this party has stopped sending its transaction, which may still be mined: ask one of the key's holders";
   if (held !== undefined) return held;
   if (nodeError !== undefined) return `the node refuses its transaction for now: ${nodeError}`;

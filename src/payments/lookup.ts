@@ -1,12 +1,9 @@
-/**
- * Finds payments for a caller, and brings them up to date. A party follows only the payments that were
- * submitted to it. For any other, it asks the holders and its node when a caller wants to know.
- */
+/** Finds and lists payments for a caller, and lets it wait for them. A list asks no node. */
 import { anyOf } from '../core/abort-signal.js';
-import { Semaphore } from '../core/condition.js';
 import { MpcError } from '../core/errors.js';
 import { hasEnded, type Payment } from '../core/payment.js';
 import { boundOf, idSuffixOf, nameOf, type Order } from '../daemon/claims/claim.js';
+import { MAX_BATCH } from '../daemon/claims/claim-messages.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { isWatched } from '../service/ethereum/transaction-store.js';
 import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../service/payment-schemas.js';
@@ -19,13 +16,11 @@ import type { Tracker } from './tracker.js';
 /** How often a caller that waits has the holders and the node asked again. */
 const POLL_MILLIS = 3_000;
 
-/** How long a list waits for the node. What is not checked by then shows the state that is known. */
-const LIST_MILLIS = 5_000;
+/** How long a repeated call waits for the node. What is not read by then shows the state that is known. */
+const LOOK_MILLIS = 5_000;
 
 /** The maximum number of claims that one page of a list looks at. */
 const MAX_SCANNED = 2_000;
-
-const PARALLEL_CHECKS = 4;
 
 /** How long a call waits for the first outcome of its work, such as the holders' promises. */
 export const ANSWER_MILLIS = 8_000;
@@ -34,7 +29,6 @@ export class Lookup {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
   readonly #tracker: Tracker;
-  readonly #checks = new Semaphore(PARALLEL_CHECKS);
 
   constructor(parts: PaymentParts, jobs: Jobs, tracker: Tracker) {
     this.#parts = parts;
@@ -79,8 +73,8 @@ export class Lookup {
   /** Returns the payment, after asking the holders and the node as far as they could know more. */
   async current(name: string): Promise<Payment> {
     const remarks = await this.#askHolders([name]);
-    const remark = remarks.get(name) ?? (await this.#tracker.check(name, this.#mayBeFinal(name)));
-    return await this.#describe(name, remark);
+    if (this.#parts.claims.store.get(name)?.isChosen) await this.#tracker.follower.look([name]);
+    return await this.#describe(name, remarks.get(name));
   }
 
   /** Returns the payment once `isAwaited` holds, or after `millis`. */
@@ -115,7 +109,7 @@ export class Lookup {
         left,
         signal,
       );
-      if (!hasChanged && isFollowed) await this.#tracker.check(name, this.#mayBeFinal(name));
+      if (!hasChanged && isFollowed) await this.current(name);
     }
   }
 
@@ -130,36 +124,31 @@ export class Lookup {
     return isTrue();
   }
 
-  /** Describes several payments. It asks the node only about those that are not final. */
+  /** Describes the payments of a call. It first asks the node about those that a peer has sent. */
   async describeAll(names: readonly string[], signal: AbortSignal): Promise<Payment[]> {
     const { claims, warn } = this.#parts;
     const remarks = await this.#askHolders(names);
-    const due = names.filter((name) => {
-      const [claim, mined] = [claims.store.get(name), claims.store.progressOf(name)?.mined];
-      return claim?.isChosen && boundOf(claim) && !mined?.final && !this.#isFollowed(name);
-    });
-    const unchecked = new Set(due);
-    let isOver = false;
-    const check = async (name: string): Promise<void> => {
-      using _turn = await this.#checks.enter(this.#parts.service.context.signal);
-      const remark = isOver ? undefined : await this.#tracker.check(name, this.#mayBeFinal(name));
-      if (remark !== undefined) remarks.set(name, remark);
-      unchecked.delete(name);
-      this.#jobs.news.changed();
-    };
-    for (const name of due) check(name).catch(warn);
-    if (due.length > 0) await this.news(() => unchecked.size === 0, LIST_MILLIS, signal);
-    isOver = true;
-    for (const name of unchecked)
-      remarks.set(name, 'it may be mined already, but the node has not been asked yet');
-    const peerRequestOf = peerRequests(this.#parts);
-    return await Promise.all(names.map((name) => this.#describe(name, remarks.get(name), peerRequestOf)));
+    const due = names.filter(
+      (name) =>
+        claims.store.get(name)?.isChosen && !claims.store.progressOf(name)?.mined && !this.#isFollowed(name),
+    );
+    let isRead = due.length === 0;
+    if (!isRead)
+      void this.#tracker.follower
+        .look(due.slice(0, MAX_BATCH))
+        .catch(warn)
+        .then(() => {
+          isRead = true;
+          this.#jobs.news.changed();
+        });
+    if (!isRead) await this.news(() => isRead, LOOK_MILLIS, signal);
+    return await this.#describeEach(names, remarks);
   }
 
   async list(
     params: PaymentParams<'payments'>,
     payer: Payer,
-    signal: AbortSignal,
+    _signal?: AbortSignal,
   ): Promise<Pick<PaymentResult<'payments'>, 'payments' | 'next'>> {
     const { store } = this.#parts.claims;
     const { state, after } = params;
@@ -193,7 +182,7 @@ export class Lookup {
     for (const last = at - MAX_SCANNED; at > 0 && at > last && names.length < MAX_LISTED_PAYMENTS; )
       if (mayMatch(older[--at]!)) names.push(older[at]!);
     const next = at > 0 ? String(store.changeOf(older[at]!)) : undefined;
-    const payments = (await this.describeAll(names, signal)).filter(
+    const payments = (await this.#describeEach(names, await this.#askHolders(names))).filter(
       (each) => state === undefined || each.state === state,
     );
     return { payments: payments.sort((a, b) => Date.parse(b.since) - Date.parse(a.since)), next };
@@ -217,11 +206,6 @@ export class Lookup {
     const claim = this.#parts.claims.store.get(name);
     const tracked = claim && trackedOf(this.#parts, claim.order, boundOf(claim)?.nonce ?? -1);
     return this.#jobs.get(name) !== undefined || (tracked !== undefined && isWatched(tracked));
-  }
-
-  /** The first check of a payment at this party is usually soon after it was mined. */
-  #mayBeFinal(name: string): boolean {
-    return this.#parts.claims.store.progressOf(name)?.mined !== undefined || !this.#isFollowed(name);
   }
 
   /** Asks the holders about the payments whose binding this party does not know. Returns remarks on them. */
@@ -250,9 +234,14 @@ export class Lookup {
     return remarks;
   }
 
+  #describeEach(names: readonly string[], remarks: ReadonlyMap<string, string>): Promise<Payment[]> {
+    const peerRequestOf = peerRequests(this.#parts);
+    return Promise.all(names.map((name) => this.#describe(name, remarks.get(name), peerRequestOf)));
+  }
+
   async #describe(
     name: string,
-    remark?: string,
+    remark = this.#tracker.follower.remarkOn(name),
     peerRequestOf = peerRequests(this.#parts),
   ): Promise<Payment> {
     const [claim, job] = [this.#parts.claims.store.get(name), this.#jobs.get(name)];

@@ -8,10 +8,10 @@
  * - `queues.ts` gives them to a `queue.ts`, which takes them to a chosen binding. It uses `leading.ts`,
  *   `nonce-line.ts` and `gaps.ts`.
  * - `job-requests.ts` has them signed, with `plan.ts`, `drafts.ts` and `signing.ts`.
- * - `tracker.ts` then follows them on the chain, with `mined.ts`.
+ * - `tracker.ts` sends and reports them. `follower.ts` follows them on the chain, with `outcome.ts`.
  * - `changes.ts` cancels them or speeds them up, with `replacements.ts`.
- * - `orphans.ts` looks after the payments of parties that are gone.
- * - `lookup.ts` brings a payment up to date for a caller.
+ * - `orphans.ts` looks after the waiting payments of parties that are gone.
+ * - `lookup.ts` finds payments for a caller.
  */
 import { toHex } from '../core/bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
@@ -115,7 +115,7 @@ export class Payments {
     this.#queues.resume();
     this.transactions.resume();
     this.#replacements.resume();
-    new Orphans(this.#parts, this.#jobs, this.#tracker).resume();
+    new Orphans(this.#parts, this.#jobs).resume();
     claims.store.watchers.add((_, claim) => {
       const { order, isChosen, isAbandoned } = claim;
       // The payment has ended without using its nonce, for which a transaction of JSON-RPC may be waiting.

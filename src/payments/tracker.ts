@@ -1,33 +1,37 @@
 /**
- * Follows payments whose binding is chosen. It hands their transactions to the outbox, asks the node what has
- * become of them, and reports their new states.
+ * Hands the transactions of chosen claims to the outbox, and reports the states that `follower.ts` finds.
+ * At first, only the party that has got a payment sends it. That party can be lost, so any holder sends a
+ * transaction whose nonce stays unused.
  */
 import { transactionHash } from '../content/ethereum/unsigned.js';
-import { asMpcError, type PartyName } from '../core/errors.js';
+import type { PartyName } from '../core/errors.js';
 import { hasEnded, type Payment } from '../core/payment.js';
 import type { KeyAccount } from '../daemon/claims/claim.js';
 import { boundOf, type Claim, chosenOf, nameOf, type Order } from '../daemon/claims/claim.js';
-import type { Receipt } from '../service/ethereum/chain-queries.js';
 import {
   accountOf,
   isPending,
+  isWatched,
   type TrackedTransaction,
   type TransactionHead,
   transactionsOf,
 } from '../service/ethereum/transaction-store.js';
+import { recordable } from '../storage/audit/fields.js';
 import { paymentRecord } from '../storage/audit/payment-record.js';
-import { describePayment, peerRequests, trackedOf } from './describe.js';
+import { describePayment, peerRequests, STOPPED_TEXT, trackedOf } from './describe.js';
+import { Follower } from './follower.js';
 import type { Jobs } from './jobs.js';
-import { readMined } from './mined.js';
-import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
+import { showProblem } from './orphans.js';
+import { type PaymentParts, waitsForText } from './parts.js';
 
-/** The pause before a check is repeated that the node has not answered. */
-const RETRY_MILLIS = 15_000;
+/** If an account's next nonce stays unused for this long, every holder sends its payment. */
+const STALLED_MILLIS = 90_000;
 
 /** For this long after it was signed, a transaction is sent without asking the holders about a stop. */
 const NEW_MILLIS = 2_000;
 
-export type EndListener = (payment: Payment, owner: string | undefined) => void;
+/** `returns` says how often the chain has come back to this hash after another one was announced. */
+export type EndListener = (payment: Payment, owner: string | undefined, returns: number) => void;
 
 export const nameOfHead = ({ key, path = '', paymentId }: TransactionHead): string =>
   nameOf({ key, path, id: paymentId! });
@@ -36,36 +40,36 @@ export class Tracker {
   readonly listeners: EndListener[] = [];
   /** Called when a transaction has used the nonce of a payment. */
   nonceUsed: (name: string) => void = () => {};
-  /** Called when a check has found that no transaction has used the nonce of a payment. */
-  unmined: (order: Order) => void = () => {};
+  readonly follower: Follower;
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
-  /** The latest check of each payment that is being checked. Checks of one payment take turns. */
-  readonly #checks = new Map<string, Promise<string | undefined>>();
-  /** The payments to check again, each with whether its block may be final. */
-  readonly #retries = new Map<string, boolean>();
+  /** By account, the next nonce if a payment has it, and the monotonic time since which that is so. */
+  readonly #stalled = new Map<string, { readonly next: number; readonly since: number }>();
 
   constructor(parts: PaymentParts, jobs: Jobs) {
     this.#parts = parts;
     this.#jobs = jobs;
+    this.follower = new Follower(parts, {
+      changed: (name, isOver) => this.#changed(name, isOver),
+      reached: (order, next) => this.#reached(order, next),
+    });
   }
 
-  /** Begins to follow the outbox. It also makes the checks that a crash may have cut off. */
+  /** Begins to follow the claims and the outbox. */
   resume(): void {
     const { service, claims, warn } = this.#parts;
     const store = transactionsOf(service.context);
     store.paymentChanged = ({ head, receipt }, before) => {
       this.#stopIfClientRemoved(head);
-      if (head.block !== before.block || head.replacedBy !== before.replacedBy || head.final !== before.final)
-        this.#checkUntilAnswered(nameOfHead(head), head.final === true, receipt);
+      if (head.final || (head.block === before.block && head.replacedBy === before.replacedBy)) return;
+      const name = nameOfHead(head);
+      (receipt ? this.follower.saw(name, receipt) : this.follower.look([name])).catch(warn);
     };
-    for (const { head } of store.all) {
-      if (head.paymentId === undefined) continue;
-      this.#stopIfClientRemoved(head);
-      const { mined, reported } = claims.store.progressOf(nameOfHead(head)) ?? {};
-      const isCurrent =
-        mined?.block === head.block && (!head.final || mined?.final) && reported === (mined?.state ?? 'sent');
-      if (!isCurrent) this.#checkUntilAnswered(nameOfHead(head), head.final === true);
+    this.follower.resume();
+    for (const tracked of store.all) {
+      if (tracked.head.paymentId === undefined) continue;
+      this.#stopIfClientRemoved(tracked.head);
+      if (isWatched(tracked)) this.follower.follow(nameOfHead(tracked.head));
     }
     claims.store.watchers.add((_, claim) => {
       this.#jobs.news.changed();
@@ -108,6 +112,8 @@ export class Tracker {
       isOwn,
     );
     this.#stopInOutbox(claims.store.get(nameOf(claim.order)));
+    // The payment may have become final meanwhile, and only the follower ends the outbox's watch.
+    this.follower.follow(nameOf(claim.order));
   }
 
   /**
@@ -191,107 +197,72 @@ export class Tracker {
   }
 
   /**
-   * Asks the node about a payment, and stores and reports the result. Resolves to a remark if the node has
-   * given no result.
+   * Writes the payment's state to the audit log, and tells the listeners of an end, unless that is done. A
+   * party at which the payment was not submitted announces nothing, and records only a final outcome.
    */
-  check(name: string, asksFinal: boolean, fresh?: Receipt): Promise<string | undefined> {
-    // A receipt is no longer fresh after the wait for another check.
-    const run = (): Promise<string | undefined> => this.#check(name, asksFinal);
-    const check = (this.#checks.get(name)?.then(run, run) ?? this.#check(name, asksFinal, fresh)).finally(
-      () => {
-        if (this.#checks.get(name) === check) this.#checks.delete(name);
-      },
-    );
-    this.#checks.set(name, check);
-    return check;
-  }
-
-  /** Writes the payment's state to the audit log, and tells the listeners of an end, unless that is done. */
   async report(name: string): Promise<void> {
-    const { claims } = this.#parts;
+    const { claims, service } = this.#parts;
     const [claim, progress] = [claims.store.get(name), claims.store.progressOf(name)];
-    if (progress?.owner === undefined || chosenOf(claim) === undefined) return;
-    const payment = await this.#describe(claim!);
-    const { reported, mined } = claims.store.progressOf(name) ?? {};
-    if (reported === payment.state || mined?.state !== progress.mined?.state) return;
-    this.#record(claim!, payment);
-    if (hasEnded(payment.state))
-      for (const listener of this.listeners) listener(payment, progress.owner || undefined);
-    claims.store.setProgress(name, { reported: payment.state });
-  }
-
-  #describe(claim: Claim): Promise<Payment> {
-    return describePayment(this.#parts, { claim, job: undefined, peerRequestOf: peerRequests(this.#parts) });
-  }
-
-  #record(claim: Claim, payment: Payment): void {
+    const { owner, mined, reported, isRecorded, announced = [] } = progress ?? {};
+    if (chosenOf(claim) === undefined) return;
+    const state = boundOf(claim) ? (mined?.state ?? 'sent') : 'failed';
+    if (owner === undefined ? isRecorded || (boundOf(claim) && !mined?.final) : reported === state) return;
+    const payment = await describePayment(this.#parts, {
+      claim,
+      job: undefined,
+      peerRequestOf: peerRequests(this.#parts),
+    });
+    if (claims.store.progressOf(name) !== progress) return await this.report(name);
+    const { hash, reason } = payment;
     const request = boundOf(claim)?.firstRequest ?? payment.request;
-    this.#parts.service.context.record(paymentRecord({ ...payment, request }));
+    if (!isRecorded)
+      service.context.record(paymentRecord({ ...payment, request, reason: reason && recordable(reason) }));
+    if (owner === undefined) return claims.store.setProgress(name, { isRecorded: true });
+    const all = hash && hasEnded(state) && announced.at(-1) !== hash ? [...announced, hash] : announced;
+    const returns = all.slice(0, -1).filter((each) => each === hash).length;
+    if (hasEnded(state))
+      for (const listener of this.listeners) listener(payment, owner || undefined, returns);
+    claims.store.setProgress(name, { reported: state, announced: all });
   }
 
-  async #check(name: string, asksFinal: boolean, fresh?: Receipt): Promise<string | undefined> {
-    const { claims, answers } = this.#parts;
-    const claim = claims.store.get(name);
-    const binding = claim?.isChosen && boundOf(claim);
-    if (claim === undefined || !binding) return undefined;
-    const before = claims.store.progressOf(name)?.mined;
-    if (!before?.final) {
-      const original =
-        binding.revision === 0 ? trackedOf(this.#parts, claim.order, binding.nonce)?.head.hash : undefined;
-      let read: Awaited<ReturnType<typeof readMined>>;
-      try {
-        read = await readMined(nodeOf(this.#parts, claim.order.chain), claim.order, binding, {
-          original,
-          asksFinal,
-          fresh,
+  async #changed(name: string, isOver: boolean): Promise<void> {
+    const { claims, service } = this.#parts;
+    const [claim, mined] = [claims.store.get(name), claims.store.progressOf(name)?.mined];
+    const store = transactionsOf(service.context);
+    if (mined !== undefined) this.nonceUsed(name);
+    if (isOver && mined !== undefined)
+      for (const each of store.withNonce(accountOf(claim!.order), BigInt(boundOf(claim)!.nonce))) {
+        if (each.head.paymentId !== claim!.order.id || !isWatched(each)) continue;
+        const replacedBy = each.head.hash === mined.hash ? undefined : mined.hash;
+        store.advance(each, replacedBy ? 'replaced' : 'mined', {
+          block: mined.block,
+          replacedBy,
+          final: true,
         });
-      } catch (cause) {
-        const { code, message } = asMpcError(cause);
-        if (code === 'BUG') throw cause;
-        answers.set(accountOf(claim.order), 'down');
-        return `it may be mined already, but ${message}`;
       }
-      if (typeof read === 'number') answers.set(accountOf(claim.order), read);
-      else answers.delete(accountOf(claim.order));
-      if (read === 'unknown') return 'its nonce is used, and the node does not say by which transaction';
-      const mined = typeof read === 'number' ? undefined : read;
-      if (JSON.stringify(mined) !== JSON.stringify(before)) claims.store.setProgress(name, { mined });
-      if (mined === undefined) this.unmined(claim.order);
-      else this.nonceUsed(name);
-      // The payment's own party may be lost. This party does not follow the payment, so it records only an
-      // outcome that cannot change.
-      if (mined?.final && claims.store.progressOf(name)?.owner === undefined)
-        this.#record(claim, await this.#describe(claim));
-    }
-    await this.report(name);
-    this.#jobs.news.changed();
-    return undefined;
+    await this.report(name).finally(() => this.#jobs.news.changed());
   }
 
-  #checkUntilAnswered(name: string, asksFinal: boolean, fresh?: Receipt): void {
-    const { service, claims, warn } = this.#parts;
-    const { clock, signal } = service.context;
-    // The outbox and this check may have met nodes that are not equally far.
-    const isBehindOutbox = (): boolean => {
-      const [claim, mined] = [claims.store.get(name), claims.store.progressOf(name)?.mined];
-      const head = claim && trackedOf(this.#parts, claim.order, boundOf(claim)?.nonce ?? -1)?.head;
-      return head !== undefined && !mined?.final && (head.block !== mined?.block || head.final === true);
+  /** Sends the payments from the account's next nonce on if it stays unused, and names a stopped one. */
+  async #reached(order: Order, next: number | undefined): Promise<void> {
+    const { claims, service } = this.#parts;
+    const [account, now] = [`${order.key} ${accountOf(order)}`, service.context.clock.millis()];
+    const boundAt = (nonce: number): Claim | undefined => {
+      const claim = claims.holderOf(order, nonce);
+      return boundOf(claim)?.nonce === nonce ? claim : undefined;
     };
-    const again = (): void => {
-      if (signal.aborted) return;
-      if (this.#retries.size === 0)
-        clock.after(RETRY_MILLIS, () => {
-          const due = [...this.#retries];
-          this.#retries.clear();
-          if (!signal.aborted) for (const each of due) this.#checkUntilAnswered(...each);
-        });
-      this.#retries.set(name, asksFinal || this.#retries.get(name) === true);
-    };
-    this.check(name, asksFinal, fresh)
-      .then(() => isBehindOutbox() && again())
-      .catch((cause: unknown) => {
-        warn(cause);
-        again();
-      });
+    const first =
+      next !== undefined && claims.copies.holdersOf(order.key).length > 0 ? boundAt(next) : undefined;
+    showProblem(
+      this.#parts,
+      `stopped payment ${account}`,
+      boundOf(first)?.stops ? first!.order : undefined,
+      STOPPED_TEXT,
+    );
+    if (first === undefined || next === undefined) return void this.#stalled.delete(account);
+    if (this.#stalled.get(account)?.next !== next) this.#stalled.set(account, { next, since: now });
+    if (now < this.#stalled.get(account)!.since + STALLED_MILLIS) return;
+    for (let nonce = next; boundAt(nonce) && !boundOf(boundAt(nonce))!.stops; nonce += 1)
+      await this.continueAt(order, nonce);
   }
 }

@@ -74,6 +74,7 @@ export const paymentSchema = z.strictObject({
   block: z.int().optional(),
   fee: text,
   feeAsset: text,
+  minedAt: text,
   final: z.literal(true).optional(),
   behind: z.strictObject({ nonce: z.int(), payment: text }).optional(),
   nodeIsDown: z.literal(true).optional(),

@@ -52,6 +52,7 @@ test('pays in the coin and in a token, and every party shows the same end', asyn
     [asset, amount, payee, note, party, nonce, hash, fee, feeAsset],
     ['USDC', '250.5', 'Acme Ltd', 'Büro', 'bob', 1, ledger.mined[1]!.hash, '0.00088', 'ETH'],
   );
+  await cluster.pass(5_000);
   for (const self of PARTIES) {
     assert.deepEqual(await cluster.get(self, 'token'), paid);
     const { payments } = await cluster.run(self, 'payments', { state: 'paid' });
@@ -751,6 +752,7 @@ test('a reorganisation takes a payment back to sent, and a refused one is offere
   ledger.reorganise();
   ledger.pool = [];
   ledger.funds.coin = 0n;
+  await cluster.pass(20_000);
   assert.equal((await cluster.run('bob', 'payments', {})).payments[0]!.state, 'sent');
   await cluster.reaches('alice', 'undone', 'sent');
   await cluster.pass(20_000);
@@ -762,7 +764,7 @@ test('a reorganisation takes a payment back to sent, and a refused one is offere
   await cluster.reaches('alice', 'undone', 'paid');
 });
 
-test('a party without a node does not take the word of a peer', async () => {
+test('a party without a node does not take the word of a peer before the block is final', async () => {
   const cluster = await start();
   cluster.withoutNode.add('charlie');
   await cluster.pay('alice', 'invoice');

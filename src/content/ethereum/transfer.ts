@@ -1,5 +1,6 @@
 /** Builds and recognises plain transfers of a chain's coin or of an ERC-20 token. Hex is in lower case. */
 import { fromHex } from '../../core/bytes.js';
+import { loadEthSigner } from '../packages.js';
 import { verifyTransaction } from './signed-transaction.js';
 import type { Fees } from './unsigned.js';
 
@@ -79,4 +80,17 @@ export async function parseTransfer(hex: string): Promise<SignedTransfer | undef
     value: raw.value,
     data: `0x${raw.data.replace(/^0x/, '').toLowerCase()}`,
   };
+}
+
+export type MinedTransfer = Pick<SignedTransfer, 'from' | 'nonce' | keyof TransactionContent>;
+
+/** Reads a transaction without checking its signature, because a receipt has shown that it is `from`'s. */
+export async function readTransfer(hex: string, from: string): Promise<MinedTransfer | undefined> {
+  const { Transaction } = await loadEthSigner();
+  try {
+    const { nonce, to, value, data } = Transaction.fromHex(hex).raw;
+    return { from, nonce, to: to.toLowerCase(), value, data: `0x${data.replace(/^0x/, '').toLowerCase()}` };
+  } catch {
+    return undefined;
+  }
 }

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { timeField } from '../../core/time-fields.js';
 import { anyPartiesField } from '../../party/request-fields.js';
 import { claimSchema, keyHexField as key, paymentRefSchema } from './claim.js';
+import { outcomeSchema } from './progress.js';
 
 /** The maximum number of payments in one message. */
 export const MAX_BATCH = 64;
@@ -18,6 +19,10 @@ const MAX_HANDOVERS = 256;
 
 const claims = z.array(claimSchema).max(MAX_BATCH);
 
+/** A claim, with the final outcome of its payment if the sender knows it. */
+const copySchema = claimSchema.extend({ outcome: outcomeSchema.optional() });
+export type Copy = z.output<typeof copySchema>;
+
 /** A random number that the answer repeats. */
 const call = z.int();
 
@@ -25,7 +30,7 @@ const voteSchema = z.strictObject({
   /** Whether the sender has promised or accepted, and has stored that. */
   agrees: z.boolean(),
   /** The sender's claim. It is left out if it has nothing that the receiver has not just sent. */
-  claim: claimSchema.optional(),
+  claim: copySchema.optional(),
   /** The claim of another payment that has the nonce. */
   rival: claimSchema.optional(),
   /** Whether the sender is working on the payment. */
@@ -76,7 +81,7 @@ export const CLAIM_SCHEMAS = {
    * has a `standing` if the sender has no further claim for it.
    */
   claims: z.strictObject({
-    claims,
+    claims: z.array(copySchema).max(MAX_BATCH),
     keys: z
       .array(z.strictObject({ key, upTo: timeField, standing: standingSchema.optional() }))
       .max(MAX_KEYS)

@@ -7,7 +7,8 @@ import { boundsOf, type Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { type Claim, claimSchema, nameOf, noncesOf, type Order } from './claim.js';
-import { type Progress, progressSchema } from './progress.js';
+import type { Copy } from './claim-messages.js';
+import { outcomeSchema, type Progress, progressSchema } from './progress.js';
 
 const DAY_MILLIS = 86_400_000;
 const KEPT_DAYS = 400;
@@ -93,6 +94,14 @@ export class ClaimStore {
 
   progressOf(name: string): Progress | undefined {
     return this.#claims.get(name)?.progress;
+  }
+
+  /** Returns the claim as peers get it. */
+  copyOf(name: string): Copy | undefined {
+    const { claim, progress } = this.#claims.get(name) ?? {};
+    if (claim === undefined || !progress?.mined?.final) return claim;
+    const { state, reason, hash, block, time, fee } = progress.mined;
+    return { ...claim, outcome: outcomeSchema.safeParse({ state, reason, hash, block, time, fee }).data };
   }
 
   /** Changes fields of what only this party knows about a claim. Peers are not told of that. */

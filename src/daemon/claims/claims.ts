@@ -11,13 +11,15 @@
  * for each nonce, so one transaction never counts for two ids.
  *
  * - `claim.ts` defines what a holder stores, `claim-store.ts` stores it, and `votes.ts` has the rules.
- *   `progress.ts` defines what a party stores beside a claim, for itself.
+ *   `progress.ts` defines what a party stores beside a claim, such as the outcome.
  * - `calls.ts` collects votes, with the messages of `claim-messages.ts`. `proof.ts` checks transactions.
  * - `copies.ts` and `standing.ts` bring a holder up to date, after an outage, a loss or a resharing.
  * - `other-nonces.ts` keeps payments off the nonces of the holders' other transactions.
  *
  * This file has both roles, that of a leader and that of a voter. src/payments decides what to propose.
  */
+import { isDeepStrictEqual } from 'node:util';
+import { transactionHash } from '../../content/ethereum/unsigned.js';
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
@@ -31,15 +33,17 @@ import {
   compareBallots,
   isSameOrder,
   type KeyAccount,
+  MAX_EARLIER,
   type NonceBinding,
   nameOf,
   type Order,
   type PaymentRef,
 } from './claim.js';
-import { type ClaimMessage, MAX_BATCH, type Vote } from './claim-messages.js';
+import { type ClaimMessage, type Copy, MAX_BATCH, type Vote } from './claim-messages.js';
 import { ClaimStore } from './claim-store.js';
 import { type ClaimsContext, Copies } from './copies.js';
 import { OtherNonces } from './other-nonces.js';
+import { isCertain, type Report } from './progress.js';
 import { addressOf, type ProvenTransaction, proofOf } from './proof.js';
 import { accept, bindingToAdopt, bindsOrder, isSameValue, majorityOf, merge, promise } from './votes.js';
 
@@ -125,9 +129,9 @@ export class Claims implements Disposable {
 
   /**
    * Fetches the claims of a majority for payments of one key. Returns for each payment the peers that are
-   * working on it.
+   * working on it. With `ofAll`, it waits for every connected holder.
    */
-  read(payments: readonly PaymentRef[]): Promise<Outcomes<readonly PartyName[]>> {
+  read(payments: readonly PaymentRef[], ofAll = false): Promise<Outcomes<readonly PartyName[]>> {
     return this.#inBatches(payments, payments[0]?.key, [], async (batch, key, holders) => {
       const refs = batch.map(({ key, path, id }) => ({ key, path, id }));
       const own = refs.map((each) => this.#read(each));
@@ -135,6 +139,7 @@ export class Claims implements Disposable {
         { step: 'read', key, holders, payments: refs },
         own,
         (given, awaited) =>
+          !ofAll &&
           given.size >= majorityOf(holders) &&
           [...given.values()]
             .flat()
@@ -302,7 +307,7 @@ export class Claims implements Disposable {
 
   #read(payment: PaymentRef): Vote {
     const name = nameOf(payment);
-    const claim = this.store.get(name);
+    const claim = this.store.copyOf(name);
     const seesLeader = (claim && !claim.isChosen && this.#context.isUp(claim.promised.party)) || undefined;
     return { agrees: true, claim, isLeading: this.isLeading(name), seesLeader };
   }
@@ -418,7 +423,7 @@ export class Claims implements Disposable {
   }
 
   /** Stores the copy of a peer's claim. Returns false if the peer has used up its quota. */
-  async #take(copy: Claim, from: PartyName): Promise<boolean> {
+  async #take({ outcome, ...copy }: Copy, from: PartyName): Promise<boolean> {
     const name = nameOf(copy.order);
     const holders = this.copies.holdersOf(copy.order.key);
     // A party that is no holder any more is heard only while this party fetches the earlier holders' claims.
@@ -429,10 +434,29 @@ export class Claims implements Disposable {
     const isReplacement =
       known && isSameValue(known, copy) && boundOf(known)?.transaction !== boundOf(copy)?.transaction;
     if (isReplacement && (await this.#proofOf(copy)) === undefined) return true;
+    const both = isReplacement
+      ? [known, copy].map((each) => transactionHash(boundOf(each)!.transaction))
+      : [];
+    const hashes = isReplacement ? await Promise.all(both) : [];
     const stored = this.store.get(name);
     if (stored === undefined && !this.store.hasRoomFor(from)) return false;
-    this.store.put(merge(stored, copy), from);
+    const merged = merge(stored, copy);
+    // Two parties may each have replaced the transaction. The one that loses here may still be mined.
+    const loser = !merged.isChosen
+      ? undefined
+      : hashes[boundOf(merged)?.transaction === boundOf(copy)?.transaction ? 0 : 1];
+    this.store.put(loser === undefined ? merged : withEarlier(merged, loser), from);
+    if (outcome !== undefined && boundOf(merged) && isSameValue(merged, copy))
+      this.#noteReport(name, from, outcome);
     return true;
+  }
+
+  #noteReport(name: string, party: PartyName, outcome: Report['outcome']): void {
+    const { mined, reports = [] } = this.store.progressOf(name) ?? {};
+    if (isCertain(mined) || reports.some((each) => isDeepStrictEqual(each, { party, outcome }))) return;
+    this.store.setProgress(name, {
+      reports: [...reports.filter((each) => each.party !== party), { party, outcome }],
+    });
   }
 
   async #proofOf(claim: Claim): Promise<ProvenTransaction | undefined> {
@@ -449,6 +473,16 @@ export class Claims implements Disposable {
     for (const peer of this.copies.holdersOf(claim.order.key))
       if (peer !== self && isUp(peer)) post(peer, 'claims', { claims: [claim] });
   }
+}
+
+/** Returns the claim with `hash` among its replaced transactions, if they have room. */
+function withEarlier(claim: Claim, hash: string): Claim {
+  const binding = boundOf(claim);
+  if (!binding || binding.earlier.includes(hash) || binding.earlier.length >= MAX_EARLIER) return claim;
+  return {
+    ...claim,
+    accepted: { ...claim.accepted!, binding: { ...binding, earlier: [...binding.earlier, hash] } },
+  };
 }
 
 /** Returns the votes on the call's payment number `at`. This party's own vote comes first. */

@@ -189,7 +189,7 @@ export class Copies implements Disposable {
       const names = namesByPrefix.get(keyPrefixOf(key))!;
       let [at, upTo] = [this.#claims.firstAfter(names, after), after];
       for (; at < names.length && claims.length < MAX_BATCH; at += 1) {
-        const claim = this.#claims.get(names[at]!);
+        const claim = this.#claims.copyOf(names[at]!);
         if (claim?.order.key === key) claims.push(claim);
         upTo = Math.max(upTo, this.#claims.changeOf(names[at]!));
       }

@@ -4,21 +4,48 @@
  */
 import { z } from 'zod';
 import { PAYMENT_STATES } from '../../core/payment.js';
+import { timeField } from '../../core/time-fields.js';
+import { partyField } from '../../party/request-fields.js';
 
 const state = z.enum(PAYMENT_STATES);
 const text = z.string().optional();
 
-/** The transaction that has used the payment's nonce, as this party's node has shown it. */
+/** How a payment has ended in a final block, as one holder tells another. */
+export const outcomeSchema = z.strictObject({
+  state: z.enum(['paid', 'failed', 'undecided']),
+  reason: z
+    .string()
+    .regex(/^[ -~]{1,500}$/)
+    .optional(),
+  hash: z.string().regex(/^0x[0-9a-f]{64}$/),
+  block: z.int().min(0),
+  time: timeField.optional(),
+  fee: z
+    .string()
+    .regex(/^\d{1,78}$/)
+    .optional(),
+});
+const reportSchema = z.strictObject({ party: partyField, outcome: outcomeSchema });
+export type Report = z.output<typeof reportSchema>;
+
+/** The transaction that has used the payment's nonce. */
 const minedSchema = z.strictObject({
   state,
   reason: text,
   hash: z.string(),
   block: z.int(),
+  blockHash: text,
+  time: timeField.optional(),
   /** In wei. Missing if the node does not say. */
   fee: text,
   final: z.literal(true).optional(),
+  /** Set if this is the word of peers, because this party's node could not tell. */
+  isReported: z.literal(true).optional(),
 });
 export type Mined = z.output<typeof minedSchema>;
+
+/** Whether this party's own node has shown the outcome in a final block. Nothing changes it then. */
+export const isCertain = (mined: Mined | undefined): boolean => mined?.final === true && !mined.isReported;
 
 export const progressSchema = z.strictObject({
   /**
@@ -29,6 +56,12 @@ export const progressSchema = z.strictObject({
   /** The latest state that this party has reported. */
   reported: state.optional(),
   mined: minedSchema.optional(),
+  /** What peers say of the outcome. It is kept until this party's own node has shown a final one. */
+  reports: z.array(reportSchema).optional(),
+  /** Set once a party without an `owner` has written the final outcome to its audit log. */
+  isRecorded: z.literal(true).optional(),
+  /** The hashes of the ends that this party has announced, in their order. */
+  announced: z.array(z.string()).optional(),
   /** The latest speed-up or cancellation that was asked for at this party. */
   replacement: z
     .strictObject({

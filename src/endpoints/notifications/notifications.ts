@@ -211,11 +211,11 @@ export class Notifications implements Disposable {
   }
 
   /** Reports the end of a payment. A restart can repeat that end, which is then not reported again. */
-  onPaymentEnd(payment: Payment): void {
+  onPaymentEnd(payment: Payment, returns = 0): void {
     this.#runAndLogErrors(() => {
       const details = paymentEvent(payment);
       if (!this.#isWanted(details.event)) return;
-      const mark = endIdOf(payment);
+      const mark = endIdOf(payment, returns);
       if (this.#stored.has(mark)) return;
       this.#announce(details);
       this.#stored.put(mark, null, this.#now + GIVE_UP_MILLIS);

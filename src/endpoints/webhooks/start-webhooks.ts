@@ -38,10 +38,13 @@ export function startWebhooks(
   return webhooks;
 }
 
-/** Returns the id of the message about a payment's end. A repeated report of that end has the same id. */
-export const endIdOf = ({ from, id, state, hash }: Payment): string =>
+/**
+ * Returns the id of the message about a payment's end. A repeated report of that end has the same id, unless
+ * the chain `returns` to it from another end. Receivers would otherwise drop it, and keep the wrong hash.
+ */
+export const endIdOf = ({ from, id, state, hash }: Payment, returns = 0): string =>
   `payment-${createHash('sha256')
-    .update(JSON.stringify([from, id, state, hash]))
+    .update(JSON.stringify([from, id, state, hash].concat(returns > 0 ? String(returns) : [])))
     .digest('hex')}`;
 
 /** Posts the end of a payment to the webhook of the client `owner`. */
@@ -50,7 +53,13 @@ export function postPaymentEnd(
   { self, clock, settings }: Pick<PublicContext, 'self' | 'clock' | 'settings'>,
   payment: Payment,
   owner: string,
+  returns = 0,
 ): void {
   const body = asciiJson({ event: 'payment', party: self, payment });
-  webhooks.enqueue(owner, endIdOf(payment), clock.now().getTime() + settings.keepResultsMillis, body);
+  webhooks.enqueue(
+    owner,
+    endIdOf(payment, returns),
+    clock.now().getTime() + settings.keepResultsMillis,
+    body,
+  );
 }

@@ -1,9 +1,11 @@
 /**
  * Calls to an Ethereum node that send a signed transaction, and find out which transaction has used a nonce.
- * `outbox.ts` uses them to track transactions until they are mined.
+ * The outbox and the payments both read receipts and final blocks through this file.
  */
 import { z } from 'zod';
+import type { MinedTransfer } from '../../content/ethereum/transfer.js';
 import { memoized } from '../../core/memoized.js';
+import { timeField } from '../../core/time-fields.js';
 import { askNumber, type ChainNode, hexOf, isKnownTo, NodeRefusal } from './chain-node.js';
 
 const ALREADY_KNOWN_ERROR = /\b(already ?known|known transaction|already imported)/i;
@@ -44,6 +46,13 @@ export const isDefinite = ({ message }: NodeRefusal): boolean =>
   (!/nonce/i.test(message) || UNDERPRICED.test(message)) &&
   DEFINITE_ERRORS.some((words) => words.test(message));
 
+/** The words of Geth (core/txpool), Besu and Nethermind for a pool that has no room for the account. */
+const FULL_ERRORS =
+  /txpool is full|account limit exceeded|in-flight transaction limit|too distant from current sender nonce|nonce ?too ?far ?in ?future/i;
+
+/** Whether the node may take the transaction once earlier ones are mined. */
+export const isPoolFull = (message: string): boolean => FULL_ERRORS.test(message);
+
 /**
  * The outcome of sending a transaction. `isTaken` says whether the node has it. A node can return an error
  * and still have the transaction.
@@ -60,7 +69,7 @@ export async function send(node: ChainNode, signed: string, hash: string): Promi
   } catch (error) {
     if (!(error instanceof NodeRefusal)) throw error;
     if (ALREADY_KNOWN_ERROR.test(error.message)) return { isTaken: true };
-    return { isTaken: await isKnownTo(node, hash).catch(() => false), error };
+    return { isTaken: !isPoolFull(error.message) && (await isKnownTo(node, hash).catch(() => false)), error };
   }
 }
 
@@ -69,18 +78,18 @@ const quantity = z
   .regex(/^0x[0-9a-f]{1,13}$/i)
   .transform(Number);
 const hex = z.string().toLowerCase();
-const wei = z
+const bigQuantity = z
   .string()
   .regex(/^0x[0-9a-f]{1,64}$/i)
-  .transform(BigInt)
-  .optional()
-  .catch(undefined);
+  .transform(BigInt);
+const wei = bigQuantity.optional().catch(undefined);
 const blockHash = hex.optional().catch(undefined);
 const logSchema = z.object({ address: hex, topics: z.array(hex), data: hex });
 export type ReceiptLog = z.output<typeof logSchema>;
 const receiptSchema = z.object({
   blockNumber: quantity,
   blockHash,
+  from: hex.optional().catch(undefined),
   status: quantity,
   logs: z.array(logSchema).nullish(),
   gasUsed: wei,
@@ -88,9 +97,25 @@ const receiptSchema = z.object({
   /** What a rollup charges for the transaction's data. */
   l1Fee: wei,
 });
-const headerSchema = z.object({ number: quantity, hash: blockHash, parentHash: blockHash });
+const headerSchema = z.object({
+  number: quantity,
+  hash: blockHash,
+  parentHash: blockHash,
+  timestamp: quantity
+    .transform((seconds) => 1_000 * seconds)
+    .pipe(timeField)
+    .optional()
+    .catch(undefined),
+});
 type Header = z.output<typeof headerSchema>;
 const blockSchema = z.object({ transactions: z.array(z.unknown()) });
+const transferSchema = z.object({
+  from: hex,
+  nonce: bigQuantity,
+  to: hex.nullish(),
+  value: bigQuantity,
+  input: hex,
+});
 const minedSchema = z.object({
   hash: z.string().regex(/^0x[0-9a-f]{64}$/),
   from: z.string(),
@@ -127,13 +152,36 @@ export async function receiptOf(
 }
 
 /**
+ * Returns the receipt of the transaction that has used `nonce`. If it is none of `hashes`, and `maySearch`
+ * agrees, the chain is searched for it.
+ */
+export async function receiptOfNonce(
+  node: ChainNode,
+  from: string,
+  nonce: bigint | number,
+  hashes: readonly (string | undefined)[],
+  maySearch: () => boolean,
+): Promise<Receipt | undefined> {
+  const receipt = await receiptOf(node, hashes);
+  if (receipt !== undefined || !maySearch()) return receipt;
+  return await receiptOf(node, [await findTransactionWithNonce(node, from, BigInt(nonce))]);
+}
+
+export async function transferOf(node: ChainNode, hash: string): Promise<MinedTransfer | undefined> {
+  const { data } = transferSchema.safeParse(await unlessRefused(node.call('eth_getTransactionByHash', hash)));
+  return (
+    data && { from: data.from, nonce: data.nonce, to: data.to ?? '', value: data.value, data: data.input }
+  );
+}
+
+/**
  * Returns the hash of the transaction from the account `from` that used `nonce`, or undefined if it is not
  * found.
  *
  * It searches for the first block at which the account's transaction count exceeds `nonce`. That can fail if
  * the node has deleted (pruned) the state of old blocks.
  */
-export async function findTransactionWithNonce(
+async function findTransactionWithNonce(
   node: ChainNode,
   from: string,
   nonce: bigint,
@@ -186,12 +234,12 @@ const MAX_LINKS = 32;
  */
 export async function isInFinalBlock(
   node: ChainNode,
-  { blockNumber, blockHash }: Receipt,
+  { blockNumber, blockHash }: Pick<Receipt, 'blockNumber' | 'blockHash'>,
   shared = node,
 ): Promise<boolean> {
   // If a node gives no hashes, the numbers are all there is. It would otherwise have no final block at all.
   if (blockHash === undefined) return blockNumber <= (await finalBlock(node));
-  const isFinal = await remembered(shared, `final ${blockHash}`, async () => {
+  const isFinal = await remembered(finalHashesOf(shared), blockHash, async () => {
     const final = await finalHeader(node);
     if (final.number < blockNumber) return undefined;
     const isNear = final.hash !== undefined && final.number <= blockNumber + MAX_LINKS;
@@ -212,30 +260,49 @@ async function ancestorOf(
 ): Promise<string | undefined> {
   let { hash } = top;
   for (let at = top.number; at > number && hash !== undefined; at -= 1) {
-    const child = hash;
-    hash = await remembered(shared, `parent of ${child}`, async () => {
-      const header = at === top.number ? top : await headerOf(node, hexOf(at));
-      return header?.hash === child ? header.parentHash : undefined;
-    });
+    hash = (at === top.number ? top : await headerWith(node, at, hash, shared))?.parentHash;
   }
   return hash;
 }
 
-const MAX_REMEMBERED = 1_024;
-const hashesOf = memoized((_: ChainNode) => new Map<string, Promise<string | undefined>>());
+/** Returns the header of the block with this hash, unless the node has another block with that number. */
+const headerWith = (
+  node: ChainNode,
+  number: number,
+  hash: string,
+  shared = node,
+): Promise<Header | undefined> =>
+  remembered(headersOf(shared), hash, async () => {
+    const header = await headerOf(node, hexOf(number));
+    return header?.hash === hash ? header : undefined;
+  });
 
-/** Keeps the latest hashes that `find` has found. Concurrent calls with one `name` share its result. */
-function remembered(
-  shared: ChainNode,
-  name: string,
-  find: () => Promise<string | undefined>,
-): Promise<string | undefined> {
-  const hashes = hashesOf(shared);
-  const known = hashes.get(name);
+/** Returns a block's time in milliseconds, if the node gives one. Returns undefined if it lacks the block. */
+export async function blockTimeOf(
+  node: ChainNode,
+  number: number,
+  hash: string | undefined,
+): Promise<{ readonly time: number | undefined } | undefined> {
+  const header = await (hash === undefined ? headerOf(node, hexOf(number)) : headerWith(node, number, hash));
+  return header && { time: header.timestamp };
+}
+
+const MAX_REMEMBERED = 1_024;
+type Memory<T> = Map<string, Promise<T | undefined>>;
+const headersOf = memoized((_: ChainNode): Memory<Header> => new Map());
+const finalHashesOf = memoized((_: ChainNode): Memory<string> => new Map());
+
+/** Keeps the latest results that `find` has found. Concurrent calls for one `hash` share its result. */
+function remembered<T>(
+  memory: Memory<T>,
+  hash: string,
+  find: () => Promise<T | undefined>,
+): Promise<T | undefined> {
+  const known = memory.get(hash);
   if (known !== undefined) return known;
   const found = find();
-  const forget = (): boolean => hashes.delete(name);
-  found.then((hash) => hash ?? forget(), forget);
-  if (hashes.set(name, found).size > MAX_REMEMBERED) hashes.delete(hashes.keys().next().value!);
+  const forget = (): boolean => memory.delete(hash);
+  found.then((result) => result ?? forget(), forget);
+  if (memory.set(hash, found).size > MAX_REMEMBERED) memory.delete(memory.keys().next().value!);
   return found;
 }

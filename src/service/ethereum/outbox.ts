@@ -3,6 +3,7 @@
  *
  * - It sends each signed transaction to the chain's node at once, and again when its nonce is the next one.
  * - It watches the transaction until its block is *final*, so that the chain cannot undo that block.
+ *   For a payment, src/payments finds that out.
  * - It cancels the signing request of an unsigned transaction whose nonce has been used on the chain.
  *
  * The outbox works in rounds. Each round reads the account's next nonce from the node, and then handles each
@@ -29,11 +30,12 @@ import type { PublicParts } from '../parts.js';
 import { type ChainNode, isKnownTo, NodeBusy, type SharedNode } from './chain-node.js';
 import {
   finalBlock,
-  findTransactionWithNonce,
   isDefinite,
   isInFinalBlock,
+  isPoolFull,
   type Receipt,
   receiptOf,
+  receiptOfNonce,
   send,
   transactionCountOf,
 } from './chain-queries.js';
@@ -62,6 +64,11 @@ export const TICK_MILLIS = 5_000;
 const TICKS_PER_MINUTE = 12;
 /** If there is nothing to send, the node is polled only once in this many ticks. */
 const IDLE_TICKS = 3;
+/**
+ * For `IDLE_TICKS` after the account's latest mined transaction, the node is polled this often while payments
+ * wait in line. A node with a small pool then gets the next ones as soon as it has room.
+ */
+const QUICK_MILLIS = 1_000;
 /**
  * Every `RESEND_TICKS` ticks, the outbox resends the transactions with the next `RESEND_NONCES` nonces, even
  * if the node has them. Some nodes, such as the replica nodes of rollups, can have a transaction and never
@@ -116,6 +123,7 @@ interface TransactionOutboxOptions extends Pick<TransactionHead, 'chain' | 'from
 }
 
 const isToSend = (tracked: TrackedTransaction): boolean => isPending(tracked) && !tracked.head.stopped;
+const isPayment = ({ head }: TrackedTransaction): boolean => head.paymentId !== undefined;
 const isUnsigned = (tracked: TrackedTransaction): boolean =>
   isOpen(tracked) && tracked.head.state === undefined;
 
@@ -126,7 +134,7 @@ export class TransactionOutbox {
    * The nonces that have node calls in progress. Each nonce is handled separately, so that a hanging call
    * does not delay the others.
    */
-  readonly #busy = new Set<bigint>();
+  readonly #busy = new Map<bigint, Promise<unknown>>();
   /** The nonces whose transaction was resent in the current tick. */
   readonly #resent = new Set<bigint>();
   /**
@@ -143,6 +151,9 @@ export class TransactionOutbox {
   /** The account's next nonce on the chain, as of the last round. */
   #latest = 0n;
   #ticks = 0;
+  /** The tick in which `#latest` has last grown. */
+  #advancedAt = 0;
+  #quickPoll: Disposable | undefined;
   #isFinalityDue = false;
   #isResendDue = false;
   #waitsToPoll = false;
@@ -239,6 +250,7 @@ export class TransactionOutbox {
 
   async #round(): Promise<void> {
     const { from } = this.#options;
+    const { clock, signal } = this.#options.service.context;
     const node = this.#options.node();
     for (const each of this.#active.filter(isToSend)) if (!this.#hasOwner(each)) this.#store.stop(each);
     if (node === undefined) throw new MpcError('UNREACHABLE', 'the settings name no node for its chain');
@@ -252,7 +264,19 @@ export class TransactionOutbox {
     // The mempool matters only for a transaction that comes after another unmined one.
     const isAnyBehind = this.#active.some((each) => isPending(each) && BigInt(each.head.nonce) > latest);
     const pooled = isAnyBehind ? await transactionCountOf(node, from, 'pending') : 0n;
-    const view: ChainView = { node, latest, pending: pooled > latest ? pooled : latest, final, isResendDue };
+    if (latest > this.#latest) {
+      this.#advancedAt = this.#ticks;
+      this.#resent.clear();
+    }
+    const isMoving = this.#ticks - this.#advancedAt < IDLE_TICKS;
+    const pending = pooled > latest ? pooled : latest;
+    const view: ChainView = { node, latest, pending, final, isResendDue: isResendDue && !isMoving };
+    this.#quickPoll?.[Symbol.dispose]();
+    if (isMoving && isAnyBehind && this.#active.some((each) => isPayment(each) && isToSend(each)))
+      this.#quickPoll = clock.after(
+        QUICK_MILLIS,
+        () => void (signal.aborted || this.#poll().catch(() => {})),
+      );
     this.#nodeFailure = undefined;
     // Normally, check only the transactions whose nonce is not known to be used. Check the mined ones too in
     // two cases:
@@ -264,7 +288,8 @@ export class TransactionOutbox {
     this.#latest = latest;
     const rivalsAt = (nonce: bigint): SameNonceTransactions =>
       this.#store.withNonce(accountOf(this.#options), nonce);
-    for (const nonce of new Set([latest, ...due.map(({ head }) => BigInt(head.nonce))])) {
+    const nonces = new Set([latest, ...due.map(({ head }) => BigInt(head.nonce))]);
+    for (const nonce of [...nonces].sort((a, b) => Number(a - b))) {
       const rivals = rivalsAt(nonce);
       if (!rivals.some((each) => isWatched(each) || (nonce < latest && isOpen(each)))) continue;
       // `before` is an unused lower nonce that blocks `nonce`. `holder` is the transaction with that lower
@@ -274,10 +299,10 @@ export class TransactionOutbox {
       for (const each of rivals)
         each.behind = before === undefined ? undefined : { nonce: Number(before), request: holder?.request };
       if (this.#busy.has(nonce)) continue;
-      this.#busy.add(nonce);
-      void (nonce < latest ? this.#settle(nonce, rivals, view) : this.#deliver(nonce, rivals, view))
+      const work = (nonce < latest ? this.#settle(nonce, rivals, view) : this.#deliver(nonce, rivals, view))
         .catch((cause: unknown) => this.#reportFailure(rivals, cause))
         .finally(() => this.#busy.delete(nonce));
+      this.#busy.set(nonce, work);
     }
   }
 
@@ -290,21 +315,19 @@ export class TransactionOutbox {
     rivals: SameNonceTransactions,
     { node, final = -1 }: Pick<ChainView, 'node' | 'final'>,
   ): Promise<void> {
-    if (!rivals.some((each) => isUnsigned(each) || (isWatched(each) && (each.head.block ?? final) <= final)))
-      return;
+    const isDue = (each: TrackedTransaction): boolean =>
+      each.head.block === undefined || (each.head.block <= final && !isPayment(each));
+    if (!rivals.some((each) => isUnsigned(each) || (isWatched(each) && isDue(each)))) return;
     using _turn = await this.#settling.enter(this.#options.service.context.signal);
-    let receipt = await receiptOf(node, hashesOf(rivals));
-    if (receipt === undefined && !this.#searched.has(nonce)) {
-      this.#searched.add(nonce);
-      receipt = await receiptOf(node, [await findTransactionWithNonce(node, this.#options.from, nonce)]);
-    }
+    const maySearch = (): boolean => !this.#searched.has(nonce) && Boolean(this.#searched.add(nonce));
+    const receipt = await receiptOfNonce(node, this.#options.from, nonce, hashesOf(rivals), maySearch);
     if (receipt === undefined) return await this.#settleUnknown(nonce, rivals, node);
     const { hash, blockNumber: block } = receipt;
     const isFinal = block <= final && (await isInFinalBlock(node, receipt, this.#options.node()));
     const winner = rivals.find(({ head }) => head.hash === hash);
     const outcome = winner && (await this.#outcomeOf(winner, receipt));
     const blockFields = { block, final: isFinal };
-    for (const each of rivals) {
+    for (const each of rivals.filter((each) => !isPayment(each) || isWatched(each))) {
       const spedUp = winner !== undefined && isSamePayment(each, winner, rivals);
       const lost = { ...blockFields, replacedBy: hash, spedUp };
       if (isUnsigned(each)) await this.#options.overtaken(each, { nonce, hash, isSame: spedUp });
@@ -379,6 +402,15 @@ export class TransactionOutbox {
     }
     const newest = rivals.findLast(isToSend);
     if (newest === undefined) return;
+    let isNext = nonce <= pending;
+    // Payments are offered in order, and none after one that the node has not taken. A node with a small pool
+    // would refuse them, or fill up with them and refuse the first.
+    if (isPayment(newest) && newest.head.state === 'queued' && !isNext) {
+      await this.#busy.get(nonce - 1n);
+      const lower = this.#store.withNonce(accountOf(this.#options), nonce - 1n).filter(isToSend);
+      isNext = lower.some(({ head }) => head.state === 'sent');
+      if (lower.length > 0 && !isNext) return;
+    }
     const { offered, state, hash } = newest.head;
     if (offered) {
       // `isForced`: resend the transaction even if the node has it (see `RESEND_TICKS`). This needs the
@@ -388,12 +420,13 @@ export class TransactionOutbox {
         nonce <= pending &&
         nonce < latest + RESEND_NONCES &&
         this.#store.signedOf(newest) !== undefined;
-      const isDue = state === 'queued' ? nonce <= pending : nonce === pending || nonce === latest;
+      const isDue = state === 'queued' ? isNext : nonce === pending || nonce === latest;
       if (!isForced && (!isDue || this.#resent.has(nonce))) return;
       this.#resent.add(nonce);
-      if (!isForced && (await isKnownTo(node, hash!))) return this.#markSent(newest);
+      const isUnknown = isForced || isPoolFull(newest.nodeError ?? '');
+      if (!isUnknown && (await isKnownTo(node, hash!))) return this.#markSent(newest);
     }
-    const offer = (): Promise<void> => this.#offer(newest, node, nonce <= pending);
+    const offer = (): Promise<void> => this.#offer(newest, node, isNext);
     await offer().catch((error: unknown) => (error instanceof NodeBusy ? offer() : Promise.reject(error)));
   }
 
@@ -414,13 +447,16 @@ export class TransactionOutbox {
     const isFirst = !tracked.head.offered;
     if (isFirst) {
       this.#store.change(tracked, { offered: true });
-      await this.#options.service.context.synced();
+      // The claim of a payment is on the disk already.
+      if (!isPayment(tracked)) await this.#options.service.context.synced();
       if (!this.#maySend(tracked)) return;
     }
     const { isTaken, error } = await send(node, signed, tracked.head.hash!);
     tracked.nodeError = error?.message;
     if (!isPending(tracked) || (isTaken && tracked.head.state === 'sent')) return;
     if (isTaken) this.#markSent(tracked);
+    else if (isPayment(tracked) && isPoolFull(error.message))
+      return void this.#resent.add(BigInt(tracked.head.nonce));
     // A payment keeps its nonce. So its transaction is offered until the node takes it, as after a top-up.
     else if (isFirst && isDefinite(error) && tracked.head.paymentId === undefined)
       this.#store.advance(tracked, 'refused', { refusal: error.message });
@@ -428,7 +464,8 @@ export class TransactionOutbox {
     // report a definite failure, although the transaction may still be mined.
     else if (isDue)
       return this.#reportDelay(tracked, `the node answers with the error ${error.number}`, error.message);
-    this.wake();
+    // One round after the last payment of a line serves them all.
+    if (!isPayment(tracked) || !this.#busy.has(BigInt(tracked.head.nonce) + 1n)) this.wake();
   }
 
   /**

@@ -312,7 +312,7 @@ export const recordSchema = z.discriminatedUnion('event', [
    */
   record('transaction', { request: id, transaction: recordedTransaction }),
   /**
-   * A payment has a new state. Each party at which the payment was submitted writes this record. `request` is
+   * A payment has a new state or hash. A holder that was not asked records only its end. `request` is
    * the signing request of its first transaction, which may be a peer's, and may be missing from this log.
    * The id `payment` belongs to the account that `key` and `path` give.
    */

@@ -71,8 +71,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a payment by an unlisted transaction has no warning',
-    file: 'payments/mined',
-    edits: [['!listed.includes(mined.hash)', 'false']],
+    file: 'payments/describe',
+    edits: [['hashes.includes(hash)', 'true']],
     test: 'payments/payments',
     named: 'an equal transaction from elsewhere',
   },
@@ -96,12 +96,13 @@ export const mutants: readonly Mutant[] = [
     ...FINALITY,
     file: 'service/ethereum/outbox',
     edits: [['await isInFinalBlock(', 'true || await isInFinalBlock(']],
+    test: 'simulation/product/chain/seeds',
     named: 'stuck on an orphaned block',
   },
   {
     name: 'finality: a block of another branch gives the parent hash',
     ...FINALITY,
-    edits: [['header?.hash === child', 'header']],
+    edits: [['header?.hash === hash', 'header']],
     named: 'only if parent hashes lead to it',
   },
   {

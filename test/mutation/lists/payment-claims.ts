@@ -8,6 +8,8 @@ const QUEUE = { file: 'payments/queue', test: 'payments/outages' };
 
 const STOPS = { file: 'payments/tracker', test: 'payments/stops' };
 
+const OUTCOMES = { file: 'payments/follower', test: 'payments/outcomes' };
+
 const WITHDRAWN = { test: 'simulation/product/invoices/seeds', named: 'a withdrawn file is not paid' };
 
 export const mutants: readonly Mutant[] = [
@@ -37,6 +39,45 @@ export const mutants: readonly Mutant[] = [
     ...COPIES,
     edits: [['lostBefore !== this.#confirmed.getIfIntact(key)', '!this.#confirmed.has(key)']],
     named: 'each loss needs a confirmation',
+  },
+  {
+    name: "outcomes: one peer's word makes a payment fail",
+    ...OUTCOMES,
+    file: 'payments/outcome',
+    edits: [["first.outcome.state !== 'failed' &&", '']],
+    named: 'does not make a payment fail',
+  },
+  {
+    name: 'outcomes: one peer confirms its own report',
+    ...OUTCOMES,
+    file: 'payments/outcome',
+    edits: [['.length >= needed', '.length >= 1']],
+    named: 'does not make a payment fail',
+  },
+  {
+    name: "outcomes: a peer's word outranks the node",
+    ...OUTCOMES,
+    file: 'daemon/claims/progress',
+    edits: [[' && !mined.isReported', '']],
+    named: 'own node outranks',
+  },
+  {
+    name: 'outcomes: the receipt of another nonce counts',
+    ...OUTCOMES,
+    edits: [[' && transfer.nonce === BigInt(binding.nonce)', '']],
+    named: "another payment's transaction",
+  },
+  {
+    name: 'outcomes: a report on a forged claim is taken',
+    ...OUTCOMES,
+    edits: [[' || !(await this.#isProven(payment))', '']],
+    named: "another payment's transaction",
+  },
+  {
+    name: 'outcomes: a transaction is called foreign without the holders',
+    ...OUTCOMES,
+    edits: [['missing?.length !== 0', 'false']],
+    named: 'not announced as a foreign',
   },
   {
     name: 'the rest of a withdrawn file is paid without approvers',
@@ -253,14 +294,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a payment fails before its block is final',
-    file: 'payments/mined',
-    edits: [['return isFinal ?', 'return true ?']],
+    file: 'payments/follower',
+    edits: [[': provisional(mined)', ': mined']],
     test: 'payments/payments',
     named: 'only once its block is final',
   },
   {
     name: 'a token that reports no transfer counts as paid',
-    file: 'payments/mined',
+    file: 'payments/outcome',
     edits: [['isEventOf(order, log))', 'true) || true']],
     test: 'payments/payments',
     named: 'only once its block is final',
@@ -323,7 +364,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a payment that shares its transaction with a twin is reported as paid',
     ...QUEUE,
-    file: 'payments/mined',
+    file: 'payments/outcome',
     edits: [['?? doubtAbout(twin)', '']],
     named: 'two equal payments in a contest',
   },

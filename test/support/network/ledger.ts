@@ -66,6 +66,10 @@ export class Ledger implements SharedNode {
   isAutomatic = true;
   /** Whether the transaction count for `pending` includes the unmined transactions. */
   showsPool = true;
+  /** The node has dropped the receipts and the state of the blocks up to this one. */
+  prunedUpTo = 0;
+  /** How many unmined transactions the node holds. */
+  slots = Number.POSITIVE_INFINITY;
   /** What the token does on a transfer. `silent` succeeds without an event. */
   token: 'transfers' | 'reverts' | 'silent' = 'transfers';
   /** What the token's `decimals()` gives. It reverts if this is undefined. */
@@ -155,6 +159,7 @@ export class Ledger implements SharedNode {
             nonce: hexOf(sent.nonce),
             value: hexOf(sent.value),
           };
+    const indexed = (): Included[] => this.mined.filter(({ block }) => block > this.prunedUpTo);
     switch (method) {
       case 'eth_chainId':
         return hexOf(this.chain);
@@ -179,6 +184,7 @@ export class Ledger implements SharedNode {
           reward: this.tips.map((tip) => [hexOf(tip ?? 0n)]),
         };
       case 'eth_getTransactionCount': {
+        if (Number(second) <= this.prunedUpTo) throw new NodeRefusal(-32000, 'missing trie node', undefined);
         let count = this.#count(first, second.startsWith('0x') ? Number(second) : this.height);
         const pool = second === 'pending' && this.showsPool ? this.pool : [];
         while (pool.some(({ from, nonce }) => from === first && nonce === count)) count += 1;
@@ -192,20 +198,22 @@ export class Ledger implements SharedNode {
           number: hexOf(number),
           hash: blockHashOf(number, this.forks),
           parentHash: blockHashOf(number - 1, this.forks),
+          timestamp: hexOf(1_700_000_000 + 12 * number),
           baseFeePerGas: hexOf(this.baseFee),
           gasLimit: hexOf(30_000_000),
           transactions,
         };
       }
       case 'eth_getTransactionByHash':
-        return describe([...this.mined, ...this.pool].find(({ hash }) => hash === first));
+        return describe([...indexed(), ...this.pool].find(({ hash }) => hash === first));
       case 'eth_getTransactionReceipt': {
-        const found = this.mined.find(({ hash }) => hash === first);
+        const found = indexed().find(({ hash }) => hash === first);
         if (found === undefined) return null;
         const { block, status, gas, price, logs } = found;
         return {
           blockNumber: hexOf(block),
           blockHash: blockHashOf(block, this.forks),
+          from: found.from,
           status: hexOf(status),
           gasUsed: hexOf(gas),
           effectiveGasPrice: hexOf(price),
@@ -264,6 +272,7 @@ export class Ledger implements SharedNode {
     const refusal =
       (sent.nonce < this.#count(sent.from) && 'nonce too low') ||
       (rival?.hash === hash && 'already known') ||
+      (rival === undefined && this.pool.length >= this.slots && 'txpool is full') ||
       ((isTooLow('maxFee') || isTooLow('tip')) && 'replacement transaction underpriced') ||
       (sent.value + sent.gas * sent.maxFee > this.#balance(sent.from, false) &&
         'insufficient funds for gas * price + value');

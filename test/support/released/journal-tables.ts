@@ -31,6 +31,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'confirmed losses': z.int(),
   'ethereum outcomes': transactionField,
   'ethereum transactions': storedSchema,
+  'finished claims': z.int(),
   'kept requests': keptSchema,
   'key labels': labelsSchema,
   'lasting-ended': endedSchema,

@@ -85,7 +85,7 @@ export const NODE_DRAWS = {
   throttle: atEndpoint((dice) => ({ ...duration(dice), retryAfter: dice.pick([undefined, 5, 30]) })),
   'break-node': atEndpoint((dice) => ({
     ...duration(dice),
-    how: dice.pick(['down', 'hangs', 'status 503', 'loses answers to sends'] as const),
+    how: dice.pick(['down', 'hangs', 'status 503', 'loses answers to sends', 'is pruned'] as const),
   })),
   reorganise: atEndpoint((dice) => ({
     /** The delay of the reorganisation, counted from when a transaction is in a block that is not final. */

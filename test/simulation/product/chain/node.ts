@@ -116,6 +116,9 @@ export class Node {
     const view = this.#view();
     const { head, forks } = view;
     const mined = view.mined.filter(({ block }) => block <= head);
+    // A pruned node has neither the receipts nor the state of final blocks.
+    const pruned = this.#fault('break-node')?.how === 'is pruned' ? head - FINAL_DEPTH : -1;
+    const indexed = mined.filter(({ block }) => block > pruned);
     switch (method) {
       case 'eth_chainId':
         return '0x1';
@@ -132,13 +135,14 @@ export class Node {
       case 'eth_sendRawTransaction':
         return this.#send(String(first));
       case 'eth_getTransactionCount':
+        if (Number(second) <= pruned) throw new RpcError('missing trie node');
         return hexOf(this.#count(String(second), view));
       case 'eth_getTransactionByHash': {
-        const found = [...mined, ...this.#unmined(view)].find(({ hash }) => hash === first);
+        const found = [...indexed, ...this.#unmined(view)].find(({ hash }) => hash === first);
         return found && this.#describe(found);
       }
       case 'eth_getTransactionReceipt': {
-        const found = mined.find(({ hash }) => hash === first);
+        const found = indexed.find(({ hash }) => hash === first);
         return (
           found && {
             transactionHash: first,

@@ -56,6 +56,8 @@ export const INVOICE_DRAWS = {
   'forget-pool': () => ({}),
   /** A transaction that no daemon knows uses the account's next nonce. */
   'take-nonce': () => ({}),
+  /** From now on, the party's node drops the receipts and the state of final blocks. */
+  'prune-node': () => ({}),
   /**
    * With `stuck`, half of the reads reach a machine that stays on its block, even if that is orphaned. With
    * `mostly stuck`, all do but those for the final block.
@@ -79,4 +81,5 @@ export const INVOICE_AREAS = [
   ['transact', 'hide-pool', 'raise-fees', 'repeat-invoice'],
   ['transact', 'hide-pool', 'kill', 'partition', 'cut-node', 'reject'],
   ['remove-client', 'raise-fees', 'forget-pool', 'repeat-invoice'],
+  ['prune-node', 'kill', 'lose-and-restore', 'speed-up-invoice', 'cancel-invoice', 'undo-blocks'],
 ] as const;

@@ -153,6 +153,9 @@ export class Invoices {
         if (first !== undefined) ledger.mineForeign(first.from, PAYEES[1], 0n);
         network.changed();
       },
+      'prune-node': async (_, site) => {
+        network.pruned ??= site.name;
+      },
       'cut-node': async (step) => {
         network.cuts.set(step, ledger.stuckCopy());
         await during(step);
@@ -164,7 +167,7 @@ export class Invoices {
   /**
    * The final phase. The parties first get some minutes by themselves. Then, as the manual says, callers
    * repeat each payment that has not ended, at any holder, and cancel a stopped one again. If one waits for a
-   * free nonce, they make another payment. At last, every holder is asked about every id.
+   * free nonce, they make another payment. At last, every holder gives its list, and is asked about every id.
    */
   async settle(finishRequests: () => Promise<void>): Promise<void> {
     const cluster = this.#cluster;
@@ -208,11 +211,24 @@ export class Invoices {
       await finishRequests();
       await world.sleep(2 * MINUTE);
     }
+    await world.sleep(MINUTE);
+    for (const site of holders) await this.#list(site);
     for (const site of holders)
       for (const id of ids) {
         const { state, reason } = (await this.#ask(site, 'payment', id)) ?? {};
         cluster.note({ type: 'closed books', party: site.name, id, state, reason });
       }
+  }
+
+  async #list(site: Site): Promise<void> {
+    const [cluster, party] = [this.#cluster, site.name];
+    if (!this.#isOpen(site)) return;
+    const call = site.command('payments', {});
+    if (!(await succeeds(cluster, party, call))) return;
+    for (const { id, state, reason, hash, block, minedAt, fee, final } of (await call).payments) {
+      const outcome = JSON.stringify({ state, reason, hash, block, minedAt, fee, final });
+      cluster.note({ type: 'listed', party, id, isFinal: final === true, outcome });
+    }
   }
 
   async #fillGaps(holders: readonly Site[], ids: readonly string[]): Promise<void> {

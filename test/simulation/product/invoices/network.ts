@@ -26,6 +26,8 @@ export class Network {
   readonly ledger = new Ledger();
   /** The active failures of nodes, each with the chain as it was when the failure began. */
   readonly cuts = new Map<Step<'cut-node'>, Ledger>();
+  /** The party whose node is pruned. The others can then tell it every outcome, as G8 requires. */
+  pruned: string | undefined;
   readonly #cluster: Cluster;
   #isBlockPlanned = false;
   /** The hashes of the mined transactions that the trace knows. */
@@ -84,12 +86,14 @@ export class Network {
         ? this.#cluster.world.dice.oneIn(2)
         : how === 'mostly stuck' && params[0] !== 'finalized');
     let answer: object;
+    this.ledger.prunedUpTo = party === this.pruned ? this.ledger.final : 0;
     try {
       answer = { result: (isStuck ? stuck! : this.ledger).answer(method, params) };
     } catch (error) {
       if (!(error instanceof NodeRefusal)) throw error;
       answer = { error: { code: -32000, message: error.message } };
     }
+    this.ledger.prunedUpTo = 0;
     if (method === 'eth_sendRawTransaction') {
       this.changed();
       if (how === 'loses answers') return { code: 'ECONNRESET' };

@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Calls } from '#src/daemon/claims/calls.js';
+import { ClaimStore } from '#src/daemon/claims/claim-store.js';
 import { OtherNonces } from '#src/daemon/claims/other-nonces.js';
 import { Initiator } from '#src/daemon/requests/initiator.js';
-import { Orphans } from '#src/payments/orphans.js';
+import { Tracker } from '#src/payments/tracker.js';
 import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
 import { assertNothingNew } from '../findings.js';
 import { simulate } from '../history.js';
@@ -135,8 +136,19 @@ test('finds that nobody sends a payment whose party has lost its state folder', 
   const loss = { action: 'lose-and-restore', millis: 1_000, hasNewCa: false } as const;
   const steps = [...STUCK, at(5, 'alice', loss), at(9, 'bob', { action: 'forget-pool' })];
   assert.deepEqual(await checksFailedBy(steps), []);
-  mock.method(Orphans.prototype, 'resume', () => {});
+  mock.method(Tracker.prototype, 'continueAt', async () => {});
   assert.deepEqual(await checksFailedBy(steps), ['G8 sent payment is mined']);
+});
+
+test('finds that holders list a payment differently if their nodes are pruned', async ({ mock }) => {
+  const steps = [
+    at(0, 'carol', { action: 'kill', millis: 150_000 }),
+    at(1, 'alice', invoice(1)),
+    at(2, 'carol', { action: 'prune-node' }),
+  ];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(ClaimStore.prototype, 'copyOf', ClaimStore.prototype.get);
+  assert.ok((await checksFailedBy(steps)).includes('G8 final payment is listed alike'));
 });
 
 test('a withdrawn file is not paid, neither by a party that follows nor by a request that has moved', async () => {

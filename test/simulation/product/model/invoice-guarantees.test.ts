@@ -67,6 +67,10 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     make('left alone', { id: 'one', state: 'sent', isMined: !wrong })(),
   ],
   'G8 payment ends': (wrong) => [make('closed books', { id: 'one', state: wrong ? 'waiting' : 'failed' })()],
+  'G8 final payment is listed alike': (wrong) => [
+    make('listed', { id: 'one', isFinal: true, outcome: 'paid' })(),
+    make('listed', { id: 'one', isFinal: !wrong, outcome: wrong ? 'sent' : 'paid' })({ party: 'bob' }),
+  ],
   'G8 payment beside JSON-RPC': (wrong) => [
     make('offered', { wei: '1', nonce: 0 })(),
     make('offered', { wei: '2', nonce: wrong ? 0 : 1 })(),

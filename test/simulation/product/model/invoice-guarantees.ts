@@ -52,6 +52,7 @@ const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
 const HARMLESS = [
   ...['invoice', 'repeat-invoice', 'look-up-invoice', 'speed-up-invoice', 'raise-fees', 'undo-blocks'],
   ...['forget-pool', 'cut-node', 'kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay', 'refresh'],
+  'prune-node',
 ];
 
 /** The actions during which every party hears of the others' nonces and stops. */
@@ -184,6 +185,15 @@ export const INVOICE_CHECKS = {
       const isUnknown = !trace.last('told', { id }) && trace.last('invoice refused', { id });
       if (isPaid ? state !== 'paid' : state !== 'failed' && !isUnknown)
         yield [fact, `${id} is ${isPaid ? '' : 'not '}on the chain, and ${party} shows ${state}: ${reason}`];
+    }
+  },
+
+  *'G8 final payment is listed alike'(trace) {
+    for (const fact of trace.all('listed')) {
+      const { party, id, outcome } = fact;
+      const final = trace.last('listed', { id, isFinal: true });
+      if (final !== undefined && final.outcome !== outcome)
+        yield [fact, `${party} lists ${id} as ${outcome}, and ${final.party} as ${final.outcome}`];
     }
   },
 

@@ -28,6 +28,8 @@ export interface InvoiceObservations {
   transferred: { hash: string; wei: string };
   /** A reorganisation has removed the transaction from its block. */
   undone: { hash: string };
+  /** An entry of a holder's list, before anybody has asked that holder about the payment at the end. */
+  listed: { id: string; isFinal: boolean; outcome: string };
   /** The state at a holder long after all failures have stopped, and callers have repeated their payments. */
   'closed books': { id: string; state: string | undefined; reason?: string | undefined };
 }

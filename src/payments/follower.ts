@@ -1,0 +1,467 @@
+/**
+ * Follows every sent payment on this party's node until its block is final, whichever party has sent it, and
+ * stores the outcome with the claim (docs/security/protocol.md §12).
+ *
+ * Each account has rounds. A round asks for the account's next nonce, and reads only the payments whose
+ * stored state does not fit that number, or whose block may have become final. If the node cannot tell what
+ * has become of a payment, the round asks the holders.
+ */
+import { z } from 'zod';
+import { readTransfer } from '../content/ethereum/transfer.js';
+import { asMpcError } from '../core/errors.js';
+import { boundOf, type Claim, type NonceBinding, type Order } from '../daemon/claims/claim.js';
+import { MAX_BATCH } from '../daemon/claims/claim-messages.js';
+import { isCertain, type Mined } from '../daemon/claims/progress.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
+import {
+  blockTimeOf,
+  finalBlock,
+  isInFinalBlock,
+  type Receipt,
+  receiptOfNonce,
+  transactionCountOf,
+  transferOf,
+} from '../service/ethereum/chain-queries.js';
+import { accountOf, isPending, transactionsOf } from '../service/ethereum/transaction-store.js';
+import { unlessFileFails } from '../storage/files/files.js';
+import type { JournalTable } from '../storage/journal/journal.js';
+import { confirmedIn, hashesOf, outcomeFrom, outcomeOf, provisional } from './outcome.js';
+import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
+
+/**
+ * The pause between two rounds grows from the first to the second of these after an account's latest payment.
+ * It is the third after a minute, or once all are mined. Final blocks are asked for at that pace, too.
+ */
+const [FIRST_MILLIS, QUICK_MILLIS, SLOW_MILLIS] = [500, 3_000, 15_000];
+const [MINUTE_MILLIS, HOUR_MILLIS] = [60_000, 3_600_000];
+
+/** A payment that the node cannot settle waits for this part of the time for which that has been so. */
+const BACKOFF = 1 / 8;
+
+/** Few calls at a time leave the node to new payments, even while a recovered party reads thousands. */
+const PARALLEL_READS = 4;
+
+/** After a start, this many claims are read before other work gets a turn. */
+const SCANNED_AT_ONCE = 256;
+
+interface Followed {
+  readonly name: string;
+  readonly account: FollowedAccount;
+  readonly nonce: number;
+  /** When its claim has changed, as `ClaimStore.changeOf` says. */
+  readonly changed: number;
+  /** The block in which this party's node has shown it. */
+  block: number | undefined;
+  /** Set while reading it does not settle it. */
+  retry?: { readonly since: number; readonly at: number } | undefined;
+  remark?: string | undefined;
+}
+
+interface FollowedAccount {
+  /** One of its orders, which names the key, the chain and the address. */
+  readonly order: Order;
+  readonly payments: Set<Followed>;
+  /** No later block is known to be final. */
+  final: number;
+  /** Why the node has not answered. */
+  trouble?: string | undefined;
+  /** The monotonic times of the latest payment, and of the next question for final blocks. */
+  activeAt: number;
+  slowAt: number;
+  timer?: { readonly at: number; readonly handle: Disposable } | undefined;
+  round: Promise<void>;
+}
+
+/** One look at an account. */
+interface View {
+  /** Undefined if the node does not work. */
+  node: ChainNode | undefined;
+  readonly next: number;
+  /** Whether a caller waits for the result. */
+  readonly isAsked: boolean;
+  /** A receipt that the node has just given to the outbox. */
+  readonly fresh?: Receipt | undefined;
+  /** Cleared when a search has failed. A pruned node would fail for all lower nonces, too. */
+  maySearch: boolean;
+}
+
+export interface FollowerEvents {
+  /** The outcome may have changed. With `isOver`, the payment is not followed any more. */
+  changed(name: string, isOver: boolean): Promise<void>;
+  /** Called at the slow pace with the account's next nonce, and with undefined once nothing is followed. */
+  reached(order: Order, next: number | undefined): Promise<void>;
+}
+
+export class Follower {
+  readonly #parts: PaymentParts;
+  readonly #events: FollowerEvents;
+  readonly #payments = new Map<string, Followed>();
+  readonly #accounts = new Map<string, FollowedAccount>();
+  /** Its one entry is the time up to which all changed claims are finished. A start reads only later ones. */
+  readonly #finished: JournalTable<number>;
+  #latestChange = 0;
+  /** Cleared until the claims are read at the start, and while the entry waits to be written. */
+  #maySave = false;
+
+  constructor(parts: PaymentParts, events: FollowerEvents) {
+    this.#parts = parts;
+    this.#events = events;
+    this.#finished = parts.service.context.journal.table('finished claims', z.int());
+  }
+
+  resume(): void {
+    const { claims, service, warn } = this.#parts;
+    const { clock, signal } = service.context;
+    claims.store.watchers.add((name) => this.follow(name));
+    const scan = (names: string[]): void => {
+      if (signal.aborted) return;
+      for (const name of names.splice(-SCANNED_AT_ONCE))
+        try {
+          this.follow(name);
+          // A crash may have come between an outcome and its report.
+          if (this.#payments.has(name)) this.#events.changed(name, false).catch(warn);
+        } catch (cause) {
+          warn(cause);
+        }
+      if (names.length > 0) return void clock.after(0, () => scan(names));
+      this.#maySave = true;
+      this.#saveSoon();
+    };
+    // The claims are read after the start, so that a failed read cannot prevent it.
+    clock.after(0, () => {
+      if (signal.aborted) return;
+      const names = claims.store.names();
+      const first = unlessFileFails(() =>
+        claims.store.firstAfter(names, this.#finished.getIfIntact('') ?? 0),
+      );
+      scan(names.slice(first));
+    });
+  }
+
+  /** Begins to follow a payment, or takes note that its claim has changed. */
+  follow(name: string): void {
+    const { claims, service, warn } = this.#parts;
+    this.#latestChange = Math.max(this.#latestChange, claims.store.changeOf(name));
+    const [known, claim] = [this.#payments.get(name), claims.store.get(name)];
+    // Until a binding is chosen, another one can take its place.
+    if (
+      known &&
+      (known.nonce !== boundOf(claim)?.nonce ||
+        nameOfAccount(known.account.order) !== nameOfAccount(claim!.order))
+    )
+      this.#drop(known);
+    const payment = this.#add(name);
+    this.#saveSoon();
+    if (payment !== undefined) {
+      payment.retry = undefined;
+      payment.account.activeAt = service.context.clock.millis();
+      this.#schedule(payment.account, FIRST_MILLIS);
+    } else if (claim?.isChosen) this.#events.changed(name, true).catch(warn);
+  }
+
+  /** Reads payments at once, for a caller. */
+  async look(names: readonly string[]): Promise<void> {
+    const all = names.flatMap((name) => this.#add(name) ?? []);
+    for (const account of new Set(all.map((each) => each.account)))
+      await this.#update(
+        all.filter((each) => each.account === account),
+        await this.#view(account, true),
+      );
+  }
+
+  /** Takes a receipt from the outbox, so that the node is not asked for it twice. */
+  async saw(name: string, fresh: Receipt): Promise<void> {
+    const payment = this.#add(name);
+    if (payment === undefined) return;
+    const node = this.#parts.nodes.of(payment.account.order.chain);
+    await this.#update([payment], { node, next: payment.nonce + 1, isAsked: false, fresh, maySearch: true });
+  }
+
+  /** Says why a payment without an outcome may have one on the chain. */
+  remarkOn(name: string): string | undefined {
+    const { account, remark } = this.#payments.get(name) ?? {};
+    return account?.trouble === undefined ? remark : `it may be mined already, but ${account.trouble}`;
+  }
+
+  #add(name: string): Followed | undefined {
+    const { store } = this.#parts.claims;
+    const [claim, mined] = [store.get(name), store.progressOf(name)?.mined];
+    const nonce = boundOf(claim)?.nonce;
+    if (claim === undefined || nonce === undefined || isCertain(mined)) return undefined;
+    if (this.#payments.has(name)) return this.#payments.get(name);
+    const { order } = claim;
+    const account = this.#accounts.get(nameOfAccount(order)) ?? {
+      ...{ order, payments: new Set(), round: Promise.resolve() },
+      ...{ final: -1, activeAt: Number.NEGATIVE_INFINITY, slowAt: 0 },
+    };
+    const block = mined?.isReported ? undefined : mined?.block;
+    const payment = { name, account, nonce, changed: store.changeOf(name), block };
+    this.#accounts.set(nameOfAccount(order), account);
+    this.#payments.set(name, payment);
+    account.payments.add(payment);
+    this.#schedule(account, SLOW_MILLIS);
+    return payment;
+  }
+
+  #drop(payment: Followed | undefined): void {
+    if (payment?.account.payments.delete(payment)) this.#payments.delete(payment.name);
+    this.#saveSoon();
+  }
+
+  #saveSoon(): void {
+    const { clock, signal } = this.#parts.service.context;
+    if (!this.#maySave || this.#latestChange === 0) return;
+    this.#maySave = false;
+    // The latest changes are left out, because their reports may not be written yet.
+    let upTo = this.#latestChange;
+    for (const { changed } of this.#payments.values()) upTo = Math.min(upTo, changed - 1);
+    clock.after(MINUTE_MILLIS, () => {
+      this.#maySave = true;
+      if (signal.aborted || upTo === this.#finished.getIfIntact('')) return;
+      unlessFileFails(() => this.#finished.put('', upTo));
+      this.#saveSoon();
+    });
+  }
+
+  #schedule(account: FollowedAccount, millis: number): void {
+    const { clock, signal } = this.#parts.service.context;
+    const at = clock.millis() + millis;
+    if (signal.aborted || (account.timer !== undefined && account.timer.at <= at)) return;
+    account.timer?.handle[Symbol.dispose]();
+    const run = async (): Promise<void> => {
+      account.timer = undefined;
+      if (signal.aborted) return;
+      const pause = await this.#round(account).catch((cause: unknown) => void this.#parts.warn(cause));
+      if (account.payments.size > 0) return this.#schedule(account, pause ?? SLOW_MILLIS);
+      if (this.#accounts.get(nameOfAccount(account.order)) !== account) return;
+      this.#accounts.delete(nameOfAccount(account.order));
+      await this.#events.reached(account.order, undefined);
+    };
+    const handle = clock.after(millis, () => {
+      account.round = account.round.then(run).catch(this.#parts.warn);
+    });
+    account.timer = { at, handle };
+  }
+
+  /** Returns the pause before the next round. */
+  async #round(account: FollowedAccount): Promise<number> {
+    const { service } = this.#parts;
+    const { order, payments } = account;
+    const now = service.context.clock.millis();
+    const isSlow = now >= account.slowAt;
+    // The outbox hands over the receipts of what it sends.
+    const isExpected = ({ nonce }: Followed): boolean =>
+      transactionsOf(service.context)
+        .withNonce(accountOf(order), BigInt(nonce))
+        .some((each) => each.head.paymentId !== undefined && isPending(each));
+    const isOpen = (each: Followed): boolean =>
+      each.block === undefined ? !isExpected(each) : each.block <= account.final;
+    if (payments.size === 0 || (!isSlow && ![...payments].some(isOpen))) return account.slowAt - now;
+    if (isSlow) account.slowAt = now + SLOW_MILLIS;
+    const view = await this.#view(account, false, isSlow);
+    const due = [...payments]
+      .filter((each) => isBehind(each, view) && (each.retry?.at ?? 0) <= now && (isSlow || !isExpected(each)))
+      .sort((a, b) => (a.retry?.at ?? 0) - (b.retry?.at ?? 0) || b.nonce - a.nonce);
+    await this.#update(due.slice(0, MAX_BATCH), view);
+    if (isSlow && view.node !== undefined) await this.#events.reached(order, view.next);
+    const quiet = service.context.clock.millis() - account.activeAt;
+    if (due.length > MAX_BATCH) return 0;
+    // A forged claim would otherwise have its account polled for ever.
+    const unmined = quiet > MINUTE_MILLIS && [...payments].find(({ nonce }) => nonce >= view.next);
+    if (unmined && !(await this.#isProven(unmined))) this.#drop(unmined);
+    return quiet > MINUTE_MILLIS ? SLOW_MILLIS : Math.min(Math.max(quiet, FIRST_MILLIS), QUICK_MILLIS);
+  }
+
+  async #view(account: FollowedAccount, isAsked: boolean, asksFinal = false): Promise<View> {
+    const { order } = account;
+    try {
+      const node = nodeOf(this.#parts, order.chain);
+      using _turn = isAsked ? undefined : await node.turn('polls');
+      const next = Number(await transactionCountOf(node, order.from, 'latest'));
+      if (asksFinal && [...account.payments].some(({ nonce }) => nonce < next))
+        account.final = await finalBlock(node);
+      if (account.trouble !== undefined) for (const each of account.payments) each.retry = undefined;
+      account.trouble = undefined;
+      this.#parts.answers.set(accountOf(order), next);
+      return { node, next, isAsked, maySearch: true };
+    } catch (cause) {
+      this.#noteFailure(account, cause);
+      return { node: undefined, next: 0, isAsked, maySearch: false };
+    }
+  }
+
+  async #isProven({ name }: Followed): Promise<boolean> {
+    const claim = this.#parts.claims.store.get(name);
+    return boundOf(claim) !== undefined && (await this.#parts.claims.prove(claim!)) !== undefined;
+  }
+
+  #noteFailure(account: FollowedAccount, cause: unknown): void {
+    const { code, message } = asMpcError(cause);
+    if (code === 'BUG' || code === 'FILE') throw cause;
+    account.trouble = message;
+    this.#parts.answers.set(accountOf(account.order), 'down');
+  }
+
+  /** Brings payments of one account up to date. */
+  async #update(payments: readonly Followed[], view: View): Promise<void> {
+    const { claims, service, warn } = this.#parts;
+    const [unread, untold] = [[...payments], new Map<Followed, Order>()];
+    const read = async (payment: Followed, missing?: readonly string[]): Promise<boolean> =>
+      await this.#read(payment, view, missing).catch((cause: unknown) => {
+        this.#noteFailure(payment.account, cause);
+        view.node = undefined;
+        return false;
+      });
+    const work = async (): Promise<void> => {
+      for (let each = unread.shift(); each !== undefined; each = unread.shift())
+        try {
+          if (!(await read(each))) untold.set(each, claims.store.get(each.name)!.order);
+        } catch (cause) {
+          warn(cause);
+        }
+    };
+    await Promise.all(unread.slice(0, PARALLEL_READS).map(work));
+    const orders = [...untold.values()];
+    const isHolder = orders.length > 0 && claims.copies.holdersOf(orders[0]!.key).length > 0;
+    const { missing = [] } = isHolder ? await claims.read(orders, true) : {};
+    for (const payment of [...untold.keys()].sort((a, b) => b.nonce - a.nonce)) {
+      const claim = claims.store.get(payment.name);
+      // A claim that is not chosen has lost its nonce. It is followed again if it changes.
+      if (!claim?.isChosen && payment.nonce >= view.next) continue;
+      if (!claim?.isChosen || !(await this.#isProven(payment))) this.#drop(payment);
+      else if (!(await read(payment, missing))) await this.#takeReports(payment, view);
+    }
+    const now = service.context.clock.millis();
+    for (const each of payments) {
+      const since = each.retry?.since ?? now;
+      const at = now + Math.min(Math.max((now - since) * BACKOFF, 2 * FIRST_MILLIS), HOUR_MILLIS);
+      each.retry = isBehind(each, view) ? { since, at } : undefined;
+    }
+  }
+
+  /**
+   * Reads a payment from the node. Returns false if the node cannot tell. `missing` is given once the holders
+   * have been asked. Only then may a transaction count that is not on record.
+   */
+  async #read(payment: Followed, view: View, missing?: readonly string[]): Promise<boolean> {
+    const { claims } = this.#parts;
+    const { name, account, nonce } = payment;
+    const { node, next, isAsked, fresh } = view;
+    const [claim, { mined: before, owner, reports = [] } = {}] = [
+      claims.store.get(name),
+      claims.store.progressOf(name),
+    ];
+    const binding = boundOf(claim);
+    if (!claim || binding?.nonce !== nonce || isCertain(before)) this.#drop(payment);
+    if (!claim || !binding || !account.payments.has(payment)) return true;
+    if (node === undefined) return false;
+    payment.remark = undefined;
+    if (nonce >= next && payment.block === undefined) return true;
+    if (!claim.isChosen) return false;
+    const confirmed = confirmedIn(reports, claims.copies.holdersOf(claim.order.key));
+    // Showing that a block is final takes many calls. In a round, all payments first get their state.
+    const isFinal = async ({ hash, block, blockHash }: Mined): Promise<boolean> =>
+      (block <= account.final && confirmed?.hash === hash && confirmed.block === block) ||
+      ((isAsked || (block <= account.final && before !== undefined)) &&
+        (await isInFinalBlock(node, { blockNumber: block, blockHash })));
+    // The receipt of a block that is known by its hash cannot have changed, and the node may have dropped it.
+    const isKept = before?.state === 'paid' && before.blockHash !== undefined && (await isFinal(before));
+    let mined = isKept ? before : undefined;
+    if (mined === undefined) {
+      const listed = await hashesOf(binding);
+      const hashes = missing ? [...listed, ...reports.map(({ outcome }) => outcome.hash)] : listed;
+      const maySearch =
+        missing !== undefined && nonce < next && view.maySearch && !(isAsked && before?.final);
+      const receipt =
+        fresh && listed.includes(fresh.hash)
+          ? fresh
+          : await receiptOfNonce(node, claim.order.from, nonce, hashes, () => maySearch);
+      mined = receipt && (await this.#outcomeOf(node, claim, binding, receipt));
+      if (mined === undefined && nonce < next) {
+        if (maySearch) view.maySearch = false;
+        payment.remark = 'its nonce is used, and the node does not say by which transaction';
+        return false;
+      }
+      if (mined?.state === 'paid' && !listed.includes(mined.hash) && missing?.length !== 0) {
+        payment.remark =
+          missing && `an equal transaction has used its nonce, and it ${waitsForText(missing)}`;
+        return missing !== undefined;
+      }
+    }
+    if (mined !== undefined) {
+      const isOver = isKept || (await isFinal(mined));
+      const known =
+        mined.blockHash === before?.blockHash && mined.block === before?.block ? before.time : undefined;
+      // The time costs a call for each block. It can wait for the final block unless somebody sees it sooner.
+      const isTimeDue = known === undefined && (isOver || isAsked || owner !== undefined);
+      const header = isTimeDue ? await blockTimeOf(node, mined.block, mined.blockHash) : { time: known };
+      mined = { ...mined, time: header?.time };
+      mined = isOver && header ? { ...mined, final: true } : provisional(mined);
+    }
+    if (before?.final && !mined?.final) return true;
+    await this.#store(payment, before, mined, isCertain(mined));
+    return true;
+  }
+
+  /** Returns undefined unless the receipt is that of the account's transaction with the payment's nonce. */
+  async #outcomeOf(
+    node: ChainNode,
+    { order }: Claim,
+    binding: NonceBinding,
+    receipt: Receipt,
+  ): Promise<Mined | undefined> {
+    const [latest] = await hashesOf(binding);
+    // The hash fixes the content, and the chain has checked the signature.
+    const transfer =
+      receipt.hash === latest && receipt.from !== undefined
+        ? await readTransfer(binding.transaction, receipt.from)
+        : await transferOf(node, receipt.hash);
+    const fits = transfer?.from === order.from && transfer.nonce === BigInt(binding.nonce);
+    return fits ? outcomeOf(order, binding.twin, receipt, transfer) : undefined;
+  }
+
+  async #takeReports(payment: Followed, { node }: View): Promise<void> {
+    const { claims } = this.#parts;
+    const { mined: before, reports = [] } = claims.store.progressOf(payment.name) ?? {};
+    const taken = outcomeFrom(reports, claims.copies.holdersOf(payment.account.order.key));
+    // A node that is away may yet tell, so the payment is neither in doubt nor finished.
+    if (taken !== undefined && (taken.final || node !== undefined))
+      await this.#store(payment, before, taken, taken.final === true && node !== undefined);
+  }
+
+  /** Stores an outcome, unless another look has stored one since `before` was read. */
+  async #store(
+    payment: Followed,
+    before: Mined | undefined,
+    mined: Mined | undefined,
+    isOver: boolean,
+  ): Promise<void> {
+    const { store } = this.#parts.claims;
+    const stored = store.progressOf(payment.name)?.mined;
+    if (isCertain(stored) || (textOf(stored) !== textOf(before) && !isCertain(mined))) return;
+    const hasChanged = textOf(stored) !== textOf(mined);
+    // The records have state, hash and fee, so a change of any of them is reported again.
+    const isNews =
+      stored?.state !== mined?.state || stored?.hash !== mined?.hash || stored?.fee !== mined?.fee;
+    if (hasChanged)
+      store.setProgress(payment.name, {
+        mined,
+        ...(isNews && { reported: undefined, isRecorded: undefined }),
+        ...(isCertain(mined) && { reports: undefined }),
+      });
+    const current = this.#payments.get(payment.name) ?? payment;
+    current.block = mined?.isReported ? undefined : mined?.block;
+    if (isOver) this.#drop(current);
+    if (hasChanged || isOver) await this.#events.changed(payment.name, isOver);
+  }
+}
+
+const nameOfAccount = (order: Order): string => `${order.key} ${accountOf(order)}`;
+
+/** The journal keeps neither undefined fields nor their order. */
+const textOf = (mined: Mined | undefined): string =>
+  JSON.stringify(mined ?? {}, Object.keys(mined ?? {}).sort());
+
+/** Whether the chain has, or may have, moved on from what is stored for the payment. */
+const isBehind = ({ nonce, block, account }: Followed, { node, next }: View): boolean =>
+  node === undefined || (block === undefined ? nonce < next : nonce >= next || block <= account.final);

@@ -1,0 +1,99 @@
+/**
+ * Decides the outcome of a payment, from the transaction that has used its nonce or from what peers report.
+ * That transaction decides, whoever has signed it.
+ */
+import {
+  contentOf,
+  isEventOf,
+  isSameContent,
+  type TransactionContent,
+} from '../content/ethereum/transfer.js';
+import { transactionHash } from '../content/ethereum/unsigned.js';
+import { memoized } from '../core/memoized.js';
+import type { NonceBinding, Order } from '../daemon/claims/claim.js';
+import type { Mined, Report } from '../daemon/claims/progress.js';
+import { majorityOf } from '../daemon/claims/votes.js';
+import type { Receipt } from '../service/ethereum/chain-queries.js';
+import { idText } from './parts.js';
+
+/** Returns the hashes of the transactions that are on record for a payment, the latest first. */
+export const hashesOf = memoized(async ({ transaction, earlier }: NonceBinding) => [
+  await transactionHash(transaction),
+  ...earlier.toReversed(),
+]);
+
+/** Returns the outcome that the receipt gives once its block is final. */
+export function outcomeOf(
+  order: Order,
+  twin: string | undefined,
+  receipt: Receipt,
+  content: TransactionContent,
+): Mined {
+  const { hash, blockNumber: block, blockHash, gasUsed, effectiveGasPrice: price, l1Fee = 0n } = receipt;
+  const fee = gasUsed === undefined || price === undefined ? undefined : String(gasUsed * price + l1Fee);
+  const { state = 'paid', reason } = problemOf(order, receipt, content) ?? doubtAbout(twin) ?? {};
+  return { state, reason, hash, block, blockHash, fee };
+}
+
+/** Until the block is final, the chain could undo it and make the payment after all. */
+export const provisional = (mined: Mined): Mined =>
+  mined.state === 'paid'
+    ? mined
+    : { ...mined, state: 'sent', reason: `${mined.reason}; that counts once block ${mined.block} is final` };
+
+/** Returns the outcome that as many peers report as are a majority of the holders. One is never enough. */
+export function confirmedIn(reports: readonly Report[], holders: readonly unknown[]): Mined | undefined {
+  const needed = Math.max(2, majorityOf(holders));
+  return reports.find((one) => reports.filter((other) => agree(one, other)).length >= needed)?.outcome;
+}
+
+/**
+ * Returns what a party whose node cannot tell makes of its peers' reports. `failed` makes a caller pay again,
+ * so it must be confirmed. Any other outcome needs only one peer whom nobody contradicts.
+ */
+export function outcomeFrom(reports: readonly Report[], holders: readonly unknown[]): Mined | undefined {
+  const [first] = reports;
+  if (first === undefined) return undefined;
+  const isEnough = first.outcome.state !== 'failed' && reports.every((other) => agree(first, other));
+  const taken = confirmedIn(reports, holders) ?? (isEnough ? first.outcome : undefined);
+  if (taken !== undefined) return { ...taken, final: true, isReported: true };
+  const said = reports.map(({ party, outcome }) => `${party} reports it as ${outcome.state}`).join(', and ');
+  const reason = `${said}, which this party's node cannot confirm: look at the chain before you pay again`;
+  return {
+    state: 'undecided',
+    reason,
+    hash: first.outcome.hash,
+    block: first.outcome.block,
+    isReported: true,
+  };
+}
+
+const agree = ({ outcome: a }: Report, { outcome: b }: Report): boolean =>
+  a.state === b.state && a.hash === b.hash && a.block === b.block;
+
+type Problem = Pick<Mined, 'state' | 'reason'>;
+
+function doubtAbout(twin: string | undefined): Problem | undefined {
+  if (twin === undefined) return undefined;
+  return {
+    state: 'undecided',
+    reason: `it has shared its nonce with the equal payment ${idText(twin)}, and the recipient has got the amount only once: repeat one of the two under a new id`,
+  };
+}
+
+function problemOf(order: Order, receipt: Receipt, content: TransactionContent): Problem | undefined {
+  if (!isSameContent(content, contentOf(order))) {
+    const isCancellation = isSameContent(content, { to: order.from, value: 0n, data: '0x' });
+    return {
+      state: 'failed',
+      reason: isCancellation ? 'it was cancelled' : 'another transaction has used its nonce',
+    };
+  }
+  if (receipt.status !== 1) return { state: 'failed', reason: 'its transaction has reverted' };
+  if (order.token === undefined || receipt.logs?.some((log) => isEventOf(order, log))) return undefined;
+  return {
+    state: 'undecided',
+    reason:
+      "its transaction has succeeded, but the token reports no transfer of this amount: check the recipient's balance",
+  };
+}
