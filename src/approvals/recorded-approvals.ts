@@ -16,9 +16,11 @@ import { RequestIdChecker } from '../storage/audit/recorded-ids.js';
 import { checkPasskeyApproval, checkRejection, liftingsIn, type PasskeyApproval } from './assertion.js';
 import { guardedNames } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
+import { forReplacement } from './payment-rules.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { type RecordedRequest, unmetConditions } from './recorded-conditions.js';
 import { problemOfFreeze } from './recorded-freezes.js';
+import { paymentRequestIdOf, RecordedRows, unmetByRows } from './recorded-rows.js';
 import { evaluateApprovals, type RuleEvaluation, withNames } from './rules.js';
 import { titled } from './wording.js';
 
@@ -70,6 +72,7 @@ export class RecordedApprovals {
   #settings: Partial<Pick<AuditEventOf<'opened'>, 'approval' | 'facts'>> = {};
   readonly #ids = new RequestIdChecker();
   readonly #open = new Map<string, OpenAuditedRequest>();
+  readonly #rows = new RecordedRows();
   /**
    * A *lifting* ends the suspension of an approver, and invalidates that approver's earlier approvals. This
    * map has the id of the latest lifting, by approver and then by party.
@@ -271,8 +274,10 @@ export class RecordedApprovals {
     const { event, id, rule, approvers = [] } = record;
     if (event === 'signing' && open.rejectedBy !== undefined)
       return `signs ${id}, which ${open.rejectedBy} has rejected`;
-    if (rule === undefined) return undefined;
-    const given = this.#open.get(open.request.lot ?? id)?.given ?? [];
+    const ofRows =
+      event === 'signing' ? this.#rows.problemOf(open.request, this.#approvedAs(open)) : undefined;
+    if (ofRows !== undefined || rule === undefined) return ofRows;
+    const given = this.#approvedAs(open)?.given ?? [];
     const unproved = approvers.find((name) => !given.some(({ person }) => person === name));
     if (unproved !== undefined) return `names ${unproved} as an approver of ${id}, without an approval`;
     const covers = ({ person, liftings }: RecordedApproval): boolean =>
@@ -283,38 +288,55 @@ export class RecordedApprovals {
     return this.#problemOfDecision({ ...record, by: 'policy', approvers }, open);
   }
 
-  #problemOfDecision(
+  /** Returns the request whose approvals count for `open`: its batch, its payment request, or itself. */
+  #approvedAs(open: OpenAuditedRequest | undefined): OpenAuditedRequest | undefined {
+    const id = open && (open.request.lot ?? paymentRequestIdOf(open.request));
+    return id === undefined ? open : this.#open.get(id);
+  }
+
+  /** A replacement may also be allowed in the ways that its stored rows give. */
+  #problemOfDecision(decision: RecordedDecision, open: OpenAuditedRequest | undefined): string | undefined {
+    const problem = this.#problemWithRules(decision, open, (rule) => rule);
+    const cover = problem && open && this.#rows.coverOf(open.request, this.#isLogComplete);
+    return cover ? this.#problemWithRules(decision, open, (rule) => forReplacement(rule, cover)) : problem;
+  }
+
+  #problemWithRules(
     { id, by, rule: name, rules: together, names, time, approvers }: RecordedDecision,
     open: OpenAuditedRequest | undefined,
+    formOf: (rule: Rule) => Rule,
   ): string | undefined {
     if (by !== 'policy')
       return open && (open.needsPolicy || isForApproversOnly(open.request.operation)) && hasNonce(open)
         ? `approves ${id} by ${by}, while the approval policy decides`
         : undefined;
     const policy = this.#policy;
-    const rules = (together ?? [name]).flatMap(
-      (each) => policy?.rules.find((rule) => rule.name === each) ?? [],
-    );
+    const rules = (together ?? [name])
+      .flatMap((each) => policy?.rules.find((rule) => rule.name === each) ?? [])
+      .map(formOf);
     if (policy === undefined || rules.length < (together?.length ?? 1))
       return `approves ${id} by a rule that the approval policy does not have`;
     if (rules[0]!.name !== name) return `approves ${id} by a rule that is not the first of its rules`;
     const { from = '', operation = rules[0]!.operation } = open?.request ?? {};
     const other = rules.find((rule) => ruleOperationOf(operation) !== rule.operation);
     if (other !== undefined) return `approves ${id} by "${other.name}", which is not a rule for ${operation}`;
+    const recorded = (each: OpenAuditedRequest): RecordedRequest =>
+      recordedRequestOf(each, this.#format, this.#version);
+    const whole = open && paymentRequestIdOf(open.request) ? this.#approvedAs(open) : undefined;
     const unmet =
-      open && hasNonce(open)
-        ? unmetConditions(
-            rules,
-            policy,
-            recordedRequestOf(open, this.#format, this.#version),
-            Date.parse(time),
-          )
-        : [];
+      open === undefined || !hasNonce(open)
+        ? []
+        : open.request.paymentRequest !== undefined
+          ? unmetByRows(rules, policy, recorded(open), Date.parse(time))
+          : [
+              ...unmetConditions(rules, policy, recorded(open), Date.parse(time)),
+              ...(whole ? unmetByRows(rules, policy, recorded(whole), Date.parse(time), recorded(open)) : []),
+            ];
     if (unmet.length > 0) {
       const named = rules.map((rule) => titled(rule.name)).join(' and ');
       return `approves ${id} by ${named}, which ${together ? 'do' : 'does'} not allow it: ${unmet.join(', ')}`;
     }
-    const given = this.#open.get(open?.request.lot ?? id)?.given ?? [];
+    const given = this.#approvedAs(open)?.given ?? [];
     const counted = given
       .filter((each) => each.policy === policy.hash && each.until > Date.parse(time))
       .filter(({ person }) => approvers?.includes(person) ?? true);

@@ -175,8 +175,10 @@ export const settingsSchema = (folder: string) =>
         'the webhook of a chat service. `notifications setup` writes this setting; see docs/approvals/notifications.md',
       ),
     requestTimeout: durationField
-      .prefault('24h')
-      .describe('how long a request waits for approval, here and at other parties'),
+      .optional()
+      .describe(
+        'how long a request waits for approval, here and at other parties. Default: `24h`, and seven days for payments',
+      ),
     keepResults: periodField
       .prefault('7d')
       .describe(
@@ -403,7 +405,8 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
   >(schema, json, shown, words);
   return {
     ...fields,
-    requestTimeoutMillis: requestTimeout,
+    requestTimeoutMillis: requestTimeout ?? 24 * 3_600_000,
+    paymentTimeoutMillis: requestTimeout ?? 7 * 24 * 3_600_000,
     keepResultsMillis: keepResults,
     keepMessagesMillis: keepMessages,
     stopTimeoutMillis: stopTimeout,
@@ -444,3 +447,9 @@ export function checkUserProgram({ program, args, folder }: UserProgram): void {
   checkProgram(program);
   for (const path of args.map((arg) => resolve(folder, arg))) if (isPlainFile(path)) checkUnalterable(path);
 }
+
+/** A payment request lasts longest, because an invoice may wait for its approvers over a weekend. */
+export const longestLifetimeOf = (settings: {
+  readonly requestTimeoutMillis: number;
+  readonly paymentTimeoutMillis?: number | undefined;
+}): number => settings.paymentTimeoutMillis ?? settings.requestTimeoutMillis;

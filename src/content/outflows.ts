@@ -118,9 +118,15 @@ export function outflowsText(outflows: readonly Outflow[]): string {
  * - It is at least 0.01 coins and more than `paid`, and `paid` is not zero.
  */
 export function feeWarning(fee: bigint, paid: bigint, coin: string, decimals: number): string | undefined {
-  const high = 10n ** BigInt(decimals - 1);
-  const isHigh = fee >= high || (paid > 0n && fee > paid && fee >= high / 10n);
+  const isHigh = fee >= lowestHighFee(paid, decimals);
   return isHigh ? `a fee of up to ${marked('amount', decimal(fee, decimals))} ${coin}` : undefined;
+}
+
+/** Returns the lowest fee that gets a {@link feeWarning}. */
+export function lowestHighFee(paid: bigint, decimals: number): bigint {
+  const high = 10n ** BigInt(decimals - 1);
+  if (paid === 0n || paid >= high) return high;
+  return paid < high / 10n ? high / 10n : paid + 1n;
 }
 
 /** Request lists never truncate a summary of up to this many characters. */

@@ -12,7 +12,9 @@ import type { AuditEvent } from '../storage/audit/record.js';
 import type { UnfinishedRequest } from '../storage/audit/request-tracker.js';
 import type { Approval } from './approvals/approval-request.js';
 import type { ManualApprovals } from './approvals/manual-approvals.js';
+import { decisionWithoutRules, PaymentRows } from './approvals/payment-rows.js';
 import { PolicyApprovals, type StateFolder } from './approvals/policy-approvals.js';
+import { boundOf, nameOf } from './claims/claim.js';
 import type { DaemonContext } from './context.js';
 import { type ControlSubject, encodeControl } from './control-messages.js';
 import { Daemon, type DaemonOptions } from './daemon.js';
@@ -116,7 +118,24 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     );
   const synced = (): Promise<void> => recorder.synced();
   const partials = new StoredPartials({ self, journal: parts.journal, audit, synced, clock });
-  const record = (event: AuditEvent): void => {
+  const rows = new PaymentRows({
+    ...{ self, store, clock, random, journal: parts.journal },
+    approved: (id) => daemon.approved(id),
+    bindingOf(payment) {
+      const claim = daemon.claims.store.get(nameOf(payment));
+      const binding = claim?.isChosen ? boundOf(claim) : undefined;
+      return {
+        isClosed: claim?.isChosen === true && !binding,
+        nonce: binding?.nonce,
+        isStopped: !!binding?.stops,
+      };
+    },
+  });
+  const record = (asked: AuditEvent): void => {
+    // Whatever ends a payment request, it has taken effect if one of its rows has passed the gate (G4).
+    const isFailure =
+      asked.event === 'failed' || (asked.event === 'decided' && asked.decision === 'rejected');
+    const event: AuditEvent = isFailure && rows.isUsed(asked.id) ? { event: 'done', id: asked.id } : asked;
     parts.recording?.(event);
     recorder.record(event);
     if (assembled !== undefined) rememberDecision(event, assembled.context, assembled.daemon);
@@ -159,6 +178,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       },
       approvalMode: () => (assembled?.context.settings ?? settings).approval?.by,
       limits,
+      rows,
       identity: peers.identity,
       isBehind: (initiator) => assembled?.daemon.exchange.isBehind(initiator) ?? false,
       statements: (): Statements => statements,
@@ -168,7 +188,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   );
   const base: Omit<AssembledDaemon['context'], 'statements'> = {
     ...log,
-    ...{ self, store, settings, policyApprovals, limits, signal, clock, random },
+    ...{ self, store, settings, policyApprovals, limits, rows, signal, clock, random },
     get cluster(): ClusterConfig {
       const { cluster } = peers;
       const { catalog, names, file } = policyApprovals;
@@ -211,10 +231,13 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   });
   const context: AssembledDaemon['context'] = Object.assign(base, { statements });
   const byMode = parts.approval(policyApprovals);
-  const approval: Approval = (request, ending) =>
-    policyApprovals.decides(request.operation)
-      ? policyApprovals.wait(request, ending)
-      : byMode(request, ending);
+  const approval: Approval = (request, ending) => {
+    if (policyApprovals.decides(request.operation)) return policyApprovals.wait(request, ending);
+    const isByOperator = (id: string): boolean => audit.unfinished().get(id)?.by === 'user';
+    const isManual = policyApprovals.mode === 'manual';
+    const decision = decisionWithoutRules(rows.basisOf(request), isManual, isByOperator);
+    return decision === undefined ? byMode(request, ending) : Promise.resolve(decision);
+  };
   const daemon = new Daemon({ context, approval, version, console, logger, fatal, reachFolder });
   assembled = { daemon, context };
   recorder.watch = () => context.disks.watch();

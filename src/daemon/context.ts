@@ -17,6 +17,7 @@ import type { CurveAndPolicy, SessionContext } from '../party/session.js';
 import type { Compute } from '../protocol/session/run.js';
 import type { Journal, JournalTable } from '../storage/journal/journal.js';
 import type { Keystore, PublicStore } from '../storage/keystore/keystore.js';
+import type { PaymentRows } from './approvals/payment-rows.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import type { ControlBody, ControlSubject } from './control-messages.js';
 import type { DiskWatch } from './disk-watch.js';
@@ -40,6 +41,7 @@ export interface DaemonContext extends Recording {
     Partial<
       Pick<
         Settings,
+        | 'paymentTimeoutMillis'
         | 'keepMessagesMillis'
         | 'refreshEveryMillis'
         | 'audit'
@@ -101,6 +103,7 @@ export interface DaemonContext extends Recording {
   readonly earlierRequests: EarlierRequests;
   readonly policyApprovals: PolicyApprovals;
   readonly limits: ClusterLimits;
+  readonly rows: PaymentRows;
   readonly statements: Statements;
   /** Reports an event to the daemon's operator. */
   readonly emit: EventSink;
@@ -134,6 +137,7 @@ export interface PublicContext
       'earlierRejections' | 'policyApprovals' | 'statements' | 'emit' | 'signal' | 'clock' | 'random'
     > {
   readonly store: PublicStore;
+  readonly rows: Pick<PaymentRows, 'folder' | 'find' | 'basisOf'>;
   readonly limits: Pick<ClusterLimits, 'totals' | 'problems' | 'ignored' | 'checkOther' | 'ignore'>;
   readonly journal: {
     readonly table: <S extends z.ZodType>(name: EndpointTable, schema: S) => JournalTable<z.output<S>>;

@@ -143,6 +143,13 @@ export const CONTROL_SCHEMAS = {
     policy: bytesField(32).nullable(),
     /** Origin of the sender's console. */
     console: z.string().max(300).nullable(),
+    /** What a requester needs to name the sender as a signer: who decides there, and its folder's id. */
+    signer: z
+      .strictObject({
+        mode: z.enum(['manual', 'policy', 'auto', 'command']),
+        folder: z.string().regex(/^[0-9a-f]{16}$/),
+      })
+      .exactOptional(),
   }),
   /**
    * Asks the receiver to take part in a request. If the receiver already has the request, this message

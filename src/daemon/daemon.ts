@@ -29,7 +29,7 @@ import { recoveryStateOf } from '../party/backups/losses.js';
 import type { OperationOutcome } from '../party/operation.js';
 import { type OperationRequest, operationOf } from '../party/operations/table.js';
 import { isTransient } from '../storage/files/files.js';
-import type { Approval } from './approvals/approval-request.js';
+import type { Approval, ApprovalRequest } from './approvals/approval-request.js';
 import { ApprovalExchange, type ExchangeOptions } from './approvals/exchange.js';
 import { Holdings } from './batch-operations/holdings.js';
 import { RefreshPreviews } from './batch-operations/refresh-previews.js';
@@ -58,7 +58,7 @@ import type { OwnRequest, RequestCaller } from './requests/own-request.js';
 import { Participant } from './requests/participant.js';
 import { Reviews } from './requests/reviews.js';
 import { type EndState, STATE_OF_END } from './requests/states.js';
-import type { ValidRequest } from './validate-request.js';
+import { approvalRequest, isOutdated, type ValidRequest } from './validate-request.js';
 
 export interface DaemonOptions {
   readonly context: DaemonContext;
@@ -206,6 +206,19 @@ export class Daemon implements Disposable {
    */
   async ask(content: OperationRequest, caller: RequestCaller): Promise<OperationOutcome> {
     return await this.run(this.open(await this.validate(content), caller));
+  }
+
+  /** Returns the open request `id`, of this party or of a peer, if this party approves it at the moment. */
+  approved(id: string): ApprovalRequest | undefined {
+    const { context } = this.#options;
+    const [own, other] = [this.initiator.find(id), this.participant.find(id)];
+    const valid = own?.quorumTracker.approvals.has(context.self)
+      ? own.request
+      : other?.isApproved && other.valid;
+    const open = own ?? other;
+    return valid && !open!.ending && !open!.hasEnded && !isOutdated(context, valid)
+      ? approvalRequest(valid)
+      : undefined;
   }
 
   /** Returns the final state of this party's ended request `id`, or undefined if there is no record of it. */

@@ -21,7 +21,7 @@ import type { BatchEntry } from '../party/operations/batch-entry.js';
 import { type OperationRequest, operationOf } from '../party/operations/table.js';
 import { NotHolderError, refused, timeOf } from '../party/request-fields.js';
 import { newestOf } from '../party/sharings.js';
-import type { RecordedPaymentTag } from '../storage/audit/fields.js';
+import type { PaymentRequestField, RecordedPaymentTag } from '../storage/audit/fields.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import {
   hashOfContent,
@@ -96,16 +96,21 @@ export const inBatchOperation = <R extends ReceivedRequest>(
   lotProof: membershipProof,
 });
 
+export const paymentRequestOf = (content: OperationRequest): PaymentRequestField | undefined =>
+  content.operation === 'sign' ? content.paymentRequest : undefined;
+
 /** Returns the payments of a signing request as the audit log records them, or undefined if it has none. */
 export function paymentTagsOf(content: OperationRequest): RecordedPaymentTag[] | undefined {
   if (content.operation !== 'sign' || content.items[0]?.payment === undefined) return undefined;
   return content.items
     .flatMap(({ payment }) => payment ?? [])
-    .map(({ id, by, note, replaces }) => ({
+    .map(({ id, by, note, replaces, request, terms }) => ({
       id,
       by,
       noteHash: note ? hashOfContent(note) : undefined,
       replaces: replaces && hashOfContent(replaces),
+      request,
+      terms,
     }));
 }
 
@@ -129,7 +134,7 @@ export function identityOf({
     items,
     noteHash: note === undefined ? undefined : hashOfContent(note),
     details: operation.isToldByFacts
-      ? signingDetailsOf(predecessors, paymentTagsOf(content))
+      ? signingDetailsOf(predecessors, paymentTagsOf(content), paymentRequestOf(content))
       : hashOfContent(encodeRequest(content)),
   };
 }
@@ -344,6 +349,7 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
     quorum,
     receivers,
     messages,
+    paymentRequest: paymentRequestOf(content),
   };
 }
 

@@ -241,6 +241,7 @@ class DaemonServer implements ServiceControl {
       if (owner !== undefined) postPaymentEnd(this.#webhooks!, context, payment, owner, returns);
       this.#notifications?.onPaymentEnd(payment, returns);
     });
+    endpointContext.payments.onHeld((id, reason) => this.#notifications?.onHeld(id, reason));
     this.#schedule = scheduleOf(endpointContext.service, (reason) =>
       logger.warn({ reason }, 'refresh by schedule'),
     );

@@ -19,6 +19,7 @@ import type { PartialKeeper } from '../protocol/deliver-partials.js';
 import type { KeyShare, Sharing } from '../protocol/key-share.js';
 import type { PartialSignature } from '../protocol/partial-signature.js';
 import type { Presignature } from '../protocol/presign.js';
+import type { PaymentRequestField, PaymentTerms } from '../storage/audit/fields.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import type { AutoBackup } from './backups/auto-backup.js';
 import type { BackupContext, BackupTarget, WrittenBackup } from './backups/stored-backup.js';
@@ -175,6 +176,9 @@ export interface DecodedPayment {
   readonly payee?: string | undefined;
   /** The hash of the transaction that this one replaces. This party has verified its signature. */
   readonly replaces?: string | undefined;
+  /** See `paymentTagSchema`. This party has compared the terms with the transaction. */
+  readonly request?: string | undefined;
+  readonly terms?: PaymentTerms | undefined;
 }
 
 /** The state that a party needs in order to evaluate a request. */
@@ -229,6 +233,7 @@ export interface RequesterContext extends KeyHolder, Partial<PeerState> {
   readonly predecessors?: string[] | undefined;
   /** Set if the messages are the transactions of payments. It has one entry for each message. */
   readonly payments?: readonly PaymentTag[] | undefined;
+  readonly paymentRequest?: PaymentRequestField | undefined;
 }
 
 export interface Participants extends CurveAndPolicy {

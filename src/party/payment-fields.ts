@@ -1,5 +1,8 @@
 /** The fields by which a signing request refers to a payment (src/payments). */
 import { z } from 'zod';
+import { cancellationOf, isSameContent, type TransactionContent } from '../content/ethereum/transfer.js';
+import { type PaymentTerms, paymentTermsField } from '../storage/audit/fields.js';
+import { hashOfContent } from '../storage/audit/request-id.js';
 
 /** An id is compared exactly, so it must not contain anything that is invisible or has two spellings. */
 export const paymentIdField = z
@@ -23,5 +26,33 @@ export const paymentTagSchema = z.strictObject({
   replaces: z
     .custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= 512, 'is not a transaction')
     .exactOptional(),
+  /**
+   * The payment request whose row this transaction signs or replaces. The replacement of a payment that has
+   * had none names the request that has signed it.
+   */
+  request: z
+    .string()
+    .regex(/^[0-9a-f]{64}$/)
+    .exactOptional(),
+  /** Missing in a request of version 0.5. */
+  terms: paymentTermsField.exactOptional(),
 });
 export type PaymentTag = z.output<typeof paymentTagSchema>;
+
+/** The most that the notes of one request may take in the audit log, in characters. */
+export const MAX_NOTES_LENGTH = 256 * 1024;
+
+/** Returns the terms of an unsigned transaction from the account `from`. A row has no `nonce`. */
+export function termsOf(
+  { chain, from }: { readonly chain: number; readonly from: string },
+  content: TransactionContent,
+  fee: bigint,
+  nonce?: number,
+): PaymentTerms {
+  const { to, value, data } = content;
+  const terms: PaymentTerms = { fee: String(fee) };
+  if (!isSameContent(content, cancellationOf(from)))
+    terms.content = hashOfContent(`${chain} ${to} ${value} ${data}`);
+  if (nonce !== undefined) terms.nonce = nonce;
+  return terms;
+}

@@ -5,13 +5,14 @@ import { boundOf } from '../daemon/claims/claim.js';
 import { isPending, transactionsOf } from '../service/ethereum/transaction-store.js';
 import type { User } from '../service/parts.js';
 import type { PaymentParams } from '../service/payment-schemas.js';
-import type { Jobs } from './jobs.js';
+import { type FeeWishes, wishesOf } from './fees.js';
+import type { Job, Jobs } from './jobs.js';
 import { ANSWER_MILLIS, type Lookup } from './lookup.js';
 import { idText, type PaymentParts, TAKEOVER_MILLIS, waitsForText } from './parts.js';
 import { Payer } from './payer.js';
 import type { Queues } from './queues.js';
 import type { ReplacementKind, Replacements } from './replacements.js';
-import { requestOf } from './signing.js';
+import { grantOf, requestOf } from './state.js';
 import { nameOfHead } from './tracker.js';
 
 /** How long a speed-up or a cancellation waits for its request, in case no approver is needed. */
@@ -35,7 +36,7 @@ export class Changes {
   /** Speeds up or cancels a payment, and returns its new state. */
   async change(
     kind: ReplacementKind,
-    params: PaymentParams<'cancel-payment'>,
+    params: PaymentParams<'speed-up-payment'>,
     payer: Payer,
     { signal }: User,
   ): Promise<Payment> {
@@ -48,6 +49,9 @@ export class Changes {
       if (payment.state === 'waiting') return payment;
     }
     if (kind === 'cancel' && payment.state === 'failed') return payment;
+    const job = this.#jobs.get(name);
+    if (kind === 'speed-up' && job !== undefined && job.state.is !== 'watching')
+      return await this.#askAgain(job, wishesOf(params), signal);
     const claim = claims.store.get(name);
     if (payment.state !== 'sent' || payment.block !== undefined || boundOf(claim) === undefined) {
       const isEarly = payment.state === 'waiting';
@@ -56,7 +60,9 @@ export class Changes {
         : `is not waiting to be mined: ${payment.state === 'sent' ? payment.reason : `it is ${payment.state}`}`;
       if (kind === 'cancel' && payment.state === 'sent') return payment;
       throw new MpcError('USAGE', `the payment ${idText(payment.id)} ${state}`, {
-        hint: isEarly ? 'only a sent payment can be sped up' : 'it is too late to change it',
+        hint: isEarly
+          ? 'speed it up at the party where it was submitted, or repeat it here first'
+          : 'it is too late to change it',
       });
     }
     claims.store.setProgress(name, { owner: claims.store.progressOf(name)?.owner ?? payer.owner });
@@ -66,7 +72,7 @@ export class Changes {
         hint: 'cancel it again when they are back',
         culprits: missing,
       });
-    await this.#replacements.ask(claim!, kind, payer).catch((cause: unknown) => {
+    await this.#replacements.ask(name, kind, payer, wishesOf(params)).catch((cause: unknown) => {
       const { code, message } = asMpcError(cause);
       if (kind !== 'cancel' || !boundOf(claims.store.get(name))?.stops || code === 'BUG') throw cause;
       const text = `${stoppedText([payment.id], [])}, and it cannot be cancelled on the chain for now: ${message}`;
@@ -82,15 +88,32 @@ export class Changes {
     );
   }
 
+  /** Asks again for the unsigned rows of a job's payment request, with the present fees and signers. */
+  async #askAgain(job: Job, wishes: FeeWishes, signal: AbortSignal): Promise<Payment> {
+    const { name, state } = job;
+    const given = Object.fromEntries(Object.entries(wishes).filter(([, value]) => value !== undefined));
+    const request = grantOf(state)?.asked?.request;
+    if (state.is === 'new') this.#jobs.change(job, given);
+    else if (state.is === 'unsigned' && request === undefined)
+      this.#jobs.move(job, { is: 'void' }, '', given);
+    else if (state.is === 'unsigned') this.#queues.asking.askAgain(request!, 'it is being sped up', given);
+    for (const each of this.#jobs.ofCall(job).filter((other) => other.state.is === 'new')) {
+      [each.pausedUntil, each.isPlaced] = [0, false];
+      this.#jobs.wake(each);
+    }
+    await this.#lookup.news(() => job.isPlaced, ANSWER_MILLIS, signal);
+    return await this.#lookup.current(name);
+  }
+
   /** Makes a waiting payment fail, unless it turns out to be sent. Returns its new state. */
   #close(name: string, payer: Payer, signal: AbortSignal): Promise<Payment> {
     const { claims, service } = this.#parts;
     const order = this.#jobs.get(name)?.order ?? claims.store.get(name)!.order;
-    const job = this.#queues.submit({ order }, payer, '');
+    const job = this.#queues.submit({ order }, payer, name);
     const who =
       payer.by ??
       (payer.client ? `the client ${payer.client.name}` : `the operator of ${service.context.self}`);
-    this.#jobs.change(job, { closing: job.stored.closing ?? `${who} has cancelled it`, isCancelled: true });
+    this.#jobs.move(job, { is: 'cancelled', reason: `${who} has cancelled it` });
     return this.#lookup.until(name, ({ state }) => state !== 'waiting', ANSWER_MILLIS, signal);
   }
 
@@ -108,10 +131,10 @@ export class Changes {
     const { order, promised } = claim;
     const job =
       this.#jobs.get(name) ??
-      this.#jobs.add({ order, owner: '', since: clock.now().getTime(), call: '', isForPeer: true });
-    this.#jobs.change(job, { closing, isCancelled: true });
+      this.#jobs.add({ order, owner: '', since: clock.now().getTime(), call: name, isForPeer: true });
+    this.#jobs.move(job, { is: 'cancelled', reason: closing });
     job.pausedUntil = promised.party === from && isUp(from) ? clock.millis() + TAKEOVER_MILLIS : 0;
-    [job.reason, job.followedAt] = [`is about to fail: ${closing}`, undefined];
+    job.followedAt = undefined;
     this.#queues.add(job);
   }
 
@@ -121,8 +144,8 @@ export class Changes {
     if (!parts.service.daemon.durable.find(request)?.facts.isPayment) return false;
     const payer = new Payer(parts.service, user);
     const jobs = this.#jobs.all.filter(
-      ({ stored: { signing, predecessors } }) =>
-        predecessors?.includes(request) || (signing && requestOf(parts, signing) === request),
+      ({ stored: { state, predecessors } }) =>
+        predecessors?.includes(request) || requestOf(state) === request,
     );
     const closed = await Promise.all(jobs.map(({ name }) => this.#close(name, payer, user.signal)));
     const sent = transactionsOf(parts.service.context).all.filter(

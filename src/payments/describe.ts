@@ -12,12 +12,10 @@ import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
 import { hashesOf } from './outcome.js';
 import { idText, type PaymentParts } from './parts.js';
-import { requestOf } from './signing.js';
+import { awayText, hasHook } from './signers.js';
+import { grantOf, requestOf } from './state.js';
 
 type Progress = Omit<Payment, keyof ReturnType<typeof fieldsOf>>;
-
-/** Bounds the cost of a list of many waiting payments. A payment further back names a nearer one. */
-const MAX_LOOKED_BACK = 8;
 
 export function behindText(
   { claims }: PaymentParts,
@@ -40,7 +38,7 @@ export const WITHDRAWN_TEXT =
 export const STOPPED_TEXT =
   'is stopped: no party sends its transaction, but a node may have it. Cancel it on the chain, or speed it up to pay after all';
 
-export const atLeaderText = (leader: string): string => `waits until ${leader} has had it signed`;
+export const REST_OF_FILE_TEXT = 'waits until the rest of its file is approved';
 
 /** Returns the outbox's newest transaction of a payment. */
 export const trackedOf = (
@@ -116,70 +114,50 @@ export async function describePayment(parts: PaymentParts, known: Known): Promis
   );
 }
 
-/** Returns the lower nonce that a job waits for, if it waits for nothing else. */
-export function heldBehind(parts: PaymentParts, job: Job): Payment['behind'] {
-  const { signing } = job.stored;
-  const request = signing && requestOf(parts, signing);
-  const isReady =
-    request === undefined
-      ? job.needsNobody
-      : job.signed !== undefined || parts.service.daemon.initiator.holdOf(request) === 'nonce';
-  return isReady ? job.behind : undefined;
+/** Returns what holds a job of this party up, unless that is an approval or a signing. */
+export function obstacleOf(parts: PaymentParts, job: Job): string | undefined {
+  const { self, isUp } = parts.service.context;
+  const away = grantOf(job.state)?.asked?.signers.filter((name) => name !== self && !isUp(name)) ?? [];
+  if (job.isHeld) return WITHDRAWN_TEXT;
+  return (
+    job.reason ??
+    (job.behind && behindText(parts, job.order, job.behind)) ??
+    (away.length > 0 ? awayText(away) : undefined)
+  );
 }
 
 function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRequestOf }: Known): Progress {
   const { context, daemon } = parts.service;
   const { self, isUp } = context;
-  const signing = job?.stored.signing;
-  const request = signing === undefined ? peerRequestOf(order) : requestOf(parts, signing);
-  const leader = claim?.promised.party ?? self;
-  const isOwn = job !== undefined && job.followedAt === undefined;
-  const nonce = job?.stored.nonce ?? claim?.reserved;
-  const behind = isOwn ? job.behind : unsignedBelow(parts, order, nonce);
+  const own = job?.state.is === 'watching' ? undefined : job;
+  const request = (own && requestOf(own.state)) ?? peerRequestOf(order);
+  const leader = own ? self : (claim?.promised.party ?? self);
   const atLeader = (): string => {
     if (parts.claims.copies.holdersOf(order.key).length === 0)
       return `may have gone on at the key's holders, of which ${self} is not one any more: repeat the payment there`;
     if (leader !== self && !isUp(leader))
       return `waits for ${leader}, which is not connected: repeat the payment here to continue it, or cancel it`;
-    const isApproved = request !== undefined && daemon.participant.find(request)?.isApproved;
-    if (request !== undefined && !(isApproved && behind)) return 'waits for approval';
-    return behind === undefined ? atLeaderText(leader) : behindText(parts, order, behind);
+    const isUndecided = request !== undefined && !daemon.participant.find(request)?.isApproved;
+    return isUndecided ? 'waits for approval' : `waits until ${leader} has had it signed`;
   };
-  const here = (job: Job): string => {
-    const { isParked, isWithdrawn, closing } = job.stored;
-    if (isParked && !closing)
-      return isWithdrawn ? WITHDRAWN_TEXT : 'waits until the rest of its file is approved';
-    const held = heldBehind(parts, job);
-    if (request === undefined && job.reason === undefined && !held) return 'is being prepared';
-    const needsNobody = job.needsNobody && !(request && context.policyApprovals.isWaiting(request));
-    return (
-      job.reason ??
-      (held ? behindText(parts, order, held) : needsNobody ? 'is being signed' : 'waits for approval')
-    );
+  const here = ({ state }: Job): string => {
+    if (state.is === 'closing') return `is about to fail: ${state.reason}`;
+    if (state.is === 'new') return 'is being prepared';
+    const asked = grantOf(state)?.asked?.request;
+    if (asked !== undefined) return daemon.initiator.holdOf(asked) ? 'is being signed' : 'waits for approval';
+    return state.is === 'signing' && hasHook(parts, order.key) ? 'waits for approval' : 'is being signed';
   };
   const freezes = freezesOf(context.store);
-  const at = isOwn ? self : leader;
-  const isFrozen = at === self ? freezes.isFrozen(order.key) : freezes.isFrozenAt(at, order.key);
-  const frozen = isFrozen && !job?.stored.closing ? `waits, because the key is frozen at ${at}` : undefined;
-  const isAtLeader = job === undefined || job.reason === atLeaderText(leader);
+  const isFrozen = leader === self ? freezes.isFrozen(order.key) : freezes.isFrozenAt(leader, order.key);
+  const frozen =
+    isFrozen && own?.state.is !== 'closing' ? `waits, because the key is frozen at ${leader}` : undefined;
   return {
     state: 'waiting',
-    reason: frozen ?? (isAtLeader ? (remark ?? atLeader()) : here(job)),
+    reason: frozen ?? (own ? (obstacleOf(parts, own) ?? here(own)) : (job?.reason ?? remark ?? atLeader())),
     request,
-    nonce,
-    behind,
+    nonce: own?.state.is === 'signing' ? own.state.nonce : claim?.reserved,
+    behind: own?.behind,
   };
-}
-
-/** Returns the first of the waiting payments that have the nonces right below `nonce`. */
-function unsignedBelow({ claims }: PaymentParts, order: Order, nonce = 0): Payment['behind'] {
-  let behind: Payment['behind'];
-  for (let lower = nonce - 1; lower >= Math.max(0, nonce - MAX_LOOKED_BACK); lower -= 1) {
-    const claim = claims.holderOf(order, lower);
-    if (claim === undefined || claim.accepted !== undefined) break;
-    behind = { nonce: lower, payment: claim.order.id };
-  }
-  return behind;
 }
 
 const UNLISTED_TEXT =
@@ -192,7 +170,7 @@ async function sent(
   remark: string | undefined,
 ): Promise<Progress> {
   const { claims } = parts;
-  const { nonce, request } = binding;
+  const { nonce, firstRequest: request = binding.request } = binding;
   const { mined, replacement } = claims.store.progressOf(nameOf(order)) ?? {};
   const hashes = await hashesOf(binding);
   if (mined !== undefined) {
@@ -213,7 +191,7 @@ async function sent(
     lower === undefined ? undefined : { nonce: lower, payment: claims.holderOf(order, lower)?.order.id };
   const held = behind && behindText(parts, order, behind);
   const trouble = tracked ? troubleOf(tracked, held) : held;
-  const reason = binding.stops ? STOPPED_TEXT : (trouble ?? remark);
+  const reason = binding.stops ? STOPPED_TEXT : (parts.remarks.get(nameOf(order)) ?? trouble ?? remark);
   return {
     state: 'sent',
     reason,
@@ -245,7 +223,9 @@ export function peerRequests({ service }: PaymentParts): Known['peerRequestOf'] 
         .list()
         .flatMap(({ request: { id, content, facts } }) =>
           (content.operation === 'sign' ? content.items : []).flatMap(({ payment, path }) =>
-            payment === undefined ? [] : [[`${facts.key} ${path.join('/')} ${payment.id}`, id] as const],
+            payment === undefined || payment.request !== undefined
+              ? []
+              : [[`${facts.key} ${path.join('/')} ${payment.id}`, id] as const],
           ),
         ),
     );

@@ -2,12 +2,7 @@
 import { createHash } from 'node:crypto';
 import { decimal } from '../content/amount.js';
 import { COIN_DECIMALS, chainName, coinName, payableCoinOf } from '../content/ethereum/assets.js';
-import {
-  balanceCallOf,
-  DECIMALS_CALL,
-  type TransactionContent,
-  wordOf,
-} from '../content/ethereum/transfer.js';
+import { balanceCallOf, DECIMALS_CALL, wordOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
@@ -15,7 +10,7 @@ import type { Order } from '../daemon/claims/claim.js';
 import { askNumber, type ChainNode, NodeRefusal } from '../service/ethereum/chain-node.js';
 import { transactionCountOf, unlessRefused } from '../service/ethereum/chain-queries.js';
 import type { PaymentResult } from '../service/payment-schemas.js';
-import { currentFees } from './drafts.js';
+import { currentFees } from './fees.js';
 import { type Asset, assetsOf } from './orders.js';
 import { type Account, nodeOf, type PaymentParts } from './parts.js';
 
@@ -96,40 +91,31 @@ export async function balancesOf(
 
 /** The `GasPriceOracle` of the OP Stack, and its `getL1Fee(bytes)` and `getOperatorFee(uint256)`. */
 const [ORACLE, L1_FEE, OPERATOR_FEE] = [`0x42${'0'.repeat(37)}f`, '0x49948e0e', '0x275aedd2'];
-/** An unsigned transaction has at most this many bytes besides its data. The oracle adds the signature. */
-const ENVELOPE_BYTES = 96;
-/** `prices` has the oracle's answers since the latest read of funds, by the data of the call. */
-const oracleAt = memoized((_: ChainNode) => ({
-  isMissing: false,
-  prices: new Map<string, Promise<bigint>>(),
-}));
-
-function askOracle(node: ChainNode, data: string): Promise<bigint> {
-  const oracle = oracleAt(node);
-  if (oracle.isMissing) return Promise.resolve(0n);
-  const price =
-    oracle.prices.get(data) ??
-    // An oracle from before the operator fee reverts, and an address without code answers with no bytes.
-    unlessRefused(node.call('eth_call', { to: ORACLE, data }, 'latest')).then((answer) => {
-      oracle.isMissing ||= answer === '0x' && data.startsWith(L1_FEE);
-      return wordIn(answer) ?? 0n;
-    });
-  oracle.prices.set(data, price);
-  return price;
-}
+/** The most bytes of an unsigned transaction and of a transfer's data. The oracle adds the signature. */
+const [ENVELOPE_BYTES, TRANSFER_BYTES] = [96, 96];
+const oracleAt = memoized((_: ChainNode) => ({ isMissing: false }));
+/** The gas of a transfer of the coin, and a generous figure for that of a token. */
+const [COIN_GAS, TOKEN_GAS] = [21_000, 130_000];
 
 /**
- * Returns a safe estimate of what a chain of the OP Stack charges besides gas, and 0 on other chains. Its
- * nodes take a transaction only if the balance covers that, too. Call it after {@link fundsFor}, which
- * renews the prices. Size and gas are rounded up, so that the rows of a file share a few calls.
+ * Returns a safe estimate of what a chain of the OP Stack charges for a payment besides gas, and 0 on other
+ * chains. Its nodes take a transaction only if the balance covers that, too.
  */
-export async function dataFeeOf(node: ChainNode, { data }: TransactionContent, gas: bigint): Promise<bigint> {
-  const size = ENVELOPE_BYTES + 32 * Math.ceil((data.length - 2) / 64);
+export async function dataFeeOf(node: ChainNode, isToken: boolean): Promise<bigint> {
+  const oracle = oracleAt(node);
+  if (oracle.isMissing) return 0n;
+  // An oracle from before the operator fee reverts, and an address without code answers with no bytes.
+  const ask = (data: string): Promise<unknown> =>
+    unlessRefused(node.call('eth_call', { to: ORACLE, data }, 'latest'));
+  const size = ENVELOPE_BYTES + (isToken ? TRANSFER_BYTES : 0);
   // The fee depends on the compressed size, and the output of a hash does not compress.
   const filler = createHash('shake128', { outputLength: size }).digest('hex');
-  const l1Fee = await askOracle(node, `${L1_FEE}${wordOf(32)}${wordOf(size)}${filler}`);
+  const l1Fee = await ask(`${L1_FEE}${wordOf(32)}${wordOf(size)}${filler}`);
+  oracle.isMissing = l1Fee === '0x';
+  if (oracle.isMissing) return 0n;
+  const operatorFee = await ask(`${OPERATOR_FEE}${wordOf(isToken ? TOKEN_GAS : COIN_GAS)}`);
   // Like the base fee, the price of data may double before the transaction is mined.
-  return 2n * l1Fee + (await askOracle(node, `${OPERATOR_FEE}${wordOf(2 ** gas.toString(2).length)}`));
+  return 2n * (wordIn(l1Fee) ?? 0n) + (wordIn(operatorFee) ?? 0n);
 }
 
 /** An order with the most that its transaction may cost, in wei. */
@@ -144,6 +130,8 @@ export type Balances = ReadonlyMap<string, bigint>;
 /** What the node says about an account. */
 export interface Funds {
   readonly fees: Fees;
+  /** What a rollup charges for each payment besides gas. */
+  readonly dataFee: bigint;
   readonly balances: Balances;
   /** The account's next nonce. The balances do not reflect the transactions from that nonce on. */
   readonly latest: number;
@@ -166,35 +154,39 @@ export function fundsFor(parts: PaymentParts, orders: readonly Order[]): Promise
 }
 
 async function readFunds(node: ChainNode, from: string, assets: ReadonlyMap<string, Asset>): Promise<Funds> {
-  oracleAt(node).prices.clear();
   const balances = Array.from(
     assets,
     async ([token, asset]) => [token, await balanceOf(node, from, asset)] as const,
   );
-  const [fees, ...entries] = await Promise.all([currentFees(node), ...balances]);
+  const [fees, dataFee, ...entries] = await Promise.all([
+    currentFees(node),
+    dataFeeOf(node, assets.size > 1),
+    ...balances,
+  ]);
   // The count is read after the balances. A transaction that is mined in between then is not counted twice.
-  return { fees, balances: new Map(entries), latest: Number(await transactionCountOf(node, from, 'latest')) };
+  const latest = Number(await transactionCountOf(node, from, 'latest'));
+  return { fees, dataFee, balances: new Map(entries), latest };
 }
 
 /** Returns what the orders need of each asset. */
-export function needsOf(orders: readonly CostedOrder[]): Balances {
+function needsOf(orders: readonly CostedOrder[], dataFee: bigint): Balances {
   const needs = new Map<string, bigint>();
   const add = (token: string, units: bigint): void => void needs.set(token, (needs.get(token) ?? 0n) + units);
   for (const { order, maxFee } of orders) {
     add(order.token ?? '', BigInt(order.units));
-    add('', maxFee);
+    add('', maxFee > 0n ? maxFee + dataFee : 0n);
   }
   return needs;
 }
 
-/** Throws `USAGE` unless the balances cover the `fresh` orders on top of the `open` ones. */
-export function checkFunds(
+/** Returns the error for balances that do not cover the `fresh` orders on top of the `open` ones. */
+export function lackOf(
   parts: PaymentParts,
-  balances: Balances,
+  { balances, dataFee }: Funds,
   fresh: readonly CostedOrder[],
   open: readonly CostedOrder[],
-): void {
-  const [needs, promised] = [needsOf(fresh), needsOf(open)];
+): MpcError | undefined {
+  const [needs, promised] = [needsOf(fresh, dataFee), needsOf(open, dataFee)];
   const { from, chain } = fresh[0]!.order;
   for (const [token, needed] of needs) {
     const [balance, taken] = [balances.get(token)!, promised.get(token) ?? 0n];
@@ -205,7 +197,7 @@ export function checkFunds(
     const others = taken > 0n ? `, of which open payments need ${text(taken)}` : '';
     const what = fresh.length === 1 ? 'this payment needs' : 'these payments need';
     const fees = token === '' && fresh.some(({ maxFee }) => maxFee > 0n) ? ' with the fees' : '';
-    throw new MpcError(
+    return new MpcError(
       'USAGE',
       `${from} has ${text(balance)} on chain ${chain}${others}, and ${what} ${text(needed)}${fees}`,
       {
@@ -213,4 +205,8 @@ export function checkFunds(
       },
     );
   }
+  return undefined;
 }
+
+export const feeText = (parts: PaymentParts, chain: number, wei: bigint | string): string =>
+  `${decimal(BigInt(wei), COIN_DECIMALS)} ${coinOfChain(parts, chain).asset}`;

@@ -2,80 +2,111 @@
  * A *job* is a payment that was submitted at this party, and whose binding is not chosen yet. Jobs are stored
  * in the journal, so that they continue after a restart.
  */
-import { z } from 'zod';
-import type { Fees } from '../content/ethereum/unsigned.js';
-import { Condition } from '../core/condition.js';
-import type { MpcError } from '../core/errors.js';
-import type { Payment } from '../core/payment.js';
-import type { KeyAccount } from '../daemon/claims/claim.js';
-import { type Ballot, nameOf, nonceNameOf, type Order, orderSchema } from '../daemon/claims/claim.js';
-import type { PublicContext } from '../daemon/context.js';
-import type { JournalTable } from '../storage/journal/journal.js';
-import { signingSchema } from './signing.js';
 
-export const jobSchema = z.strictObject({
+import { z } from 'zod';
+import { Condition } from '../core/condition.js';
+import { asMpcError, type ErrorCode, type MpcError } from '../core/errors.js';
+import type { Payment } from '../core/payment.js';
+import { type Ballot, nameOf, type Order, orderSchema } from '../daemon/claims/claim.js';
+import type { Service } from '../service/service.js';
+import { MAX_PREDECESSORS } from '../storage/audit/fields.js';
+import type { JournalTable } from '../storage/journal/journal.js';
+import type { Funds } from './funds.js';
+import { type PaymentParts, TICK_MILLIS } from './parts.js';
+import { type Draft, withdraw } from './requests.js';
+import { type Change, grantOf, next, requestsOf, type Signing, type State, stateSchema } from './state.js';
+
+const submittedSchema = z.strictObject({
   order: orderSchema,
   /** Who has submitted the payment here, and when: the access key id of a client or '', and a person. */
   owner: z.string(),
   by: z.string().optional(),
   since: z.int(),
-  /** Identifies the call. The payments of one call share a signing request. */
+  /** Identifies the call. The payments of one call are judged together. */
   call: z.string(),
+  /** The latest estimate of the gas, and the caller's highest fee and tip, in wei. */
   gas: z.string().optional(),
-  /** Set while this party leads the payment, or tries to. */
-  nonce: z.int().optional(),
-  signing: signingSchema.optional(),
-  /**
-   * True while its request has the jobs of several calls. False once the rules have denied such a request.
-   */
-  isShared: z.boolean().optional(),
-  /** Set if its latest request, at whichever party, has needed approvers. */
+  maxFee: z.string().optional(),
+  tip: z.string().optional(),
+  /** When the payment expires without a payment request, unless that is `requestTimeout` after `since`. */
+  until: z.int().optional(),
+  /** Set if it has had a payment request, at whichever party. */
   needsApprovers: z.literal(true).optional(),
   /** Set if such a payment of the same call has failed, and the call has not been repeated since. */
   isWithdrawn: z.literal(true).optional(),
-  /** Set while the job has no nonce because of {@link mustPark}. */
-  isParked: z.literal(true).optional(),
-  /** The ids of earlier requests, with other nonces. */
+  /** The ids of its earlier payment requests, and the peers that have refused one. */
   predecessors: z.array(z.string()).optional(),
-  /** Set once the payment is to fail, to the reason. */
-  closing: z.string().optional(),
-  /** Set if a caller has asked for that. The payment then fails even if a peer is working on it. */
-  isCancelled: z.literal(true).optional(),
+  refusedBy: z.array(z.string()).optional(),
   /** Set if nobody has submitted the payment here: this party only closes it, and does not report its end. */
   isForPeer: z.literal(true).optional(),
 });
-export type StoredJob = Readonly<z.output<typeof jobSchema>>;
+export type Submitted = Readonly<z.output<typeof submittedSchema>>;
 
-/** Only `stored` survives a restart. */
+/** A signing as version 0.5 has stored it. Its request is found by `ticket`. */
+export const signingOf05Schema = z.strictObject({
+  ticket: z.string(),
+  index: z.int(),
+  message: z.string(),
+  owner: z.string(),
+});
+
+export function fromSigningOf05(
+  { daemon }: Service,
+  { ticket, owner, index, message }: z.output<typeof signingOf05Schema>,
+): Signing {
+  return { request: daemon.durable.idOf(owner || undefined, { order: ticket }) ?? '', index, message };
+}
+
+const jobOf05Schema = submittedSchema.extend({
+  nonce: z.int().optional(),
+  signing: signingOf05Schema.optional(),
+  isShared: z.boolean().optional(),
+  isParked: z.literal(true).optional(),
+  closing: z.string().optional(),
+  isCancelled: z.literal(true).optional(),
+});
+
+export const jobSchema = z.union([submittedSchema.extend({ state: stateSchema }), jobOf05Schema]);
+type StoredJob = Submitted & { readonly state: State };
+
+function upgraded(service: Service, stored: z.output<typeof jobSchema>): StoredJob {
+  if ('state' in stored) return stored;
+  const { nonce, signing, isShared: _, isParked: __, closing, isCancelled, ...submitted } = stored;
+  const state: State =
+    signing === undefined || nonce === undefined
+      ? { is: 'new' }
+      : { is: 'signing', grant: {}, nonce, signing: fromSigningOf05(service, signing) };
+  return {
+    ...submitted,
+    state:
+      closing === undefined
+        ? state
+        : next(state, { is: isCancelled ? 'cancelled' : 'failed', reason: closing }),
+  };
+}
+
+/** Only `stored` survives a restart. The times of the other fields are monotonic. */
 export class Job {
   readonly name: string;
   /** The signed transaction. It leaves this party only in a claim. */
   signed: string | undefined;
-  /** What the payment waits for, unless that is its signing request. */
+  /** What the payment waits for, unless that is an approval. */
   reason: string | undefined;
   behind: Payment['behind'];
-  /** The usual fees when the payment was submitted, and the monotonic time of that. */
-  quote: { readonly fees: Fees; readonly at: number } | undefined;
-  /** Set if the rules have allowed the job's latest draft without approvers. */
-  needsNobody = false;
-  /** The monotonic time before which this party does not try to lead the payment again. */
+  /** What the node has said about the account when the payment was submitted. */
+  quote: (Funds & { readonly at: number }) | undefined;
+  /** Set while peers must leave the payment to this party. */
+  isLed = false;
+  /** Set if no peer is known to work on the payment, so that this party may try to lead it. */
+  isClear = false;
+  /** The time before which this party does not work on the payment again. */
   pausedUntil = 0;
-  /** Set while a peer leads the payment, to the monotonic time at which that was last seen. */
+  /** When a peer was last seen to lead the payment. */
   followedAt: number | undefined;
-  /** The peer that led the payment at {@link followedAt}. */
-  leader: string | undefined;
   /** The ballot of the payment's latest leader, when this party has found that nobody works on it. */
   seen: Ballot | undefined;
   /** Set once this party has taken the payment back from a peer that was working on it. */
   hasOusted = false;
-  /**
-   * Set if the latest round has found that every lower nonce has a signed transaction. Until then the job's
-   * request is not signed, even if it is approved. A signed transaction could no longer be rejected or judged
-   * by new rules, and it would count against the limits again if it had to move.
-   */
-  isNext = false;
-  /** Set if peers must leave the job to this party although it has no nonce, because it is parked. */
-  keepsLead = false;
   /** Set once the first attempt to lead the payment has had an outcome, which the caller then gets. */
   isPlaced = false;
   /** Set if the id has turned out to belong to another order. */
@@ -89,48 +120,43 @@ export class Job {
     return this.stored.order;
   }
 
-  /** Whether the job has an open request that needs no approvers. */
-  get isBeingSigned(): boolean {
-    const { signing, closing } = this.stored;
-    return this.needsNobody && signing !== undefined && closing === undefined && this.signed === undefined;
+  get state(): State {
+    return this.stored.state;
+  }
+
+  /** Whoever rejects or cancels a part of a file does not expect its small rows to be paid. */
+  get isHeld(): boolean {
+    return this.stored.isWithdrawn === true && this.state.is === 'unsigned' && !this.state.grant.asked;
   }
 }
 
-/**
- * Returns a test for whether a payment that needs no approvers must wait for the rest of its call, among
- * `others`. It waits in three cases:
- *
- * - Another row needs approvers, and is not signed yet. Whoever rejects or cancels a part of a file does not
- *   expect its small rows to be paid.
- * - Such a row has failed. The payment then waits until the call is repeated.
- * - Another row has not been planned at this party, for example because a peer leads it. A part of a file may
- *   need no approvers although the whole does. Rows that are parked until they are repeated do not count.
- */
-export function mustPark(others: readonly Job[]): (job: Job) => boolean {
-  const isUndecided = ({ stored, signed, needsNobody }: Job): boolean =>
-    signed === undefined &&
-    (stored.needsApprovers === true || !needsNobody) &&
-    !(stored.isParked && stored.isWithdrawn);
-  const undecided = new Set(others.filter(isUndecided).map(({ stored }) => stored.call));
-  return ({ stored }) => stored.isWithdrawn === true || undecided.has(stored.call);
+class Index extends Map<string, Set<Job>> {
+  add(key: string, job: Job): void {
+    this.set(key, (this.get(key) ?? new Set<Job>()).add(job));
+  }
+
+  remove(key: string, job: Job): void {
+    if (this.get(key)?.delete(job) && this.get(key)!.size === 0) this.delete(key);
+  }
 }
 
 export class Jobs {
   /** Changes whenever a caller may see something new about any payment. */
   readonly news = new Condition();
-  readonly #table: JournalTable<StoredJob>;
+  /** Called with a job that has work to do. */
+  wake: (job: Job) => void = () => {};
+  readonly #parts: PaymentParts;
+  readonly #table: JournalTable<z.output<typeof jobSchema>>;
   readonly #jobs = new Map<string, Job>();
-  /** The jobs that have a nonce, by {@link nonceNameOf}. */
-  readonly #byNonce = new Map<string, Job>();
+  readonly #byCall = new Index();
+  readonly #byRequest = new Index();
 
-  constructor({ journal }: PublicContext) {
-    this.#table = journal.table('payment jobs', jobSchema);
+  constructor(parts: PaymentParts) {
+    this.#parts = parts;
+    this.#table = parts.service.context.journal.table('payment jobs', jobSchema);
     for (const name of this.#table.keys()) {
       const stored = this.#table.getIfIntact(name);
-      if (stored === undefined) continue;
-      const job = new Job(stored);
-      this.#jobs.set(name, job);
-      this.#index(job);
+      if (stored !== undefined) this.#index(new Job(upgraded(parts.service, stored)));
     }
   }
 
@@ -142,40 +168,111 @@ export class Jobs {
     return this.#jobs.get(name);
   }
 
-  withNonce(account: KeyAccount, nonce: number): Job | undefined {
-    return this.#byNonce.get(nonceNameOf(account, nonce));
+  has(job: Job): boolean {
+    return this.#jobs.get(job.name) === job;
   }
 
-  add(stored: Omit<StoredJob, 'nonce'>): Job {
-    const job = new Job(stored);
-    this.#table.put(job.name, stored);
-    this.#jobs.set(job.name, job);
-    return job;
+  /** Returns the jobs of the same call, on all chains. */
+  ofCall({ stored }: Job): Job[] {
+    return [...(this.#byCall.get(stored.call) ?? [])];
+  }
+
+  ofRequest(id: string): Job[] {
+    return [...(this.#byRequest.get(id) ?? [])];
+  }
+
+  add(submitted: Submitted): Job {
+    const job = new Job({ ...submitted, state: { is: 'new' } });
+    this.#table.put(job.name, job.stored);
+    return this.#index(job);
   }
 
   change(job: Job, fields: Partial<StoredJob>): void {
-    if (this.#jobs.get(job.name) !== job) return;
+    if (!this.has(job)) return;
     const stored = Object.assign({}, job.stored, fields);
     this.#table.put(job.name, stored);
-    this.#unindex(job);
     job.stored = stored;
-    this.#index(job);
   }
 
-  remove(job: Job): void {
+  /** Moves a job on. `why` is for the requests that are withdrawn because of that. */
+  move(
+    job: Job,
+    change: Change,
+    why = 'reason' in change ? change.reason : '',
+    fields?: Partial<Submitted>,
+  ): void {
+    const [before, state] = [job.state, next(job.state, change)];
+    if (state === before || !this.has(job)) return;
+    const asked = grantOf(before)?.asked?.request;
+    // A request that has ended by itself is no predecessor, because signers refuse the successors of those
+    // that they have refused.
+    const isOpen = asked !== undefined && !grantOf(state) && this.#parts.service.daemon.durable.isOpen(asked);
+    const { predecessors = [] } = job.stored;
+    const more = isOpen ? { predecessors: [...predecessors, asked].slice(-MAX_PREDECESSORS) } : {};
+    this.change(job, { ...fields, ...more, state });
+    [job.signed, job.behind, job.reason] = [undefined, undefined, undefined];
+    for (const id of requestsOf(state)) this.#byRequest.add(id, job);
+    this.#leave(job, before, requestsOf(state), why);
+    this.wake(job);
+  }
+
+  remove(job: Job, why: string): void {
+    if (!this.has(job)) return;
     this.#table.delete(job.name);
     this.#jobs.delete(job.name);
-    this.#unindex(job);
+    this.#byCall.remove(job.stored.call, job);
     job.isPlaced = true;
+    this.#leave(job, job.state, [], why);
   }
 
-  #index(job: Job): void {
-    if (job.stored.nonce !== undefined) this.#byNonce.set(nonceNameOf(job.order, job.stored.nonce), job);
+  /**
+   * Withdraws a payment request with its last row. A signing is withdrawn with any row, whose nonce would
+   * otherwise be a gap before the others. If that is too late, the row's transaction is signed, but not sent.
+   */
+  #leave(job: Job, before: State, kept: readonly string[], why: string): void {
+    for (const id of requestsOf(before).filter((each) => !kept.includes(each))) {
+      this.#byRequest.remove(id, job);
+      if (id !== grantOf(before)?.asked?.request || !this.#byRequest.has(id))
+        withdraw(this.#parts, id, why).catch(this.#parts.warn);
+    }
   }
 
-  #unindex(job: Job): void {
-    const { nonce } = job.stored;
-    if (nonce !== undefined && this.withNonce(job.order, nonce) === job)
-      this.#byNonce.delete(nonceNameOf(job.order, nonce));
+  #index(job: Job): Job {
+    this.#jobs.set(job.name, job);
+    this.#byCall.add(job.stored.call, job);
+    for (const id of requestsOf(job.state)) this.#byRequest.add(id, job);
+    return job;
   }
+}
+
+/** The errors that a later try would get, too. */
+const LASTING_ERRORS: readonly ErrorCode[] = ['CONTENT', 'FORBIDDEN'];
+
+/** Runs `act`. If it fails for a reason other than a bug, the jobs wait, and show that reason. */
+export async function unlessFailing<T>(
+  { service: { context } }: PaymentParts,
+  store: Jobs,
+  jobs: readonly Job[],
+  act: () => Promise<T>,
+): Promise<T | undefined> {
+  try {
+    return await act();
+  } catch (cause) {
+    const { code, message } = asMpcError(cause);
+    if (code === 'BUG' || code === 'FILE' || context.signal.aborted) throw cause;
+    for (const job of jobs.filter(({ state, signed }) => state.is !== 'signing' || signed !== undefined))
+      if (LASTING_ERRORS.includes(code)) store.move(job, { is: 'failed', reason: message });
+      else pause(job, `cannot go on for now: ${message}`, context.clock.millis() + TICK_MILLIS);
+    return undefined;
+  }
+}
+
+/** Lets a job wait until the monotonic time `until`. */
+export function pause(job: Job, reason: string | undefined, until: number): void {
+  [job.reason, job.pausedUntil, job.isPlaced] = [reason, until, true];
+}
+
+/** Returns the tag of a job's transaction. */
+export function tagOf({ stored, order }: Job, request?: string): Draft['tag'] {
+  return { by: stored.by ?? order.by, request };
 }

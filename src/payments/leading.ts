@@ -1,165 +1,125 @@
 /**
- * Decides which of a queue's jobs this party leads, and reserves their nonces at the holders. It leaves a job
- * to a peer that works on it, and takes over when that peer has been silent for a while.
+ * Decides which jobs this party leads, and reserves their nonces at the holders. It leaves a job to a peer
+ * that works on it, and takes over when that peer has been silent for a while.
  */
+
 import { bytesToBigint } from '../core/bytes.js';
-import { compareBallots, isSameOrder, nameOf, type Order } from '../daemon/claims/claim.js';
+import { type Binding, compareBallots, isSameOrder, type Order } from '../daemon/claims/claim.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
-import type { ChainNode } from '../service/ethereum/chain-node.js';
-import { accountOf } from '../service/ethereum/transaction-store.js';
-import { atLeaderText, peerRequests } from './describe.js';
-import { callOf, groupsOf, type JobQueue, type JobRequests } from './job-requests.js';
-import type { Job, Jobs } from './jobs.js';
-import type { ChainAccount, NonceLine } from './nonce-line.js';
+import { paymentRequestOf } from '../daemon/validate-request.js';
+import { peerRequests } from './describe.js';
+import { type Job, type Jobs, pause } from './jobs.js';
 import { otherOrderError } from './orders.js';
 import { type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS, waitsForText } from './parts.js';
+import { requestOf } from './state.js';
 
 /** The longest random pause after a peer has won a nonce or a ballot. */
 const BACKOFF_MILLIS = 250;
 
 export class Leading {
   readonly #parts: PaymentParts;
-  readonly #store: Jobs;
-  readonly #account: ChainAccount;
-  readonly #requests: JobRequests;
-  readonly #queue: JobQueue;
+  readonly #jobs: Jobs;
 
-  constructor(
-    parts: PaymentParts,
-    store: Jobs,
-    account: ChainAccount,
-    requests: JobRequests,
-    queue: JobQueue,
-  ) {
+  constructor(parts: PaymentParts, jobs: Jobs) {
     this.#parts = parts;
-    this.#store = store;
-    this.#account = account;
-    this.#requests = requests;
-    this.#queue = queue;
+    this.#jobs = jobs;
   }
 
-  /** Returns those of `jobs` that this party leads or may try to lead. */
-  async notFollowing(jobs: readonly Job[]): Promise<Job[]> {
+  /** Finds out which of these jobs of one key this party leads or may try to lead, and sets `isClear`. */
+  async clear(jobs: readonly Job[]): Promise<void> {
     const { claims, service } = this.#parts;
-    const { self, clock, policyApprovals } = service.context;
+    const { self, clock, isUp } = service.context;
     const peerRequestOf = peerRequests(this.#parts);
-    const due = jobs.filter((job) => claims.hasBallot(job.name) || job.pausedUntil <= clock.millis());
-    const known = due.filter(
-      (job) => !claims.hasBallot(job.name) && claims.store.get(job.name) !== undefined,
-    );
+    const known: Job[] = [];
+    for (const job of jobs) {
+      job.isClear = !job.isHeld && job.pausedUntil <= clock.millis();
+      if (job.isClear && !claims.hasBallot(job.name) && claims.store.get(job.name)) known.push(job);
+      else if (job.isClear) this.#jobs.move(job, { is: 'taken over' });
+    }
+    for (const job of known) job.isClear = false;
     const { missing, each: leaders } = await claims.read(known.map(({ order }) => order));
-    const skipped = new Set<Job>();
     for (const [at, job] of known.entries()) {
-      const [claim, [leader]] = [claims.store.get(job.name), leaders[at]!];
-      const hasRequest = job.stored.signing !== undefined;
+      const [claim, [leader], { state }] = [claims.store.get(job.name), leaders[at]!, job];
       // A signed transaction wins over a peer's request. If the peer has one too, the names decide.
       const isOutranked = job.hasOusted && leader !== undefined && leader < self;
       const isOwn =
-        (job.signed !== undefined && !isOutranked) || (hasRequest && claim?.promised.party === self);
-      const yields = leader !== undefined && !isOwn && !job.stored.isCancelled;
+        (job.signed !== undefined && !isOutranked) ||
+        (requestOf(state) !== undefined && claim?.promised.party === self);
+      const yields = leader !== undefined && !isOwn && !(state.is === 'closing' && state.isCancelled);
       const isRecent = clock.millis() < (job.followedAt ?? Number.NEGATIVE_INFINITY) + TAKEOVER_MILLIS;
-      const isAbsent =
-        claim !== undefined && claim.promised.party !== self && !service.context.isUp(claim.promised.party);
-      if (claim?.isChosen) skipped.add(job);
-      else if (missing.length > 0) this.#pause(job, waitsForText(missing), TICK_MILLIS);
-      else if (yields && claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order)) {
-        await this.#requests.leave(job, 'the id belongs to another payment');
+      const isAbsent = claim !== undefined && claim.promised.party !== self && !isUp(claim.promised.party);
+      if (claim?.isChosen) continue;
+      if (missing.length > 0) this.retry(job, missing);
+      else if (yields && claim !== undefined && bindsOrder(claim) && !isSameOrder(claim.order, job.order))
         this.disagree(job, claim.order);
-      } else if (yields) {
-        await this.#requests.leave(job, `${leader} has taken the payment over`);
-        const request = peerRequestOf(job.order);
-        const needsApprovers = (request && policyApprovals.isWaiting(request)) || job.stored.needsApprovers;
-        this.#store.change(job, { nonce: undefined, closing: undefined, needsApprovers });
-        // A withdrawn job stays parked. Otherwise two parties would take it from each other without end,
-        // because it has no leader while it is parked.
-        if (job.stored.isParked && !job.stored.isWithdrawn) this.#store.change(job, { isParked: undefined });
-        [job.followedAt, job.leader] = [clock.millis(), leader];
-        this.#pause(job, atLeaderText(leader), TICK_MILLIS);
-      } else if (isRecent && isAbsent && job.stored.closing === undefined)
-        this.#pause(job, `waits for ${claim.promised.party}, which is not connected`, TICK_MILLIS);
+      else if (yields) {
+        const request = service.daemon.participant.find(peerRequestOf(job.order) ?? '')?.request;
+        if (request && paymentRequestOf(request.content) && !job.stored.needsApprovers)
+          this.#jobs.change(job, { needsApprovers: true });
+        this.#jobs.move(job, { is: 'followed', leader }, `${leader} has taken the payment over`);
+        [job.followedAt, job.isLed] = [clock.millis(), false];
+        pause(job, undefined, clock.millis() + TICK_MILLIS);
+      } else if (isRecent && isAbsent && state.is === 'watching')
+        pause(job, `waits for ${claim.promised.party}, which is not connected`, clock.millis() + TICK_MILLIS);
       else {
-        [job.followedAt, job.seen] = [undefined, claim?.promised];
-        job.reason = undefined;
+        this.#jobs.move(job, { is: 'taken over' });
+        [job.followedAt, job.seen, job.isClear] = [undefined, claim?.promised, true];
         job.hasOusted ||= leader !== undefined;
-        continue;
       }
-      skipped.add(job);
     }
-    return due.filter((job) => !skipped.has(job));
   }
 
   /**
-   * Gives the jobs a nonce, unless they have one, and asks the holders for their promises. Returns the jobs
-   * for which the holders have reported a binding that this party must adopt.
+   * Asks the holders for their promises, with the nonces that `nonceOf` gives. This party's own reservations
+   * take effect before the first `await`. Resolves to whether it leads all the jobs.
    */
-  async lead(wanted: readonly Job[], node: ChainNode, line: NonceLine): Promise<Job[]> {
-    const { claims, transactions, service } = this.#parts;
-    const { self } = service.context;
-    if (wanted.length === 0) return [];
-    // A peer may have got the same payment while the node was asked. The next round then follows that peer.
+  async lead(
+    wanted: readonly Job[],
+    nonceOf: (job: Job) => number | undefined = () => undefined,
+  ): Promise<boolean> {
+    const { claims, service } = this.#parts;
+    // A peer may have got the same payment meanwhile. The next round then follows that peer.
     const isContested = (job: Job): boolean => {
       const promised = claims.store.get(job.name)?.promised;
-      const isOfPeer = promised !== undefined && promised.party !== self;
+      const isOfPeer = promised !== undefined && promised.party !== service.context.self;
       return isOfPeer && (job.seen === undefined || compareBallots(promised, job.seen) !== 0);
     };
-    {
-      using _turn = await transactions.lockAccount(accountOf(this.#account));
-      // A job's earlier reservation counts again as soon as the job has a nonce. So find all nonces first.
-      const nonces = new Map<Job, number>();
-      const needy = wanted.filter((job) => job.stored.nonce === undefined && !isContested(job));
-      for (const jobs of groupsOf(needy, callOf)) {
-        const first = await line.takeFree(node, jobs.length);
-        for (const [at, job] of jobs.entries()) nonces.set(job, first + at);
-      }
-      for (const [job, nonce] of nonces) this.#store.change(job, { nonce });
-    }
-    for (const job of wanted.filter(isContested)) {
-      if (job.stored.signing === undefined) this.#store.change(job, { nonce: undefined });
-      this.#queue.wake();
-    }
-    const jobs = wanted.filter((job) => !isContested(job) && job.stored.nonce !== undefined);
+    const jobs = wanted.filter((job) => this.#jobs.has(job) && !isContested(job));
+    for (const job of wanted.filter(isContested)) this.#jobs.wake(job);
+    for (const job of jobs) job.isLed = true;
     const { missing, each } = await claims.lead(
-      jobs.map(({ order, stored }) => ({ order, reserved: stored.nonce })),
+      jobs.map((job) => ({ order: job.order, reserved: nonceOf(job) })),
     );
-    const bound: Job[] = [];
     for (const [at, job] of jobs.entries()) {
       const leadership = each[at]!;
-      const { nonce, signing } = job.stored;
-      job.reason = undefined;
-      if (leadership === 'leading') continue;
-      if (leadership === 'bound') bound.push(job);
-      else if (leadership !== 'refused' && signing === undefined) {
+      if (leadership === 'leading' || leadership === 'bound') continue;
+      job.isLed = requestOf(job.state) !== undefined;
+      if (leadership === 'refused' || job.isLed) this.retry(job, missing);
+      else {
         claims.abandon(job.order);
         this.disagree(job, leadership);
-      } else {
-        const isTaken =
-          missing.length === 0 && claims.holderOf(this.#account, nonce!, job.name) !== undefined;
-        if (signing === undefined || isTaken)
-          await this.#requests.giveUpNonce(job, `another payment has taken the nonce ${nonce}`);
-        this.retry(job, missing);
-        // Peers still heed what this party has reserved for a payment that it has forgotten, or has parked.
-        const own = claims.store
-          .withNonce(this.#account, nonce ?? -1)
-          .filter(
-            ({ order, promised }) =>
-              promised.party === self && nameOf(order) !== job.name && !claims.isLeading(nameOf(order)),
-          );
-        if (missing.length === 0) await claims.dropOrphaned(own.map(({ order }) => order));
       }
     }
-    return bound.filter((job) => claims.hasBallot(job.name));
+    // The binding that these jobs adopt takes the place of the given one.
+    const bound = jobs.filter((job, at) => each[at] === 'bound' && claims.hasBallot(job.name));
+    await this.decide(new Map(bound.map((job) => [job, { closed: 'it has not been signed' }])));
+    return each.filter((leadership) => leadership === 'leading').length === wanted.length;
+  }
+
+  /** Tries to have these bindings chosen. */
+  async decide(wishes: ReadonlyMap<Job, Binding>): Promise<void> {
+    const { claims } = this.#parts;
+    const missing = await claims.decide(Array.from(wishes, ([{ order }, binding]) => ({ order, binding })));
+    for (const job of wishes.keys()) if (!claims.store.get(job.name)?.isChosen) this.retry(job, missing);
   }
 
   /** Lets the job wait before its next ballot. `missing` are the holders that a majority has lacked. */
   retry(job: Job, missing: readonly string[]): void {
     const { clock, random } = this.#parts.service.context;
-    if (missing.length > 0) this.#pause(job, waitsForText(missing), TICK_MILLIS);
+    job.isClear = false;
+    if (missing.length > 0) pause(job, waitsForText(missing), clock.millis() + TICK_MILLIS);
     else job.pausedUntil = clock.millis() + 1 + (Number(bytesToBigint(random(2))) % BACKOFF_MILLIS);
-  }
-
-  #pause(job: Job, reason: string, millis: number): void {
-    job.pausedUntil = this.#parts.service.context.clock.millis() + millis;
-    [job.reason, job.isPlaced] = [reason, true];
+    this.#jobs.wake(job);
   }
 
   /** Ends a job whose id belongs to another `order`. */
@@ -167,6 +127,6 @@ export class Leading {
     job.error = otherOrderError(order);
     // No failure is reported, because a caller would then pay under a new id what the other order pays.
     if (job.isPlaced) this.#parts.warn(job.error);
-    this.#queue.remove(job);
+    this.#jobs.remove(job, 'the id belongs to another payment');
   }
 }

@@ -148,7 +148,6 @@ export class Lookup {
   async list(
     params: PaymentParams<'payments'>,
     payer: Payer,
-    _signal?: AbortSignal,
   ): Promise<Pick<PaymentResult<'payments'>, 'payments' | 'next'>> {
     const { store } = this.#parts.claims;
     const { state, after } = params;

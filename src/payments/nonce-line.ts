@@ -11,8 +11,6 @@ export class NonceLine {
   readonly #parts: PaymentParts;
   readonly #account: ChainAccount;
   readonly #pending: number;
-  /** The nonce at which the search for a free one continues. */
-  #next: number;
   #ofPeers: ReadonlySet<number> | undefined;
 
   /** `pending` is the account's transaction count at the node, with the transactions that are not mined. */
@@ -20,7 +18,6 @@ export class NonceLine {
     this.#parts = parts;
     this.#account = account;
     this.#pending = pending;
-    this.#next = pending;
   }
 
   /** Checks the peers' transactions that the node does not have yet. A forged one would leave a gap. */
@@ -55,43 +52,44 @@ export class NonceLine {
   }
 
   /** Returns the lowest nonce without a signed transaction. `signed` are the nonces of this party's jobs. */
-  firstUnsigned(signed: ReadonlySet<number>): number {
+  firstUnsigned(signed: ReadonlySet<number> = new Set()): number {
     let nonce = this.#pending;
-    while (signed.has(nonce) || this.#isLost(nonce)) nonce += 1;
+    // A binding that is not chosen can still give way to a cancellation.
+    const isInDoubt = (): boolean => {
+      const claim = this.#parts.claims.holderOf(this.#account, nonce);
+      return boundOf(claim)?.nonce === nonce && !claim!.isChosen;
+    };
+    while (signed.has(nonce) || (this.#isLost(nonce) && !isInDoubt())) nonce += 1;
     return nonce;
   }
 
   async isFree(node: ChainNode, nonce: number): Promise<boolean> {
-    return (await this.#freeFrom(node, nonce)) === nonce;
+    return (await this.firstFree(node, nonce)) === nonce;
   }
 
-  /** Returns the first of the lowest `count` free nonces in a row that this object has not returned yet. */
-  async takeFree(node: ChainNode, count: number): Promise<number> {
-    let first = await this.#freeFrom(node, this.#next);
-    for (let found = 1; found < count; found += 1) {
-      const nonce = await this.#freeFrom(node, first + found);
-      if (nonce !== first + found) [first, found] = [nonce, 0];
+  async firstFree(node: ChainNode, lowest = this.#pending): Promise<number> {
+    for (let from = lowest; ; ) {
+      const nonce = Number(await this.#parts.transactions.freeNonce(node, this.#account, BigInt(from)));
+      if (!this.#isOfPeer(nonce)) return nonce;
+      from = nonce + 1;
     }
-    this.#next = first + count;
-    return first;
+  }
+
+  /** Returns how many nonces in a row are free from `first` on, up to `most`. */
+  async freeFrom(node: ChainNode, first: number, most: number): Promise<number> {
+    let count = 0;
+    while (count < most && (await this.isFree(node, first + count))) count += 1;
+    return count;
   }
 
   /** Whether a connected peer has an open request or a transaction with the nonce, other than a payment's. */
-  isOfPeer(nonce: number): boolean {
+  #isOfPeer(nonce: number): boolean {
     this.#ofPeers ??= this.#noncesOfPeers();
     return this.#ofPeers.has(nonce) || this.#isUsedByPeer(nonce);
   }
 
   #isUsedByPeer(nonce: number): boolean {
     return this.#parts.claims.otherNonces.userOf(this.#account, nonce) !== undefined;
-  }
-
-  async #freeFrom(node: ChainNode, lowest: number): Promise<number> {
-    for (let from = lowest; ; ) {
-      const nonce = Number(await this.#parts.transactions.freeNonce(node, this.#account, BigInt(from)));
-      if (!this.isOfPeer(nonce)) return nonce;
-      from = nonce + 1;
-    }
   }
 
   /** The nonces of connected peers' open requests, other than those for payments, which have claims. */

@@ -2,7 +2,7 @@
  * Looks after waiting payments on which no party works, as after the loss of a state folder. `status` names
  * them, because they need a person.
  */
-import type { Claim, Order } from '../daemon/claims/claim.js';
+import { type Claim, nameOf, type Order } from '../daemon/claims/claim.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { transactionsOf } from '../service/ethereum/transaction-store.js';
 import { ORPHAN_TEXT } from './describe.js';
@@ -17,8 +17,6 @@ const RESUMED_CLAIMS = 1_000;
 export class Orphans {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
-  /** The names of the payments whose binding is not chosen. */
-  readonly #waiting = new Set<string>();
   #isScheduled = false;
 
   constructor(parts: PaymentParts, jobs: Jobs) {
@@ -41,13 +39,14 @@ export class Orphans {
   }
 
   #note(name: string, claim: Claim | undefined): void {
-    if (claim !== undefined && !claim.isChosen) this.#waiting.add(name);
+    if (claim !== undefined && !claim.isChosen) this.#parts.waiting.add(name);
+    else this.#parts.waiting.delete(name);
     this.#schedule();
   }
 
   #schedule(): void {
     const { clock, signal } = this.#parts.service.context;
-    if (this.#isScheduled || this.#waiting.size === 0) return;
+    if (this.#isScheduled || this.#parts.waiting.size === 0) return;
     this.#isScheduled = true;
     clock.after(PERIOD_MILLIS, () => {
       if (signal.aborted) return;
@@ -64,11 +63,11 @@ export class Orphans {
     const { claims, service } = this.#parts;
     const { self, isUp } = service.context;
     const byKey = new Map<string, Order[]>();
-    for (const name of this.#waiting) {
+    for (const name of this.#parts.waiting) {
       const claim = claims.store.get(name);
       const isOpen = claim !== undefined && !claim.isChosen && bindsOrder(claim);
       const holders = isOpen ? claims.copies.holdersOf(claim.order.key) : [];
-      if (holders.length === 0) this.#waiting.delete(name);
+      if (holders.length === 0) this.#parts.waiting.delete(name);
       if (holders.length === 0 || this.#jobs.get(name) !== undefined) continue;
       const {
         order,
@@ -79,8 +78,17 @@ export class Orphans {
       if (!byKey.has(order.key)) byKey.set(order.key, []);
       byKey.get(order.key)!.push(order);
     }
-    const orphans = await Promise.all([...byKey.values()].map((orders) => claims.dropOrphaned(orders)));
+    const orphans = await Promise.all([...byKey.values()].map((orders) => this.#orphansOf(orders)));
     showProblem(this.#parts, 'orphaned payments', orphans.flat()[0], ORPHAN_TEXT);
+  }
+
+  /** Returns those of these payments of one key on which no peer works. */
+  async #orphansOf(orders: readonly Order[]): Promise<Order[]> {
+    const { claims } = this.#parts;
+    const { missing, each } = await claims.read(orders);
+    const isOrphan = (order: Order, at: number): boolean =>
+      each[at]!.length === 0 && !claims.store.get(nameOf(order))?.accepted && !this.#jobs.get(nameOf(order));
+    return missing.length > 0 ? [] : orders.filter(isOrphan);
   }
 }
 

@@ -31,6 +31,10 @@ export interface PaymentParts {
    * check of a payment has found that payment unmined. It only explains states, and decides nothing.
    */
   readonly answers: Map<string, 'down' | number>;
+  /** By the name of a sent payment: why its fees, which are too low, are not raised. */
+  readonly remarks: Map<string, string>;
+  /** The names of the payments of all parties whose binding may not be chosen yet. */
+  readonly waiting: Set<string>;
   /** Logs an error of work that no caller waits for. */
   readonly warn: (cause: unknown) => void;
 }
@@ -53,3 +57,13 @@ export const idText = (id: string): string => quoted(id, 200);
 
 export const waitsForText = (missing: readonly string[]): string =>
   `waits for ${missing.join(', ')}: more than half of the key's holders must record each payment`;
+
+export function groupsOf<T>(items: readonly T[], keyOf: (item: T) => unknown): T[][] {
+  const groups = new Map<unknown, T[]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key)!.push(item);
+  }
+  return [...groups.values()];
+}

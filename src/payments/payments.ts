@@ -5,9 +5,11 @@
  *
  * - This file has the commands. `payer.ts` checks the caller's permissions, and `describe.ts` builds answers.
  * - `submission.ts` checks new payments, with `orders.ts` and `funds.ts`, and `jobs.ts` stores them.
- * - `queues.ts` gives them to a `queue.ts`, which takes them to a chosen binding. It uses `leading.ts`,
- *   `nonce-line.ts` and `gaps.ts`.
- * - `job-requests.ts` has them signed, with `plan.ts`, `drafts.ts` and `signing.ts`.
+ * - `queues.ts` gives them to a `queue.ts`, which takes them through the states of `state.ts` to a chosen
+ *   binding. `leading.ts` settles which party does that.
+ * - `asking.ts` gets their approvals, with `plan.ts` and `signers.ts`. An approval names no nonce.
+ * - `signing.ts` has those signed that `ready.ts` finds payable, with the nonces of `nonce-line.ts`.
+ * - `requests.ts` builds the requests for both, with the estimates of `fees.ts`.
  * - `tracker.ts` sends and reports them. `follower.ts` follows them on the chain, with `outcome.ts`.
  * - `changes.ts` cancels them or speeds them up, with `replacements.ts`.
  * - `orphans.ts` looks after the waiting payments of parties that are gone.
@@ -16,13 +18,16 @@
 import { toHex } from '../core/bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { isSettled, type Payment } from '../core/payment.js';
-import { boundOf, type KeyAccount, nameOf } from '../daemon/claims/claim.js';
+import { nameOf, noncesOf } from '../daemon/claims/claim.js';
 import { storedName } from '../party/choose-key.js';
 import type { ClientsContext } from '../service/clients/session.js';
+import { accountOf } from '../service/ethereum/transaction-store.js';
 import { Transactions } from '../service/ethereum/transactions.js';
 import type { User } from '../service/parts.js';
 import { type Duplicates, duplicatesOf } from '../service/payment-duplicates.js';
 import type { PaymentCommand, PaymentParams, PaymentResult } from '../service/payment-schemas.js';
+import { unlessFileFails } from '../storage/files/files.js';
+import type { Asking } from './asking.js';
 import { Changes } from './changes.js';
 import { checksummed } from './describe.js';
 import { balancesOf } from './funds.js';
@@ -33,6 +38,7 @@ import type { ChainNodes, PaymentParts } from './parts.js';
 import { Payer } from './payer.js';
 import { Queues } from './queues.js';
 import { Replacements } from './replacements.js';
+import { withdraw } from './requests.js';
 import { Submission } from './submission.js';
 import { type EndListener, Tracker } from './tracker.js';
 
@@ -66,6 +72,8 @@ export class Payments {
   readonly #lookup: Lookup;
   readonly #queues: Queues;
   readonly #changes: Changes;
+  /** The accounts whose JSON-RPC transactions are about to be checked for a gap. */
+  readonly #closingGaps = new Set<string>();
   readonly #duplicates: Duplicates;
 
   constructor({ context, nodes, most = 1_000, warn: log }: PaymentsOptions) {
@@ -75,12 +83,21 @@ export class Payments {
     this.transactions = new Transactions({
       ...{ context, most, warn: log },
       nodeOf: (chain) => nodes.of(chain),
-      isReserved: (account, nonce) => this.#isReserved(account, nonce),
+      isReserved: (account, nonce) => claims.holderOf(account, nonce) !== undefined,
       blocked: (account, nonce) => void this.#tracker.continueAt(account, nonce).catch(warn),
       obstacleTo: (tracked) => this.#tracker.obstacleTo(tracked),
     });
-    this.#parts = { service, claims, nodes, warn, transactions: this.transactions, answers: new Map() };
-    this.#jobs = new Jobs(service.context);
+    this.#parts = {
+      service,
+      claims,
+      nodes,
+      warn,
+      transactions: this.transactions,
+      answers: new Map(),
+      remarks: new Map(),
+      waiting: new Set(),
+    };
+    this.#jobs = new Jobs(this.#parts);
     this.#tracker = new Tracker(this.#parts, this.#jobs);
     this.#replacements = new Replacements(this.#parts, this.#tracker, this.#jobs.news);
     this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
@@ -89,11 +106,6 @@ export class Payments {
     this.#duplicates = duplicatesOf(service.daemon, service.context);
     claims.isLeading = (name) => this.#queues.isLeading(name);
     claims.rejected = (payment, from, reason) => this.#changes.closeForPeer(nameOf(payment), from, reason);
-    service.daemon.initiator.holdWhile(({ content, facts }) => {
-      const { payment, path = [] } = (content.operation === 'sign' && content.items[0]) || {};
-      const name = payment && nameOf({ key: facts.key!, path: path.join('/'), id: payment.id });
-      return name !== undefined && this.#jobs.get(name)?.isNext === false;
-    });
     service.usePayments({
       run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
       cancelFor: (request, user) => this.#changes.cancelFor(request, user),
@@ -108,20 +120,39 @@ export class Payments {
     this.#tracker.listeners.push(listener);
   }
 
+  /** Registers the listener for an approved payment request that waits for a signer that is away. */
+  onHeld(listener: Asking['held']): void {
+    this.#queues.asking.held = listener;
+  }
+
   /** Continues the stored transactions and payments. Call it after the durable requests are resumed. */
   resume(): void {
-    const { claims } = this.#parts;
+    const { claims, service, warn } = this.#parts;
     this.#tracker.resume();
     this.#queues.resume();
     this.transactions.resume();
     this.#replacements.resume();
     new Orphans(this.#parts, this.#jobs).resume();
     claims.store.watchers.add((_, claim) => {
-      const { order, isChosen, isAbandoned } = claim;
-      // The payment has ended without using its nonce, for which a transaction of JSON-RPC may be waiting.
-      if (isAbandoned || (isChosen && boundOf(claim) === undefined))
-        this.transactions.closeGap(order).catch(this.#parts.warn);
+      // The payment may have given up a nonce, for which a transaction of JSON-RPC is waiting.
+      const account = accountOf(claim.order);
+      if (noncesOf(claim).length > 0 || this.#closingGaps.has(account)) return;
+      this.#closingGaps.add(account);
+      void service.context
+        .synced()
+        .finally(() => this.#closingGaps.delete(account))
+        .then(() => this.transactions.closeGap(claim.order))
+        .catch(warn);
     });
+    // A crash can come between the end of a payment and that of its request.
+    const { durable } = service.daemon;
+    for (const { id } of [...durable.after()].filter(({ until }) => until === undefined))
+      if (
+        this.#jobs.ofRequest(id).length === 0 &&
+        !this.#replacements.has(id) &&
+        unlessFileFails(() => durable.find(id))?.facts.isPayment
+      )
+        withdraw(this.#parts, id, 'none of its payments is left').catch(warn);
   }
 
   readonly #handlers: Handlers = {
@@ -147,9 +178,9 @@ export class Payments {
         state === undefined ? isSettled(payment, final) : payment.state !== state;
       return { ...this.#head('payment'), payment: await this.#lookup.until(name, isAwaited, wait, signal) };
     },
-    payments: async (params, payer, { signal }) => ({
+    payments: async (params, payer) => ({
       ...this.#head('payments'),
-      ...(await this.#lookup.list(params, payer, signal)),
+      ...(await this.#lookup.list(params, payer)),
     }),
     'speed-up-payment': async (params, payer, user) => ({
       ...this.#head('payment'),
@@ -204,7 +235,7 @@ export class Payments {
         );
       return [
         ...fresh.map((each) => this.#queues.submit(each, payer, call)),
-        ...open.map((order) => this.#queues.submit({ order }, payer, call)),
+        ...open.map((order) => this.#queues.submit({ order, ...submission.wishesFor(order) }, payer, call)),
       ];
     });
     await this.#lookup.news(() => jobs.every(({ isPlaced }) => isPlaced), ANSWER_MILLIS, signal);
@@ -227,13 +258,5 @@ export class Payments {
         refused.error,
       );
     return payments;
-  }
-
-  #isReserved(account: KeyAccount, nonce: number): boolean {
-    const { claims } = this.#parts;
-    if (claims.holderOf(account, nonce) !== undefined) return true;
-    // Once a binding is chosen, only that counts, although the job lasts until its queue's next round.
-    const job = this.#jobs.withNonce(account, nonce);
-    return job !== undefined && !claims.store.get(job.name)?.isChosen;
   }
 }

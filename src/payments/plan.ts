@@ -1,106 +1,184 @@
 /**
- * Divides the payments of one call among signing requests. One rule must allow all transactions of a request,
- * and their sum. So a call needs several requests if it has several assets, or if its sum is too large.
+ * Divides the payments of one call into pieces, each of which one rule allows with its sum. The rows of one
+ * chain and asset are one piece, unless no rule allows that. No piece is made smaller to avoid approvers.
  */
-import type { SpendCount } from '../approvals/rules.js';
-import { sumOf } from '../content/amount.js';
-import type { Fees } from '../content/ethereum/unsigned.js';
-import { MAX_ITEMS } from '../protocol/sign.js';
-import { type Draft, type Drafted, type DraftOptions, draft, draftWithCap, rulesOf } from './drafts.js';
-import type { PaymentParts } from './parts.js';
 
-export interface PlannedRequest<D extends Draft> {
-  readonly drafts: readonly D[];
-  readonly drafted: Drafted;
-  /** What the earlier requests of the plan add to the spend totals. The verdict includes it. */
-  readonly ahead: readonly SpendCount[];
+import { hasLimit } from '../approvals/limits.js';
+import type { ApprovalPolicy, Rule } from '../approvals/policy.js';
+import type { SpendCount } from '../approvals/rules.js';
+import { larger } from '../content/amount.js';
+import { COIN_DECIMALS } from '../content/ethereum/assets.js';
+import { contentOf } from '../content/ethereum/transfer.js';
+import type { Fees } from '../content/ethereum/unsigned.js';
+import { lowestHighFee } from '../content/outflows.js';
+import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
+import type { Verdict } from '../daemon/approvals/verdict.js';
+import type { Order } from '../daemon/claims/claim.js';
+import { approvalRequest } from '../daemon/validate-request.js';
+import {
+  type FeeWishes,
+  feesAt,
+  feesLike,
+  LOW_CAP,
+  priceOf,
+  smaller,
+  tipOf,
+  USUAL_CAP,
+  wishesOf,
+  within,
+} from './fees.js';
+import { groupsOf, type PaymentParts } from './parts.js';
+import { type Draft, largestFitting, requestFor, verdictOn } from './requests.js';
+import { signerOf, signersFor, tooFewSigners } from './signers.js';
+
+/** Without a `fee` in its rule, a payment may pay this many times the present estimate. */
+const DEFAULT_CEILING = 10n;
+
+/** A payment, with the present estimates of its gas and of the chain's fees. */
+export interface Row extends FeeWishes {
+  readonly order: Order;
+  readonly gas: bigint;
+  readonly usual: Fees;
 }
 
-/** Orders the payments so that those with the same asset and the same rules follow each other. */
-export async function sortedByRules<D extends Draft>(
+export interface Piece<R extends Row> {
+  readonly rows: readonly R[];
+  /** Undefined unless this party applies rules. A piece that they deny has one row. */
+  readonly verdict: Verdict | undefined;
+  /** What the earlier pieces add to the spend totals. The verdict includes it. */
+  readonly ahead: readonly SpendCount[];
+  /** The fees with which each row reaches its ceiling. */
+  readonly ceilings: ReadonlyMap<R, Fees>;
+}
+
+export const assetKeyOf = ({ order }: { readonly order: Order }): string => `${order.chain} ${order.token}`;
+
+export const isDenied = ({ verdict }: Piece<Row>): boolean => verdict?.is === 'deny';
+
+/** Throws the errors that a signing call would get before any rule is applied. */
+export async function planPieces<R extends Row>(
   parts: PaymentParts,
-  drafts: readonly D[],
-  usual: Fees,
-  options: DraftOptions,
-): Promise<D[]> {
-  const alike = new Map<string, D[]>();
-  for (const each of drafts) {
-    const { to, data } = each.content;
-    const { verdict } = await draftWithCap(parts, [each], usual, options);
-    const kind = `${data === '0x' ? '' : to} ${rulesOf(verdict)}`;
-    if (!alike.has(kind)) alike.set(kind, []);
-    alike.get(kind)!.push(each);
+  rows: readonly R[],
+  client: string | undefined,
+): Promise<Piece<R>[]> {
+  const usual = await planWith(parts, rows, client, USUAL_CAP);
+  if (!usual.some(isDenied)) return usual;
+  const low = await planWith(parts, rows, client, LOW_CAP);
+  return low.filter(isDenied).length < usual.filter(isDenied).length ? low : usual;
+}
+
+/** Builds a payment request only to try the rules on it. */
+export async function trialFor(
+  parts: PaymentParts,
+  drafts: readonly Draft[],
+  client: string | undefined,
+  without: string[],
+): Promise<ApprovalRequest> {
+  const signers = signersFor(parts, drafts[0]!.order.key);
+  if (signers === undefined) throw tooFewSigners();
+  const folders = signers.map((name) => signerOf(parts, name)!.folder);
+  return approvalRequest(
+    await requestFor(parts, drafts, { client, signers, paymentRequest: { folders, without } }),
+  );
+}
+
+async function planWith<R extends Row>(
+  parts: PaymentParts,
+  rows: readonly R[],
+  client: string | undefined,
+  percent: bigint,
+): Promise<Piece<R>[]> {
+  const feesOfRow = ({ usual, tip, gas, maxFee }: R): Fees =>
+    within(feesAt(usual, percent, tip), gas, maxFee);
+  const drafts = rows.map((row, nonce) => ({ ...row, nonce, fees: feesOfRow(row), tag: {} }));
+  const { policyApprovals } = parts.service.context;
+  const whole = await trialFor(parts, drafts, client, []);
+  // Without their tags, the rules judge the messages like any others, with all limits.
+  const messages = new Map(rows.map((row, at) => [row, { ...whole.messages[at]!, payment: undefined }]));
+  const pieces: Piece<R>[] = [];
+  let ahead: readonly SpendCount[] = [];
+  const judge = (some: readonly R[]): ReturnType<typeof verdictOn> =>
+    verdictOn(parts, { ...whole, messages: some.map((row) => messages.get(row)!) }, ahead);
+  const add = (some: readonly R[], verdict = judge(some)): void => {
+    const rule =
+      policyApprovals.file.policy && verdict && easiestRuleOf(policyApprovals.file.policy, verdict);
+    const gas = some.reduce((sum, each) => sum + each.gas, 0n);
+    const ceilings = some.map((row) => {
+      const fees = feesOfRow(row);
+      return [row, verdict?.is === 'deny' ? fees : ceilingOf(row, fees, rule?.fee, gas)] as const;
+    });
+    pieces.push({ rows: some, verdict, ahead, ceilings: new Map(ceilings) });
+    ahead = verdict?.after() ?? ahead;
+  };
+  for (const ofAsset of groupsOf(rows, assetKeyOf)) {
+    const verdict = judge(ofAsset);
+    if (verdict?.is !== 'deny') add(ofAsset, verdict);
+    else
+      for (const alike of groupsOf(ofAsset, (row) => rulesOf(judge([row])!)))
+        for (let start = 0, size = alike.length; start < alike.length; start += size) {
+          const fits = (count: number): boolean => judge(alike.slice(start, start + count))!.is !== 'deny';
+          size = Math.max(1, largestFitting(alike.length - start, fits, size));
+          add(alike.slice(start, start + size));
+        }
   }
-  return [...alike.values()].flat();
+  return pieces;
+}
+
+const rulesOf = ({ judgement }: Verdict): string =>
+  judgement.verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : `${state} ${rule}`)).join();
+
+/** Returns the allowing rule with the fewest approvals. */
+function easiestRuleOf({ rules }: ApprovalPolicy, { judgement }: Verdict): Rule | undefined {
+  if (judgement.rule !== undefined) return rules.find(({ name }) => name === judgement.rule);
+  const waiting = judgement.verdicts.flatMap(({ rule, state }) => (state === 'waits' ? rule : []));
+  return rules.filter(({ name }) => waiting.includes(name)).sort((a, b) => a.approvals - b.approvals)[0];
 }
 
 /**
- * Each request takes as many of the next payments as the rules would not deny. So a denied request has only
- * one payment. A request is never made smaller to avoid approvers. The nonces of a request follow each other,
- * so that no other payment can hold up a part of it once it is signed.
+ * Returns the fees with which a row pays its share of a rule's `fee`, for a piece with this much `gas`. A
+ * generous rule must not put a warning on every small invoice, so the share ends where that would begin.
  */
-export async function planRequests<D extends Draft>(
-  parts: PaymentParts,
-  all: readonly D[],
-  usual: Fees,
-  options: DraftOptions,
-): Promise<PlannedRequest<D>[]> {
-  const isDenied = (plan: readonly PlannedRequest<D>[]): boolean =>
-    plan.some(({ drafted }) => drafted.verdict?.is === 'deny');
-  const roomy = await planWith(draft, parts, all, usual, options);
-  if (roomy.length === 1 || !isDenied(roomy)) return roomy;
-  // The high fee caps of the first requests may have used up a limit on fees that covers the usual caps of
-  // all.
-  const tight = await planWith(draftWithCap, parts, all, usual, options);
-  return isDenied(tight) ? roomy : tight;
+function ceilingOf(row: Row, least: Fees, fee: string | undefined, gas: bigint): Fees {
+  const ample = DEFAULT_CEILING * priceOf(row.usual, row.tip);
+  const calm = (lowestHighFee(contentOf(row.order).value, COIN_DECIMALS) - 1n) / row.gas;
+  const share =
+    fee === undefined ? ample : smaller(BigInt(wishesOf({ maxFee: fee }).maxFee!) / gas, larger(ample, calm));
+  return within(feesLike(least, share, 'gasPrice' in least ? share : tipOf(least)), row.gas, row.maxFee);
 }
 
-async function planWith<D extends Draft>(
-  finish: typeof draft,
-  parts: PaymentParts,
-  all: readonly D[],
-  usual: Fees,
-  options: DraftOptions,
-): Promise<PlannedRequest<D>[]> {
-  const planned: PlannedRequest<D>[] = [];
-  let ahead: readonly SpendCount[] = [];
-  for (let start = 0, size = MAX_ITEMS; start < all.length; start += size) {
-    const next = all
-      .slice(start, start + MAX_ITEMS)
-      .filter(({ nonce }, at) => nonce === all[start]!.nonce + at);
-    const after = { ...options, ahead };
-    const fits = async (count: number): Promise<boolean> =>
-      (await draftWithCap(parts, next.slice(0, count), usual, after)).verdict?.is !== 'deny';
-    size = await largestFitting(next.length, size, fits);
-    const drafts = next.slice(0, size);
-    const drafted = await finish(parts, drafts, usual, after);
-    planned.push({ drafts, drafted, ahead });
-    if (start + size < all.length) ahead = totalsOf([...ahead, ...drafted.counts()]);
+/**
+ * Puts pieces into as few requests as possible. A request has at most one piece of each asset. A piece that
+ * `needsNobody` joins a request that has room for it, so that approvers see the whole file.
+ */
+export function requestsFor<R extends Row>(
+  pieces: readonly Piece<R>[],
+  needsNobody: (piece: Piece<R>) => boolean,
+): { readonly requests: Piece<R>[][]; readonly free: Piece<R>[] } {
+  const [requests, free]: [Piece<R>[][], Piece<R>[]] = [[], []];
+  for (const piece of pieces.toSorted((a, b) => Number(needsNobody(a)) - Number(needsNobody(b)))) {
+    const asset = assetKeyOf(piece.rows[0]!);
+    const fits = (other: Piece<R>): boolean => !isDenied(other) && assetKeyOf(other.rows[0]!) !== asset;
+    const request = isDenied(piece) ? undefined : requests.find((others) => others.every(fits));
+    if (request !== undefined) request.push(piece);
+    else if (needsNobody(piece)) free.push(piece);
+    else requests.push([piece]);
   }
-  return planned;
+  return { requests, free };
 }
 
-/** Returns the largest count up to `most` that fits, or 1. The search is cheapest if that is near `guess`. */
-async function largestFitting(
-  most: number,
-  guess: number,
-  fits: (count: number) => Promise<boolean>,
-): Promise<number> {
-  let [good, bad, count] = [1, most + 1, Math.max(2, guess)];
-  while (bad - good > 1) {
-    count = Math.min(count, most);
-    if (await fits(count)) good = count;
-    else bad = count;
-    count = bad > most ? 2 * good : Math.floor((good + bad) / 2);
-  }
-  return good;
-}
-
-export function totalsOf(counts: readonly SpendCount[]): SpendCount[] {
-  const totals = new Map<string, SpendCount>();
-  for (const { rule, sum, amount } of counts) {
-    const name = `${sum} ${rule}`;
-    totals.set(name, { rule, sum, amount: sumOf([amount, totals.get(name)?.amount ?? '0']) });
-  }
-  return [...totals.values()];
+/**
+ * Returns the rules that have refused all these pieces, and that might allow their payment request. That is
+ * judged without limits, and `isPart` says that it lacks rows of the pieces.
+ */
+export function refusingRules(
+  { service }: PaymentParts,
+  pieces: readonly Piece<Row>[],
+  isPart: boolean,
+): string[] {
+  const { isInForce, file } = service.context.policyApprovals;
+  const verdicts = pieces.flatMap(({ verdict }) => verdict?.judgement.verdicts ?? []);
+  const fitting = new Set(verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : rule)));
+  return ((isInForce && file.policy?.rules) || [])
+    .filter((rule) => rule.operation === 'sign' && !fitting.has(rule.name) && (isPart || hasLimit(rule)))
+    .map(({ name }) => name);
 }

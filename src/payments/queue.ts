@@ -1,91 +1,71 @@
 /**
  * Takes the jobs of one account on one chain from their submission to a chosen binding. It works in rounds.
  * Each round looks at the stored state and does what is due, so a restart needs no special steps.
- *
- * Many requests can be open at once, but each is signed only once every lower nonce is signed.
- * A signed transaction is claimed only once every lower nonce is on its way to the chain. Until then it has
- * not left this party. So its payment can still move to another nonce, if it loses its own or a gap opens.
  */
+
+import { boundsOf } from '../core/clock.js';
 import { legible } from '../core/untrusted.js';
-import { type Binding, boundOf, isSameOrder, MAX_REASON } from '../daemon/claims/claim.js';
-import type { ChainNode } from '../service/ethereum/chain-node.js';
-import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import { type Binding, boundOf, isSameOrder } from '../daemon/claims/claim.js';
+import { MAX_REASON } from '../daemon/control-messages.js';
 import { accountOf, transactionsOf } from '../service/ethereum/transaction-store.js';
-import { behindText, heldBehind, peerRequests } from './describe.js';
-import { Gaps } from './gaps.js';
-import { JobRequests } from './job-requests.js';
-import { type Job, type Jobs, mustPark } from './jobs.js';
-import { Leading } from './leading.js';
+import type { Asking } from './asking.js';
+import { behindText, obstacleOf, peerRequests, REST_OF_FILE_TEXT, WITHDRAWN_TEXT } from './describe.js';
+import { type Job, type Jobs, unlessFailing } from './jobs.js';
+import type { Leading } from './leading.js';
 import { whyPaymentsWait } from './lost-ids.js';
-import { type ChainAccount, NonceLine } from './nonce-line.js';
-import { idText, nodeOf, type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS } from './parts.js';
-import { requestOf } from './signing.js';
+import type { ChainAccount } from './nonce-line.js';
+import { groupsOf, idText, type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS } from './parts.js';
+import { Signer } from './signing.js';
+import { grantOf, requestOf, type State } from './state.js';
 import type { Tracker } from './tracker.js';
 
 /**
- * While a request that needs no approvers is being signed, new jobs wait for its end, but no longer than
- * this. They then share a request, and the calls to the holders and the node.
+ * While a signing is open, new jobs that need nobody wait for its end, but no longer than this. They then
+ * share their calls to the holders and the node.
  */
 const GATHER_MILLIS = 1_000;
-
 /** How long a payment must have been held up before `status` shows it. */
 const PROBLEM_MILLIS = 60_000;
 
+/** What the queues of all accounts share. */
+export interface QueueParts {
+  readonly parts: PaymentParts;
+  readonly jobs: Jobs;
+  readonly tracker: Tracker;
+  readonly leading: Leading;
+  readonly asking: Asking;
+}
+
 export class Queue {
-  readonly #parts: PaymentParts;
-  readonly #store: Jobs;
-  readonly #tracker: Tracker;
+  readonly #with: QueueParts;
   readonly #account: ChainAccount;
-  readonly #requests: JobRequests;
-  readonly #leading: Leading;
-  readonly #gaps: Gaps;
+  readonly #signer: Signer;
   readonly #emptied: () => void;
   readonly #jobs = new Set<Job>();
-  /** The new jobs that no round has worked on. */
-  readonly #gathered = new Set<Job>();
-  #gatherTimer: Disposable | undefined;
   #isRunning = false;
   #isDue = false;
-  /** Whether the next round asks the node even if no job needs a nonce or is signed. */
-  #isPollDue = false;
+  /** Why the latest round has signed nothing of this key. */
+  #held: string | undefined;
   #timer: Disposable | undefined;
-  /**
-   * The account's transaction count in the node's latest answer, with the transactions that are not mined.
-   */
-  #pending: number | undefined;
-  /** The monotonic times of the latest poll, and since which the node has not answered. */
+  /** The monotonic times of the latest poll of the node, and until which new jobs are gathered. */
   #polledAt: number;
-  #nodeDownSince: number | undefined;
+  #gathersUntil: number | undefined;
 
-  constructor(
-    parts: PaymentParts,
-    store: Jobs,
-    tracker: Tracker,
-    account: ChainAccount,
-    emptied: () => void,
-  ) {
-    this.#parts = parts;
-    this.#store = store;
-    this.#tracker = tracker;
+  constructor(shared: QueueParts, account: ChainAccount, emptied: () => void) {
+    const { parts, jobs, leading, asking } = shared;
+    this.#with = shared;
     this.#account = account;
-    this.#requests = new JobRequests(parts, store, account, this);
-    this.#leading = new Leading(parts, store, account, this.#requests, this);
-    this.#gaps = new Gaps(parts, store, account, this.#requests, this);
+    this.#signer = new Signer(parts, jobs, leading, asking, account);
     this.#emptied = emptied;
-    this.#polledAt = parts.service.context.clock.millis();
-  }
-
-  get jobs(): readonly Job[] {
-    return [...this.#jobs];
+    this.#polledAt = this.#now;
   }
 
   /** Whether the node has been down for so long that peers should not wait for this party's jobs. */
   get hasLostNode(): boolean {
-    return this.#parts.service.context.clock.millis() >= (this.#nodeDownSince ?? Infinity) + TAKEOVER_MILLIS;
+    return this.#now >= (this.#signer.nodeDownSince ?? Infinity) + TAKEOVER_MILLIS;
   }
 
   add(job: Job): void {
-    if (!job.isPlaced && !this.#jobs.has(job)) this.#gathered.add(job);
     this.#jobs.add(job);
     this.wake();
   }
@@ -98,283 +78,185 @@ export class Queue {
     void this.#run();
   }
 
+  get #now(): number {
+    return this.#with.parts.service.context.clock.millis();
+  }
+
+  #open(): Job[] {
+    for (const job of this.#jobs) if (!this.#with.jobs.has(job)) this.#jobs.delete(job);
+    return [...this.#jobs];
+  }
+
   async #run(): Promise<void> {
-    const { clock, signal, synced } = this.#parts.service.context;
+    const { parts, jobs } = this.#with;
+    const { clock, signal, synced } = parts.service.context;
+    let began = this.#now;
     while (this.#isDue && !signal.aborted) {
       // Other jobs of the same moment can then share the round.
       await synced().catch(() => {});
-      this.#isDue = false;
-      await this.#round().catch(this.#parts.warn);
-      this.#store.news.changed();
+      [this.#isDue, began] = [false, this.#now];
+      await this.#round().catch((cause: unknown) => {
+        // The round would fail again at once.
+        this.#isDue = false;
+        parts.warn(cause);
+      });
+      jobs.news.changed();
     }
     this.#isRunning = false;
     this.#timer?.[Symbol.dispose]();
     if (signal.aborted) return;
-    this.#showProblem();
-    if (this.#jobs.size === 0) return this.#emptied();
-    const pauses = this.jobs
-      .map(({ pausedUntil }) => pausedUntil - clock.millis())
-      .filter((each) => each > 0);
-    const millis = pauses.reduce((least, each) => Math.min(least, Math.ceil(each)), TICK_MILLIS);
-    this.#timer = clock.after(millis, () => {
-      this.#isPollDue = true;
-      this.wake();
-    });
+    const open = this.#open();
+    this.#showProblem(open);
+    if (open.length === 0) return this.#emptied();
+    const times = [this.#gathersUntil ?? 0, ...open.map(({ pausedUntil }) => pausedUntil)];
+    const soonest = times.reduce(
+      (least, each) => (each > began && each < least ? each : least),
+      this.#polledAt + TICK_MILLIS,
+    );
+    this.#timer = clock.after(Math.max(1, Math.ceil(soonest - this.#now)), () => this.wake());
   }
 
   async #round(): Promise<void> {
-    if (this.#parts.claims.copies.holdersOf(this.#account.key).length === 0) {
+    const { parts, jobs, leading, asking } = this.#with;
+    const { claims } = parts;
+    if (claims.copies.holdersOf(this.#account.key).length === 0) {
       // Only the holders can decide on these payments, so they are not reported as failed here.
-      for (const job of this.#jobs) {
-        await this.#requests.leave(job, 'this party no longer holds the key');
-        this.remove(job);
-      }
+      for (const job of this.#jobs) jobs.remove(job, 'this party no longer holds the key');
       return;
     }
-    const now = this.#parts.service.context.clock.millis();
-    // Frequent rounds keep the timer from firing.
-    this.#isPollDue ||= now >= this.#polledAt + TICK_MILLIS;
-    if (this.#isPollDue) this.#polledAt = now;
-    const held = whyPaymentsWait(this.#parts, this.#account.key);
+    const isPollDue = this.#now >= this.#polledAt + TICK_MILLIS;
+    if (isPollDue) this.#polledAt = this.#now;
+    const held = whyPaymentsWait(parts, this.#account.key);
+    for (const job of this.#open()) if (job.reason === this.#held) job.reason = undefined;
+    this.#held = held;
     // A held payment may have been made before, so it must not fail by expiring.
-    if (held === undefined) await this.#requests.readResults();
+    if (held === undefined) await this.#signer.readResults(this.#open());
     await this.#finishChosen();
-    this.#gather();
-    this.#reviewParked();
-    const ready = await this.#leading.notFollowing(
-      this.jobs.filter((job) => this.#parts.claims.hasBallot(job.name) || !this.#gathered.has(job)),
-    );
-    await this.#close(ready.filter((job) => job.stored.closing !== undefined));
-    const active = ready.filter(
-      (job) => this.#jobs.has(job) && job.stored.closing === undefined && !job.stored.isParked,
-    );
-    if (held !== undefined) for (const job of active) [job.reason, job.isPlaced] = [held, true];
-    else if (active.some((job) => this.#isPollDue || this.#mayAdvance(job)))
-      await this.#requests.unlessFailing(active, () => this.#advance(active));
-    this.#isPollDue = false;
-    await this.#finishChosen();
-  }
-
-  /** Holds the new jobs back, or lets them go on. See {@link GATHER_MILLIS}. */
-  #gather(): void {
-    const release = (): void => {
-      this.#gathered.clear();
-      this.#gatherTimer?.[Symbol.dispose]();
-      this.#gatherTimer = undefined;
-    };
-    if (this.#gathered.size === 0 || !this.jobs.some((job) => job.isBeingSigned)) release();
-    else
-      this.#gatherTimer ??= this.#parts.service.context.clock.after(GATHER_MILLIS, () => {
-        release();
-        this.wake();
-      });
-  }
-
-  /**
-   * Lets the parked jobs of a call go on together, once they wait only for each other. They keep the lead for
-   * this round, in which they get their nonces.
-   *
-   * If a file is split between two parties, each parks its rows behind those of the other. So the party with
-   * the later name gives up the lead, and the other party takes its rows over.
-   */
-  #reviewParked(): void {
-    const { claims, service } = this.#parts;
-    const { self } = service.context;
-    const others = this.jobs.filter(({ stored }) => !stored.isParked);
-    for (const job of others) job.keepsLead = false;
-    if (others.length === this.#jobs.size) return;
-    const isParkedAtEarlierPeer = ({ name, followedAt, leader = self }: Job): boolean => {
-      const claim = followedAt !== undefined && leader < self ? claims.store.get(name) : undefined;
-      // A parked job takes no new ballot. So after a failed takeover, the claim names another party.
-      return claim !== undefined && (claim.reserved === undefined || claim.promised.party !== leader);
-    };
-    const isParking = mustPark(others);
-    const waitsForWork = mustPark(others.filter((job) => !isParkedAtEarlierPeer(job)));
-    for (const job of this.jobs.filter(({ stored }) => stored.isParked)) {
-      job.keepsLead = !isParking(job) || waitsForWork(job);
-      if (!isParking(job)) this.#store.change(job, { isParked: undefined });
+    if (held === undefined) this.#review();
+    await leading.clear(this.#open());
+    const clear = (...states: State['is'][]): Job[] =>
+      this.#open().filter(({ isClear, state }) => isClear && states.includes(state.is));
+    if (held !== undefined) {
+      await this.#close(clear('closing'));
+      for (const job of clear('new', 'unsigned', 'signing')) [job.reason, job.isPlaced] = [held, true];
+      return await this.#finishChosen();
     }
+    await Promise.all(
+      groupsOf(clear('new'), ({ stored }) => stored.call).map(([first]) => asking.plan(first!)),
+    );
+    await this.#close(clear('closing'));
+    // A job that pauses must still give its nonce back, and notice that the node is down.
+    const active = this.#open().filter(
+      (job) => grantOf(job.state) && (job.isClear || claims.hasBallot(job.name)),
+    );
+    const waiting = active.filter(({ state }) => !grantOf(state)?.asked || asking.isApproved(state));
+    await unlessFailing(parts, jobs, waiting, () => this.#signer.advance(active, isPollDue));
+    await this.#place(
+      clear('unsigned').filter(({ name }) => !claims.hasBallot(name) || !jobs.get(name)!.isPlaced),
+    );
+    await this.#finishChosen();
   }
 
-  /** Whether the job has something to do that is worth a call to the node. */
-  #mayAdvance({ name, stored, signed, behind }: Job): boolean {
-    const { claims } = this.#parts;
-    if (!claims.hasBallot(name) || stored.signing === undefined) return true;
-    if (claims.holderOf(this.#account, stored.nonce!, name)?.accepted !== undefined) return true;
-    if (behind === undefined) return signed !== undefined;
-    return claims.holderOf(this.#account, behind.nonce)?.accepted !== undefined;
+  /** Has the holders record the jobs that have got no nonce in this round. See {@link GATHER_MILLIS}. */
+  async #place(jobs: readonly Job[]): Promise<void> {
+    const { parts, leading } = this.#with;
+    const isSigning = this.#open().some(
+      ({ state, signed }) => state.is === 'signing' && signed === undefined,
+    );
+    this.#gathersUntil =
+      isSigning && jobs.length > 0 ? (this.#gathersUntil ?? this.#now + GATHER_MILLIS) : undefined;
+    if (this.#now < (this.#gathersUntil ?? 0)) return;
+    this.#gathersUntil = undefined;
+    await leading.lead(
+      jobs.filter(({ name }) => !parts.claims.hasBallot(name) && !parts.claims.store.get(name)?.isChosen),
+    );
+    for (const job of jobs) job.isPlaced ||= job.isClear;
+  }
+
+  /** Notices the jobs whose payment request has ended, whose client is gone, or whose time is over. */
+  #review(): void {
+    const { parts, jobs, asking } = this.#with;
+    const { context, clients } = parts.service;
+    const { settled } = boundsOf(context.clock);
+    const asked: Job[] = [];
+    for (const job of this.#open()) {
+      const { owner, since, until = since + context.settings.requestTimeoutMillis, state } = job.stored;
+      const reason = job.isHeld
+        ? WITHDRAWN_TEXT
+        : (job.reason ?? (job.behind && behindText(parts, job.order, job.behind)));
+      if (owner !== '' && clients.withId(owner) === undefined) {
+        // Another party's caller may still want the payment.
+        if (state.is === 'watching') jobs.remove(job, '');
+        else jobs.move(job, { is: 'failed', reason: 'its client was removed' });
+      } else if (state.is === 'unsigned' && state.grant.asked) asked.push(job);
+      else if ((state.is === 'new' || state.is === 'unsigned') && settled > until && reason !== undefined)
+        jobs.move(job, { is: 'failed', reason: `it has expired: it ${reason}` });
+    }
+    for (const alike of groupsOf(asked, ({ state }) => requestOf(state))) asking.follow(alike);
   }
 
   /** Ends the jobs whose binding is chosen, and hands their transactions to the outbox. */
   async #finishChosen(): Promise<void> {
-    const { claims } = this.#parts;
-    for (const job of this.#jobs) {
+    const { parts, jobs, tracker, leading } = this.#with;
+    const { claims } = parts;
+    const withdrawn = new Set<string>();
+    for (const job of this.#open()) {
       const claim = claims.store.get(job.name);
       if (!claim?.isChosen) continue;
       const binding = boundOf(claim);
       const isOwn = binding !== undefined && binding.transaction === job.signed;
-      const { call, needsApprovers, predecessors } = job.stored;
-      for (const other of binding === undefined && needsApprovers ? this.#jobs : [])
-        if (other.stored.call === call && !other.stored.isWithdrawn)
-          this.#store.change(other, { isWithdrawn: true });
-      if (!isOwn)
-        await this.#requests.leave(
-          job,
-          binding ? 'another party has made the payment' : `the payment ${idText(job.order.id)} has failed`,
-        );
+      const { call, owner, needsApprovers, predecessors, isForPeer, tip } = job.stored;
+      if (needsApprovers && binding === undefined && !withdrawn.has(call)) {
+        withdrawn.add(call);
+        for (const other of jobs.ofCall(job))
+          if (!other.stored.isWithdrawn && other.state.is !== 'closing')
+            jobs.change(other, { isWithdrawn: true });
+      }
       if (!isSameOrder(claim.order, job.order)) {
-        this.#leading.disagree(job, claim.order);
+        leading.disagree(job, claim.order);
         continue;
       }
-      if (binding !== undefined && !job.stored.isForPeer)
-        await this.#tracker.send(claim, job.stored.owner, isOwn, predecessors);
+      if (binding !== undefined && !isForPeer) await tracker.send(claim, owner, isOwn, predecessors);
       // A forged claim has just been deleted.
       if (claims.store.get(job.name) === undefined) continue;
-      if (!job.stored.isForPeer)
+      const ceiling = binding?.request === requestOf(job.state) ? grantOf(job.state)?.ceiling : undefined;
+      if (!isForPeer)
         claims.store.setProgress(job.name, {
-          owner: claims.store.progressOf(job.name)?.owner ?? job.stored.owner,
+          owner: claims.store.progressOf(job.name)?.owner ?? owner,
+          ...(ceiling && { ceiling, tip }),
         });
-      await this.#tracker.report(job.name);
-      this.remove(job);
-      // Parked jobs may have waited for this one.
-      if (needsApprovers) this.wake();
+      await tracker.report(job.name);
+      // Rows that need nobody may have waited for this one.
+      if (job.state.is === 'watching') this.wake();
+      jobs.remove(
+        job,
+        binding ? 'another party has made the payment' : `the payment ${idText(job.order.id)} has failed`,
+      );
     }
   }
 
   async #close(jobs: readonly Job[]): Promise<void> {
-    const wishes = new Map<Job, Binding>();
-    const peerRequestOf = peerRequests(this.#parts);
-    for (const job of jobs) {
-      const { signing, closing, predecessors } = job.stored;
-      const request =
-        signing === undefined
-          ? (peerRequestOf(job.order) ?? predecessors?.at(-1))
-          : requestOf(this.#parts, signing);
-      wishes.set(job, { closed: legible(closing!, MAX_REASON - 10), request });
-    }
-    await this.#decide(wishes);
+    const peerRequestOf = peerRequests(this.#with.parts);
+    const wishes = jobs.flatMap(({ state, order, stored }, at): [Job, Binding][] => {
+      if (state.is !== 'closing') return [];
+      const request = state.request ?? peerRequestOf(order) ?? stored.predecessors?.at(-1);
+      return [[jobs[at]!, { closed: legible(state.reason, MAX_REASON - 10), request }]];
+    });
+    await this.#with.leading.decide(new Map(wishes));
   }
 
-  /** Does all that needs the node: it claims signed transactions, chooses nonces, and asks for signatures. */
-  async #advance(jobs: readonly Job[]): Promise<void> {
-    const { claims, answers } = this.#parts;
-    let node: ChainNode;
-    try {
-      node = nodeOf(this.#parts, this.#account.chain);
-      this.#pending = Number(await transactionCountOf(node, this.#account.from, 'pending'));
-    } catch (error) {
-      answers.set(accountOf(this.#account), 'down');
-      this.#nodeDownSince ??= this.#parts.service.context.clock.millis();
-      await this.#advanceWithoutNode(jobs);
-      throw error;
-    }
-    answers.delete(accountOf(this.#account));
-    this.#nodeDownSince = undefined;
-    const line = new NonceLine(this.#parts, this.#account, this.#pending);
-    await line.dropForged();
-    for (const job of jobs)
-      if (job.stored.nonce !== undefined && line.mustLeave(job.stored.nonce, job.name))
-        await this.#requests.giveUpNonce(job, `another transaction has taken the nonce ${job.stored.nonce}`);
-    const bound = await this.#leading.lead(
-      jobs.filter((job) => !claims.hasBallot(job.name) || job.stored.nonce === undefined),
-      node,
-      line,
-    );
-    // The binding that these jobs adopt takes the place of the given one.
-    await this.#decide(new Map(bound.map((job) => [job, { closed: 'it has not been signed' }])));
-    const { led, next } = await this.#claimSigned(jobs, line);
-    await this.#requests.requestDue(led, node, line);
-    await this.#gaps.unblock(
-      led.filter((job) => job.behind !== undefined),
-      next,
-      line,
-      node,
-      this.#isPollDue,
-    );
-  }
-
-  /**
-   * The outage of this party's node must not hold up the other parties. So signed transactions are claimed,
-   * for any party to send, and jobs without a request give up their nonces, for any party to take over.
-   */
-  async #advanceWithoutNode(jobs: readonly Job[]): Promise<void> {
-    for (const job of jobs)
-      if (job.stored.signing === undefined && job.stored.nonce !== undefined)
-        this.#store.change(job, { nonce: undefined });
-    if (this.#pending === undefined) return;
-    const line = new NonceLine(this.#parts, this.#account, this.#pending);
-    await this.#claimSigned(
-      jobs.filter(({ name, stored: { nonce } }) => nonce !== undefined && !line.mustLeave(nonce, name)),
-      line,
-    );
-  }
-
-  /** Returns the jobs that this party leads, and the lowest nonce without a signed transaction. */
-  async #claimSigned(jobs: readonly Job[], line: NonceLine): Promise<{ led: Job[]; next: number }> {
-    const { claims } = this.#parts;
-    const led = jobs.filter(
-      (job) => this.#jobs.has(job) && claims.hasBallot(job.name) && job.stored.nonce !== undefined,
-    );
-    const next = line.firstUnsigned(
-      new Set(led.flatMap(({ signed, stored }) => (signed ? stored.nonce! : []))),
-    );
-    const behind = { nonce: next, payment: claims.holderOf(this.#account, next)?.order.id };
-    for (const job of led) {
-      job.isNext = job.stored.nonce! <= next;
-      job.behind = job.isNext ? undefined : behind;
-    }
-    const { initiator, reviews } = this.#parts.service.daemon;
-    for (const { isNext, stored } of led) {
-      const request = isNext && stored.signing?.index === 0 && requestOf(this.#parts, stored.signing);
-      if (request && initiator.holdOf(request) === 'nonce') reviews.review(request);
-    }
-    // An obstacle of an earlier round may be gone. If it is not, this round meets it again.
-    for (const job of led) if (job.signed !== undefined) job.reason = undefined;
-    const signed = led.filter((job) => job.signed !== undefined && job.stored.nonce! < next);
-    await this.#decide(new Map(signed.map((job) => [job, this.#bindingOf(job)])));
-    return { led, next };
-  }
-
-  #bindingOf({ stored: { nonce, signing }, signed }: Job): Binding {
-    return {
-      nonce: nonce!,
-      transaction: signed!,
-      request: requestOf(this.#parts, signing!)!,
-      revision: 0,
-      earlier: [],
-    };
-  }
-
-  async #decide(wishes: ReadonlyMap<Job, Binding>): Promise<void> {
-    const { claims } = this.#parts;
-    const missing = await claims.decide(Array.from(wishes, ([{ order }, binding]) => ({ order, binding })));
-    for (const job of wishes.keys())
-      if (!claims.store.get(job.name)?.isChosen) this.#leading.retry(job, missing);
-    if (wishes.size > 0) await this.#finishChosen();
-  }
-
-  remove(job: Job): void {
-    this.#store.remove(job);
-    this.#jobs.delete(job);
-  }
-
-  #showProblem(): void {
-    const { context } = this.#parts.service;
+  #showProblem(jobs: readonly Job[]): void {
+    const { parts } = this.#with;
+    const { context } = parts.service;
     const { problems } = transactionsOf(context);
-    const isLong = (since: number): boolean => context.clock.millis() >= since + PROBLEM_MILLIS;
-    const isOld = (job: Job): boolean => context.clock.now().getTime() >= job.stored.since + PROBLEM_MILLIS;
-    const stalled = this.jobs.find(
-      (job) => job.reason !== undefined && job.followedAt === undefined && isOld(job),
-    );
-    const blocked = isLong(this.#gaps.blockedSince ?? Infinity)
-      ? this.jobs.find((job) => heldBehind(this.#parts, job))
-      : undefined;
-    const [job, name] = [stalled ?? blocked, `payments ${accountOf(this.#account)}`];
-    if (job === undefined) return void problems.delete(name);
-    const { from, chain, id } = job.order;
-    problems.set(
-      name,
-      `${from} on chain ${chain}: the payment ${idText(id)} ${job.reason ?? behindText(this.#parts, job.order, job.behind!)}`,
-    );
+    const name = `payments ${accountOf(this.#account)}`;
+    for (const job of jobs) {
+      const isOld = context.clock.now().getTime() >= job.stored.since + PROBLEM_MILLIS;
+      const reason = isOld && job.state.is !== 'watching' ? obstacleOf(parts, job) : undefined;
+      if (reason === undefined || reason === REST_OF_FILE_TEXT) continue;
+      const { from, chain, id } = job.order;
+      return void problems.set(name, `${from} on chain ${chain}: the payment ${idText(id)} ${reason}`);
+    }
+    problems.delete(name);
   }
 }

@@ -1,37 +1,41 @@
 /** Keeps a queue for each account and chain that has jobs, and wakes it when something concerns it. */
+
 import { type KeyAccount, nameOf } from '../daemon/claims/claim.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
+import { Asking } from './asking.js';
 import type { Job, Jobs } from './jobs.js';
+import { Leading } from './leading.js';
 import type { PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';
-import { Queue } from './queue.js';
+import { Queue, type QueueParts } from './queue.js';
+import { requestOf } from './state.js';
 import type { NewOrder } from './submission.js';
 import type { Tracker } from './tracker.js';
 
 const queueNameOf = (account: KeyAccount): string => `${account.key} ${accountOf(account)}`;
 
 export class Queues {
-  readonly #parts: PaymentParts;
-  readonly #jobs: Jobs;
-  readonly #tracker: Tracker;
+  readonly asking: Asking;
+  readonly #with: QueueParts;
   readonly #queues = new Map<string, Queue>();
 
   constructor(parts: PaymentParts, jobs: Jobs, tracker: Tracker) {
-    this.#parts = parts;
-    this.#jobs = jobs;
-    this.#tracker = tracker;
+    const leading = new Leading(parts, jobs);
+    this.asking = new Asking(parts, jobs, leading);
+    this.#with = { parts, jobs, tracker, leading, asking: this.asking };
+    jobs.wake = ({ order }) => this.#queues.get(queueNameOf(order))?.wake();
   }
 
   /** Queues the stored jobs. */
   resume(): void {
-    const { service, claims } = this.#parts;
-    for (const job of this.#jobs.all) {
-      job.isPlaced = true;
+    const { parts, jobs } = this.#with;
+    const { service, claims } = parts;
+    for (const job of jobs.all) {
+      [job.isPlaced, job.isLed] = [true, requestOf(job.state) !== undefined];
       this.add(job);
     }
-    service.daemon.durable.onEnd(({ facts, key }) => {
-      for (const [name, queue] of facts.isPayment ? this.#queues : [])
-        if (name.startsWith(key!)) queue.wake();
+    service.daemon.durable.onEnd(({ id }) => {
+      for (const job of jobs.ofRequest(id)) jobs.wake(job);
     });
     claims.store.watchers.add((_, { order, promised, isChosen }) => {
       if (isChosen || promised.party !== service.context.self) this.#queues.get(queueNameOf(order))?.wake();
@@ -40,23 +44,23 @@ export class Queues {
 
   /** Whether this party is working on the payment with this name. */
   isLeading(name: string): boolean {
-    const job = this.#jobs.get(name);
-    if (job === undefined || this.#queues.get(queueNameOf(job.order))?.hasLostNode) return false;
-    return job.stored.nonce !== undefined || (job.keepsLead && !job.stored.isWithdrawn);
+    const job = this.#with.jobs.get(name);
+    return job?.isLed === true && !job.isHeld && !this.#queues.get(queueNameOf(job.order))?.hasLostNode;
   }
 
   /** Queues the job for a caller's order, and creates it if there is none. */
   submit(
-    { order, gas, quote }: Partial<NewOrder> & Pick<NewOrder, 'order'>,
-    payer: Payer,
+    { order, gas, quote, maxFee, tip }: Partial<NewOrder> & Pick<NewOrder, 'order'>,
+    { owner, by }: Payer,
     call: string,
   ): Job {
-    const since = this.#parts.service.context.clock.now().getTime();
+    const { parts, jobs } = this.#with;
+    const since = parts.service.context.clock.now().getTime();
     const job =
-      this.#jobs.get(nameOf(order)) ??
-      this.#jobs.add({ order, owner: payer.owner, by: payer.by, since, call, gas: gas?.toString() });
-    if (job.stored.isForPeer) this.#jobs.change(job, { owner: payer.owner, isForPeer: undefined });
-    if (job.stored.isWithdrawn) this.#jobs.change(job, { isWithdrawn: undefined });
+      jobs.get(nameOf(order)) ??
+      jobs.add({ order, owner, by, since, call, gas: gas?.toString(), maxFee, tip });
+    if (job.stored.isForPeer) jobs.change(job, { owner, isForPeer: undefined });
+    if (job.stored.isWithdrawn) jobs.change(job, { isWithdrawn: undefined });
     // A caller that repeats a payment does not wait for an absent peer to come back.
     [job.pausedUntil, job.followedAt, job.quote] = [0, undefined, quote];
     this.add(job);
@@ -68,9 +72,7 @@ export class Queues {
     const { key, path, from, chain } = job.order;
     const queue =
       this.#queues.get(name) ??
-      new Queue(this.#parts, this.#jobs, this.#tracker, { key, path, from, chain }, () =>
-        this.#queues.delete(name),
-      );
+      new Queue(this.#with, { key, path, from, chain }, () => this.#queues.delete(name));
     this.#queues.set(name, queue);
     queue.add(job);
   }

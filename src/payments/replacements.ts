@@ -1,201 +1,560 @@
 /**
- * Speeds up or cancels a sent payment. Both are a new transaction with the payment's nonce and higher fees,
- * which needs a signing request of its own. The chain takes at most one transaction for that nonce, so the
- * holders need not agree again.
+ * Speeds up or cancels sent payments, for a caller or because they are stuck. Both are a new transaction with
+ * the payment's nonce and higher fees. The chain takes at most one transaction for that nonce, so the holders
+ * need not agree again. Up to the ceiling, the signers of the original need no further approval.
  */
+
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { contentOf } from '../content/ethereum/transfer.js';
-import { type Fees, transactionHash } from '../content/ethereum/unsigned.js';
+import { larger } from '../content/amount.js';
+import { cancellationOf, capOf, contentOf } from '../content/ethereum/transfer.js';
+import type { Fees } from '../content/ethereum/unsigned.js';
 import { fromHex } from '../core/bytes.js';
-import { pause } from '../core/clock.js';
-import type { Condition } from '../core/condition.js';
-import { MpcError, type PartyName } from '../core/errors.js';
-import { boundOf, type Claim, MAX_EARLIER, nameOf } from '../daemon/claims/claim.js';
+import { type Condition, Semaphore } from '../core/condition.js';
+import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
+import { MAX_ITEMS } from '../crypto/signatures/fields.js';
+import { whyNot } from '../daemon/approvals/refusal.js';
+import { boundOf, MAX_EARLIER, type NonceBinding, nameOf, type Order } from '../daemon/claims/claim.js';
+import type { Progress } from '../daemon/claims/progress.js';
+import type { ProvenTransaction } from '../daemon/claims/proof.js';
+import { approvalRequest, type ValidRequest } from '../daemon/validate-request.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
+import {
+  accountOf,
+  isPending,
+  type TrackedTransaction,
+  transactionsOf,
+} from '../service/ethereum/transaction-store.js';
 import type { JournalTable } from '../storage/journal/journal.js';
-import { capOf, currentFees, draft, estimateGas } from './drafts.js';
-import { checkFunds, dataFeeOf, fundsFor } from './funds.js';
-import { idText, nodeOf, type PaymentParts } from './parts.js';
+import {
+  estimateGas,
+  type FeeWishes,
+  feesAt,
+  feesLike,
+  ifFailing,
+  LOW_CAP,
+  priceOf,
+  tipOf,
+  USUAL_CAP,
+  within,
+} from './fees.js';
+import { coinOfChain, feeText, fundsFor, lackOf } from './funds.js';
+import { fromSigningOf05, signingOf05Schema } from './jobs.js';
+import { groupsOf, idText, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import type { Payer } from './payer.js';
-import { requestOf, requestSignatures, resultOf, signingSchema, signingsOf, withdraw } from './signing.js';
-import type { Tracker } from './tracker.js';
+import {
+  clientOf,
+  type Draft,
+  failureOf,
+  isAllowed,
+  largestFitting,
+  requestFor,
+  signedOf,
+  signingsOf,
+  submit,
+  verdictOn,
+  withdraw,
+} from './requests.js';
+import { areSigners, hasHook, signsUnasked } from './signers.js';
+import { type Signing, signingSchema } from './state.js';
+import { nameOfHead, type Tracker } from './tracker.js';
 
-const RETRY_MILLIS = 5_000;
+/** How long a transaction with too low a tip may stay unmined, and the pause after a replacement. */
+const STUCK_MILLIS = 30_000;
+/** A request that needs nobody names its signers, so it must not wait for long if one of them goes away. */
+const SIGNING_MILLIS = 60_000;
+/** How nodes say that a transaction has less gas than it needs, as on Arbitrum when Ethereum's fees rise. */
+const TOO_LITTLE_GAS = /gas too low|intrinsic gas|floor data gas/i;
 
+const kindField = z.enum(['speed-up', 'cancel']);
+export type ReplacementKind = z.output<typeof kindField>;
 export const replacementSchema = z.strictObject({
-  kind: z.enum(['speed-up', 'cancel']),
-  signing: signingSchema,
+  kind: kindField,
+  signing: z.union([signingSchema, signingOf05Schema]),
   /** How often the transaction had been stopped when this was asked for. A speed-up undoes no later stop. */
   stops: z.int().optional(),
+  /** The access key id of the client in whose name it was asked for. */
+  owner: z.string().optional(),
 });
-type Replacement = Readonly<z.output<typeof replacementSchema>>;
-export type ReplacementKind = Replacement['kind'];
+type Replacement = Omit<z.output<typeof replacementSchema>, 'signing'> & { readonly signing: Signing };
 
 /** Nodes take a replacement only if it raises each fee by a tenth, and some ask for an eighth. */
-const raised = (wei: bigint): bigint => wei + wei / 4n + 1n;
-const raisedFees = (fees: Fees): Fees =>
-  'gasPrice' in fees
-    ? { gasPrice: raised(fees.gasPrice) }
-    : { maxFeePerGas: raised(fees.maxFeePerGas), maxPriorityFeePerGas: raised(fees.maxPriorityFeePerGas) };
+const raised = (wei: bigint): bigint => wei + wei / 8n + 1n;
+
+/** A sent payment whose transaction this party has checked. */
+interface Sent {
+  readonly order: Order;
+  readonly binding: NonceBinding;
+  readonly proven: ProvenTransaction;
+  readonly progress: Progress;
+  /** The node's error for the transaction, and the monotonic time since which it is known to be unmined. */
+  readonly nodeError?: string | undefined;
+  readonly since?: number | undefined;
+}
+
+interface Judged {
+  readonly request: ValidRequest;
+  readonly needsNobody: boolean;
+  readonly denial: string | undefined;
+}
 
 export class Replacements {
   readonly #parts: PaymentParts;
   readonly #tracker: Tracker;
   readonly #news: Condition;
+  readonly #table: JournalTable<z.output<typeof replacementSchema>>;
   /** The replacements that are not signed yet, by the name of the payment. */
-  readonly #table: JournalTable<Replacement>;
+  readonly #open = new Map<string, Replacement>();
+  readonly #lock = new Semaphore(1);
+  /** The accounts that may have unmined payments of this party, and those that are being checked. */
+  readonly #accounts = new Set<string>();
+  /** For each unmined transaction, the monotonic times of its first check and of the next. */
+  readonly #times = new WeakMap<TrackedTransaction, { readonly since: number; next: number }>();
 
   constructor(parts: PaymentParts, tracker: Tracker, news: Condition) {
     this.#news = news;
     this.#parts = parts;
     this.#tracker = tracker;
     this.#table = parts.service.context.journal.table('payment replacements', replacementSchema);
-    tracker.nonceUsed = (name) =>
-      void this.#withdraw(name, 'a transaction has used its nonce').catch(parts.warn);
+    for (const name of this.#table.keys()) {
+      const { signing, ...stored } = this.#table.getIfIntact(name) ?? {};
+      if (signing === undefined || !('kind' in stored)) continue;
+      const isOld = 'ticket' in signing;
+      this.#open.set(
+        name,
+        isOld
+          ? { ...stored, owner: signing.owner, signing: fromSigningOf05(parts.service, signing) }
+          : { ...stored, signing },
+      );
+    }
+    tracker.nonceUsed = (name) => {
+      parts.remarks.delete(name);
+      this.#drop(name, 'a transaction has used its nonce');
+    };
   }
 
   resume(): void {
-    for (const name of this.#table.keys()) {
-      const replacement = this.#table.getIfIntact(name);
-      if (replacement !== undefined) this.#follow(name, replacement);
-    }
+    const { service, claims } = this.#parts;
+    for (const request of new Set(Array.from(this.#open.values(), ({ signing }) => signing.request)))
+      this.#follow(request);
+    for (const { head } of transactionsOf(service.context).all.filter(isPending))
+      this.#watch(accountOf(head));
+    claims.store.watchers.add((_, claim) => {
+      if (claim.isChosen && boundOf(claim) && claim.promised.party === service.context.self)
+        this.#watch(accountOf(claim.order));
+    });
   }
 
-  /** Asks for a replacement, unless one of this kind waits already. Returns the id of its request. */
-  async ask(claim: Claim, kind: ReplacementKind, payer: Payer): Promise<string | undefined> {
+  /** Whether a replacement waits for this request. */
+  has(request: string): boolean {
+    return this.#namesOf(request).length > 0;
+  }
+
+  /**
+   * Asks for a replacement, unless one of this kind waits already. If a speed-up needs approvers, they get
+   * one request for all payments of the same payment request whose fees are too low.
+   */
+  async ask(name: string, kind: ReplacementKind, payer: Payer, wishes: FeeWishes): Promise<void> {
     const parts = this.#parts;
-    const { service, claims } = parts;
-    const { order } = claim;
-    const name = nameOf(order);
-    using _turn = await service.daemon.durable.turnOf(
-      undefined,
-      { order: `replace ${name}` },
-      service.context.signal,
-    );
-    const waiting = this.#table.get(name);
-    if (waiting?.kind === kind) return requestOf(parts, waiting.signing);
-    const latest = claims.store.get(name) ?? claim;
-    const { nonce, transaction, stops } = boundOf(latest)!;
-    const proven = await claims.prove(latest);
-    if (proven === undefined)
-      throw new MpcError(
-        'USAGE',
-        `there is no payment ${idText(order.id)}: a peer has forged its transaction`,
-      );
-    if (kind === 'speed-up' && (proven.isCancellation || waiting !== undefined))
+    using _turn = await this.#lock.enter(parts.service.context.signal);
+    const waiting = this.#open.get(name);
+    if (waiting?.kind === kind && (wishes.maxFee ?? wishes.tip) === undefined) return;
+    const sent = await this.#sent(name);
+    if (sent === undefined)
+      throw new MpcError('USAGE', 'there is no payment with that id: a peer has forged its transaction');
+    const { order, proven, binding, progress } = sent;
+    if (kind === 'speed-up' && (proven.isCancellation || waiting?.kind === 'cancel'))
       throw new MpcError('USAGE', `the payment ${idText(order.id)} is being cancelled`, {
         hint: 'to raise the fees of the cancellation, cancel the payment again',
       });
     const node = nodeOf(parts, order.chain);
-    const content = kind === 'cancel' ? { to: order.from, value: 0n, data: '0x' } : contentOf(order);
-    const [usual, gas] = await Promise.all([
-      currentFees(node),
-      kind === 'cancel' ? estimateGas(node, order.from, content) : proven.gas,
+    const funds = await fundsFor(parts, [
+      kind === 'cancel' ? { ...order, ...coinOfChain(parts, order.chain), token: undefined } : order,
     ]);
-    const options = {
-      account: order,
-      client: payer.client?.name,
-      floor: raisedFees(proven.fees),
-      committed: () => content.value,
+    const usual = funds.fees;
+    // The rules may allow the payment only for its client. Whoever may change it here acts in that name.
+    const isOriginal = payer.client === undefined && order.party === parts.service.context.self;
+    const owner = isOriginal && clientOf(parts, progress.owner ?? '') ? progress.owner! : payer.owner;
+    const client = isOriginal && kind === 'cancel' ? order.client : clientOf(parts, owner);
+    const draftsAt = async (all: readonly Sent[], percent: bigint): Promise<Draft[]> => {
+      const drafts: Draft[] = [];
+      for (const each of all)
+        drafts.push(
+          await draftOf(
+            each,
+            kind,
+            node,
+            feesAt(usual, percent, wishes.tip ?? each.progress.tip),
+            usual,
+            wishes.maxFee,
+            payer.by,
+          ),
+        );
+      return drafts;
     };
-    const { messages, fees } = await draft(parts, [{ content, nonce, gas }], usual, options);
-    // A node would refuse the speed-up, and the transaction that it replaces is not sent again.
-    if (kind === 'speed-up')
-      checkFunds(
-        parts,
-        (await fundsFor(parts, [order])).balances,
-        [{ order, maxFee: gas * capOf(fees) + (await dataFeeOf(node, content, gas)) }],
-        [],
-      );
-    await this.#withdraw(name, 'the payment is being cancelled');
-    const signings = signingsOf(parts, payer.owner, messages);
-    const replacement = { kind, signing: signings[0]!, stops };
-    const tag = {
-      id: order.id,
-      replaces: fromHex(transaction.slice(2))!,
-      ...(payer.by !== undefined && { by: payer.by }),
-    };
-    this.#table.put(name, replacement);
-    try {
-      await requestSignatures(parts, { account: order, signings, tags: [tag], note: order.note });
-    } catch (error) {
-      this.#table.delete(name);
-      throw error;
+    let [drafts, best] = [[], undefined] as [Draft[], Judged | undefined];
+    for (const percent of [USUAL_CAP, LOW_CAP]) {
+      const tried = await draftsAt([sent], percent);
+      const judged = await this.#judge(tried, client);
+      if (best === undefined || !judged.denial) [drafts, best] = [tried, judged];
+      if (!judged.denial) break;
     }
-    const request = requestOf(parts, replacement.signing);
-    claims.store.setProgress(name, { replacement: { kind, state: 'waiting', request } });
-    this.#follow(name, replacement);
-    return request;
+    const [{ gas, fees }] = drafts as [Draft];
+    if (capOf(fees) < raised(capOf(proven.fees)))
+      throw new MpcError(
+        'USAGE',
+        `a replacement needs a highest fee of at least ${feeText(parts, order.chain, gas * raised(capOf(proven.fees)))}`,
+        {
+          hint: 'nodes take it only if it raises the fees: give a higher --max-fee or `maxFee`',
+        },
+      );
+    // A node would refuse the speed-up, and the transaction that it replaces is not sent again.
+    const lack = kind === 'speed-up' && lackOf(parts, funds, [{ order, maxFee: gas * capOf(fees) }], []);
+    if (lack) throw lack;
+    this.#drop(
+      name,
+      kind === 'cancel' ? 'the payment is being cancelled' : 'the payment is sped up with other fees',
+    );
+    let all = [sent];
+    if (kind === 'speed-up' && !best!.needsNobody && !best!.denial) {
+      const others = (await this.#unmined(accountOf(order))).filter(
+        (each) =>
+          each.order.id !== order.id &&
+          originOf(each.binding) === originOf(binding) &&
+          each.order.token === order.token &&
+          !each.proven.isCancellation &&
+          isUnderpriced(each, usual),
+      );
+      const more = [...drafts, ...(await draftsAt(others.slice(0, MAX_ITEMS - 1), USUAL_CAP))];
+      const whole = approvalRequest(await requestFor(parts, more, { client }));
+      const fits = (count: number): boolean =>
+        verdictOn(parts, { ...whole, messages: whole.messages.slice(0, count) }, [])?.is !== 'deny';
+      const count = Math.max(1, largestFitting(more.length, fits));
+      [all, best] = [[sent, ...others].slice(0, count), await this.#judge(more.slice(0, count), client)];
+    }
+    this.#submit(all, kind, best!, owner);
   }
 
   /** Stops the sending of a payment, and withdraws this party's speed-up of it. See {@link Tracker.stop}. */
-  async stop(name: string): Promise<readonly PartyName[]> {
-    if (this.#table.get(name)?.kind === 'speed-up')
-      await this.#withdraw(name, 'the payment is being cancelled');
-    return await this.#tracker.stop(name);
+  stop(name: string): Promise<readonly PartyName[]> {
+    if (this.#open.get(name)?.kind === 'speed-up') this.#drop(name, 'the payment is being cancelled');
+    return this.#tracker.stop(name);
   }
 
-  async #withdraw(name: string, reason: string): Promise<void> {
-    const waiting = this.#table.get(name);
-    const request = waiting && requestOf(this.#parts, waiting.signing);
-    if (request !== undefined) await withdraw(this.#parts, request, reason);
+  /** Builds the request, for the signers of the original if they need nobody for it. */
+  async #judge(drafts: readonly Draft[], client: string | undefined): Promise<Judged> {
+    const parts = this.#parts;
+    const { rows, self, isUp } = parts.service.context;
+    const [{ order, tag }] = drafts as [Draft];
+    const { signers = [] } = rows.find(tag.request!, order.id) ?? {};
+    const areThere =
+      areSigners(parts, order.key, signers) && signers.every((each) => each === self || isUp(each));
+    const request = await requestFor(parts, drafts, { client, signers: areThere ? signers : undefined });
+    const asked = approvalRequest(request);
+    const [verdict, basis] = [verdictOn(parts, asked, []), rows.basisOf(asked)];
+    const isApproved = areThere && basis?.is === 'covered' && basis.isApproved;
+    const needsNobody =
+      isAllowed(verdict) &&
+      (isApproved || ((basis?.is !== 'covered' || !basis.isApproved) && signsUnasked(parts, order.key)));
+    const open = needsNobody || !areThere ? request : await requestFor(parts, drafts, { client });
+    return {
+      request: open,
+      needsNobody,
+      denial: verdict?.is === 'deny' ? whyNot(verdict.judgement) : undefined,
+    };
   }
 
-  #follow(name: string, replacement: Replacement): void {
-    const { clock, signal } = this.#parts.service.context;
-    this.#finish(name, replacement).catch((cause: unknown) => {
-      this.#parts.warn(cause);
-      pause(clock, RETRY_MILLIS, signal).then(
-        () => this.#follow(name, replacement),
-        () => {},
+  #submit(
+    all: readonly Sent[],
+    kind: ReplacementKind,
+    { request, needsNobody }: Judged,
+    owner: string,
+  ): void {
+    const { claims, remarks } = this.#parts;
+    const names = all.map(({ order }) => nameOf(order));
+    for (const [at, signing] of signingsOf(request).entries()) {
+      const replacement = { kind, signing, stops: all[at]!.binding.stops, owner };
+      this.#table.put(names[at]!, replacement);
+      this.#open.set(names[at]!, replacement);
+      remarks.delete(names[at]!);
+      claims.store.setProgress(names[at]!, { replacement: { kind, state: 'waiting', request: request.id } });
+    }
+    try {
+      submit(
+        this.#parts,
+        request,
+        owner,
+        needsNobody && !hasHook(this.#parts, all[0]!.order.key) ? SIGNING_MILLIS : undefined,
       );
+    } finally {
+      this.#follow(request.id);
+    }
+  }
+
+  async #sent(name: string): Promise<Sent | undefined> {
+    const { claims } = this.#parts;
+    const claim = claims.store.get(name);
+    const proven = claim?.isChosen && boundOf(claim) ? await claims.prove(claim) : undefined;
+    return (
+      proven && {
+        order: claim!.order,
+        binding: boundOf(claim)!,
+        proven,
+        progress: claims.store.progressOf(name) ?? {},
+      }
+    );
+  }
+
+  #pending(account: string): TrackedTransaction[] {
+    const all = transactionsOf(this.#parts.service.context).activeOf(account);
+    const newest = new Map(
+      all
+        .filter((each) => isPending(each) && each.head.paymentId !== undefined)
+        .map((each) => [each.head.nonce, each]),
+    );
+    return [...newest.values()];
+  }
+
+  /** Returns the payments that this party is sending, and that are neither stopped nor being replaced. */
+  async #unmined(
+    account: string,
+    isWanted: (tracked: TrackedTransaction) => boolean = () => true,
+  ): Promise<Sent[]> {
+    const all: Sent[] = [];
+    for (const tracked of this.#pending(account)) {
+      const name = nameOfHead(tracked.head);
+      const sent =
+        tracked.head.stopped || this.#open.has(name) || !isWanted(tracked)
+          ? undefined
+          : await this.#sent(name);
+      if (sent !== undefined && !sent.binding.stops)
+        all.push({ ...sent, nodeError: tracked.nodeError, since: this.#times.get(tracked)?.since });
+    }
+    return all;
+  }
+
+  #watch(account: string): void {
+    const { service, warn } = this.#parts;
+    const { clock, signal } = service.context;
+    if (this.#accounts.has(account)) return;
+    this.#accounts.add(account);
+    clock.after(TICK_MILLIS, async () => {
+      if (signal.aborted) return;
+      // The next tick tries again, as after an outage of the node or a freeze.
+      await this.#replaceStuck(account).catch(
+        (cause: unknown) => ['BUG', 'FILE'].includes(asMpcError(cause).code) && warn(cause),
+      );
+      this.#accounts.delete(account);
+      if (this.#pending(account).length > 0) this.#watch(account);
     });
   }
 
-  async #finish(name: string, { kind, signing, stops = 0 }: Replacement): Promise<void> {
+  /** Replaces the transactions of this party's payments whose fees or gas have become too low. */
+  async #replaceStuck(account: string): Promise<void> {
     const parts = this.#parts;
-    const { service, claims } = parts;
-    const request = requestOf(parts, signing);
-    if (request !== undefined && (await service.daemon.durable.wait(request))?.end === undefined) return;
-    const latest = claims.store.get(name);
-    // Another party may have cancelled the payment while the speed-up waited for approvers.
-    const isCancelled =
-      kind === 'speed-up' &&
-      boundOf(latest) &&
-      ((boundOf(latest)!.stops ?? 0) > stops || (await claims.prove(latest!))?.isCancellation);
-    const result =
-      request === undefined || isCancelled
-        ? {
-            failure: isCancelled
-              ? 'the payment is being cancelled'
-              : 'the daemon stopped before it had asked',
-          }
-        : await resultOf(parts, request, signing);
-    const isCurrent = (): boolean => this.#table.get(name)?.signing.ticket === signing.ticket;
-    const before = boundOf(claims.store.get(name));
-    const replaced = before && (await transactionHash(before.transaction));
-    const claim = claims.store.get(name);
-    if (!isCurrent()) return;
-    if ('signed' in result && claim !== undefined && before !== undefined) {
-      const binding = boundOf(claim)!;
-      if (before.transaction !== result.signed)
-        claims.replace(claim, {
-          ...binding,
-          transaction: result.signed,
-          stops: undefined,
-          request: request!,
-          firstRequest: before.firstRequest ?? before.request,
-          revision: binding.revision + 1,
-          earlier: [...binding.earlier, replaced!].slice(-MAX_EARLIER),
-        });
-      await this.#tracker.send(claims.store.get(name)!, signing.owner, true);
+    const now = parts.service.context.clock.millis();
+    const due = await this.#unmined(account, (tracked) => {
+      const times = this.#times.get(tracked);
+      if (times === undefined) this.#times.set(tracked, { since: now, next: now });
+      return (
+        times !== undefined &&
+        now >= times.next &&
+        parts.claims.store.progressOf(nameOfHead(tracked.head))?.ceiling !== undefined
+      );
+    });
+    if (due.length === 0) return;
+    const node = nodeOf(parts, due[0]!.order.chain);
+    const funds = await fundsFor(
+      parts,
+      due.map(({ order }) => order),
+    );
+    const { fees: usual, latest } = funds;
+    const stuck: (Sent & { readonly draft: Draft })[] = [];
+    for (const each of due.filter(({ binding }) => binding.nonce >= latest)) {
+      const { order, proven, progress, nodeError = '', since = now } = each;
+      const wanted = feesAt(usual, USUAL_CAP, progress.tip);
+      const lacksTip = now >= since + STUCK_MILLIS && tipOf(proven.fees) < tipOf(wanted);
+      parts.remarks.delete(nameOf(order));
+      if (!isUnderpriced(each, usual) && !lacksTip && !TOO_LITTLE_GAS.test(nodeError)) continue;
+      const draft = await draftOf(
+        each,
+        proven.isCancellation ? 'cancel' : 'speed-up',
+        node,
+        wanted,
+        usual,
+        undefined,
+        undefined,
+      );
+      const fee = draft.gas * capOf(draft.fees);
+      const lack = lackOf(
+        parts,
+        funds,
+        [{ order: proven.isCancellation ? { ...order, units: '0' } : order, maxFee: fee }],
+        [],
+      );
+      // Tips are really paid, so the fees never rise far beyond what the node asks for.
+      if (capOf(draft.fees) > 2n * capOf(wanted)) continue;
+      if (fee > BigInt(progress.ceiling!))
+        parts.remarks.set(
+          nameOf(order),
+          `the fees have risen above its ceiling of ${feeText(parts, order.chain, progress.ceiling!)}: wait, or speed it up`,
+        );
+      else if (lack !== undefined)
+        parts.remarks.set(nameOf(order), `its fees are too low, and cannot be raised: ${lack.message}`);
+      else stuck.push({ ...each, draft });
     }
-    const outcome =
-      'signed' in result
-        ? ({ state: 'sent' } as const)
-        : ({ state: 'failed', reason: result.failure } as const);
-    if (!isCurrent()) return;
-    claims.store.setProgress(name, { replacement: { kind, request, ...outcome } });
-    this.#table.delete(name);
+    const keyOf = ({ binding, order, proven }: Sent): string =>
+      `${originOf(binding)} ${order.token} ${proven.isCancellation}`;
+    for (const alike of groupsOf(stuck, keyOf)) await this.#replace(alike.slice(0, MAX_ITEMS));
+    for (const tracked of this.#pending(account)) {
+      const times = this.#times.get(tracked);
+      if (times !== undefined && stuck.some(({ order }) => order.id === tracked.head.paymentId))
+        times.next = now + STUCK_MILLIS;
+    }
     this.#news.changed();
   }
+
+  /** Replaces payments of one request in the name of their requester, as far as that needs nobody. */
+  async #replace(all: readonly (Sent & { readonly draft: Draft })[]): Promise<void> {
+    const parts = this.#parts;
+    using _turn = await this.#lock.enter(parts.service.context.signal);
+    const isCurrent = ({ order, binding }: Sent): boolean =>
+      !this.#open.has(nameOf(order)) &&
+      isDeepStrictEqual(boundOf(parts.claims.store.get(nameOf(order))), binding);
+    const [
+      {
+        order,
+        proven,
+        progress: { owner = '' },
+      },
+    ] = all as [Sent & { draft: Draft }];
+    if (owner !== '' && clientOf(parts, owner) === undefined) return;
+    for (let size = all.length; size > 0; size >>= 1) {
+      const some = all.slice(0, size);
+      const judged = await this.#judge(
+        some.map(({ draft }) => draft),
+        clientOf(parts, owner),
+      );
+      if (judged.needsNobody)
+        return void (
+          some.every(isCurrent) &&
+          this.#submit(some, proven.isCancellation ? 'cancel' : 'speed-up', judged, owner)
+        );
+      if (size === 1)
+        parts.remarks.set(
+          nameOf(order),
+          `its fees are too low, and ${judged.denial ? `the rules deny higher ones: ${judged.denial}` : 'higher ones need an approval: speed it up'}`,
+        );
+    }
+  }
+
+  #namesOf(request: string): string[] {
+    return [...this.#open].flatMap(([name, { signing }]) => (signing.request === request ? name : []));
+  }
+
+  /** Ends the replacement of one payment. Its request goes on if it has others. */
+  #drop(name: string, reason: string): void {
+    const request = this.#open.get(name)?.signing.request;
+    if (request === undefined) return;
+    this.#end(name, { state: 'failed', reason });
+    if (!this.has(request)) withdraw(this.#parts, request, reason).catch(this.#parts.warn);
+  }
+
+  #end(name: string, outcome: { readonly state: 'sent' | 'failed'; readonly reason?: string }): void {
+    const { kind, signing } = this.#open.get(name)!;
+    this.#parts.claims.store.setProgress(name, {
+      replacement: { kind, request: signing.request, ...outcome },
+    });
+    this.#table.delete(name);
+    this.#open.delete(name);
+    this.#news.changed();
+  }
+
+  #follow(request: string): void {
+    const { clock, signal } = this.#parts.service.context;
+    this.#finish(request).catch((cause: unknown) => {
+      this.#parts.warn(cause);
+      clock.after(TICK_MILLIS, () => signal.aborted || this.#follow(request));
+    });
+  }
+
+  async #finish(request: string): Promise<void> {
+    const parts = this.#parts;
+    const { service, claims } = parts;
+    await service.daemon.durable.wait(request);
+    if (service.daemon.durable.isOpen(request)) return;
+    for (const name of this.#namesOf(request)) {
+      const replacement = this.#open.get(name);
+      if (replacement?.signing.request !== request) continue;
+      const { kind, signing, stops = 0, owner = '' } = replacement;
+      const [[signed] = [], before] = [await signedOf(parts, [signing]), await this.#sent(name)];
+      if (this.#open.get(name) !== replacement) continue;
+      const claim = claims.store.get(name);
+      // Another party may have cancelled the payment while the speed-up waited for approvers.
+      const isCancelled =
+        kind === 'speed-up' && ((boundOf(claim)?.stops ?? 0) > stops || before?.proven.isCancellation);
+      if (signed === undefined || before === undefined || isCancelled) {
+        const reason = isCancelled
+          ? 'the payment is being cancelled'
+          : (failureOf(parts, request)?.reason ?? 'the daemon stopped before it had asked');
+        this.#end(name, { state: 'failed', reason });
+        continue;
+      }
+      const binding = boundOf(claim)!;
+      if (binding.transaction !== signed)
+        claims.replace(claim!, {
+          ...binding,
+          transaction: signed,
+          stops: undefined,
+          request,
+          firstRequest: originOf(binding),
+          revision: binding.revision + 1,
+          earlier: [...binding.earlier, before.proven.hash].slice(-MAX_EARLIER),
+        });
+      await this.#tracker.send(claims.store.get(name)!, owner, true, [originOf(binding)]);
+      this.#watch(accountOf(claim!.order));
+      if (this.#open.get(name) === replacement) this.#end(name, { state: 'sent' });
+    }
+  }
+}
+
+const originOf = ({ firstRequest, request }: NonceBinding): string => firstRequest ?? request;
+
+const isUnderpriced = ({ proven, progress }: Sent, usual: Fees): boolean =>
+  capOf(proven.fees) < priceOf(usual, progress.tip);
+
+/**
+ * Drafts a replacement with the `wanted` fees, or with the lowest that a node takes if those are higher. It
+ * stays below the payment's ceiling if it can be mined so, and below `most` in any case.
+ */
+async function draftOf(
+  { order, binding, proven, progress }: Sent,
+  kind: ReplacementKind,
+  node: ChainNode,
+  wanted: Fees,
+  usual: Fees,
+  most: string | undefined,
+  by: string | undefined,
+): Promise<Draft> {
+  const content = kind === 'cancel' ? cancellationOf(order.from) : contentOf(order);
+  // The estimate fails if the node counts the original as made, and the account cannot pay twice.
+  const estimate = await estimateGas(node, order.from, content).catch(ifFailing(() => proven.gas));
+  const gas = kind === 'cancel' ? estimate : larger(estimate, proven.gas);
+  const tip = larger(tipOf(wanted), raised(tipOf(proven.fees)));
+  const least = larger(raised(capOf(proven.fees)), capOf(feesAt(usual, 100n, String(tip))));
+  const fees = feesLike(wanted, larger(least, capOf(wanted) - tipOf(wanted) + tip), tip);
+  const ceiling = gas * least <= BigInt(progress.ceiling ?? 0) ? progress.ceiling : undefined;
+  const tag = {
+    request: originOf(binding),
+    replaces: fromHex(binding.transaction.slice(2))!,
+    by,
+  };
+  return {
+    order,
+    content,
+    nonce: binding.nonce,
+    gas,
+    fees: within(within(fees, gas, ceiling), gas, most),
+    tag,
+  };
 }

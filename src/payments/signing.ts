@@ -1,104 +1,329 @@
-/** Creates the durable signing requests of payments, and reads their results. */
-import { z } from 'zod';
-import { assemblerOf } from '../content/signed.js';
-import { fromHex, toHex } from '../core/bytes.js';
-import { asMpcError } from '../core/errors.js';
-import { jsonOf } from '../core/json.js';
-import { withHint } from '../core/with-hint.js';
-import { signatureOf } from '../crypto/signatures/described.js';
-import type { PaymentTag } from '../party/payment-fields.js';
-import { resultOfDurable } from '../service/durable.js';
-import type { OperationResult } from '../service/schemas.js';
-import { signParamsOf } from './drafts.js';
-import type { Account, PaymentParts } from './parts.js';
-
 /**
- * One transaction in a signing request. It is stored before the request is created, so that no crash can
- * leave a request that nothing refers to. The request is found by `ticket`.
+ * Has the ready payments of one account on one chain signed, in turns. A *turn* reserves the next nonces for
+ * up to 64 payments, and opens their signings once every lower nonce has a signed transaction. A signed
+ * transaction leaves this party only in its claim.
  */
-export const signingSchema = z.strictObject({
-  ticket: z.string(),
-  /** The position of the transaction in the request, and the unsigned transaction in hex. */
-  index: z.int(),
-  message: z.string(),
-  /** The access key id of the client that owns the request, or ''. */
-  owner: z.string(),
-});
-export type Signing = Readonly<z.output<typeof signingSchema>>;
 
-export function signingsOf(
-  { service }: PaymentParts,
-  owner: string,
-  messages: readonly Uint8Array[],
-): Signing[] {
-  const ticket = `payment ${toHex(service.context.random(16))}`;
-  return messages.map((message, index) => ({ ticket, index, message: toHex(message), owner }));
-}
+import type { ErrorCode } from '../core/errors.js';
+import type { Binding } from '../daemon/claims/claim.js';
+import { RESERVATION_MILLIS } from '../daemon/claims/claims.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
+import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import { accountOf } from '../service/ethereum/transaction-store.js';
+import type { Asking } from './asking.js';
+import { REST_OF_FILE_TEXT } from './describe.js';
+import { fundsFor } from './funds.js';
+import { type Job, type Jobs, pause } from './jobs.js';
+import type { Leading } from './leading.js';
+import { type ChainAccount, NonceLine } from './nonce-line.js';
+import { groupsOf, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
+import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
+import { type Failure, failureOf, signedOf, signingsOf, submit } from './requests.js';
+import { hasHook, isByPeople } from './signers.js';
+import { grantOf, requestOf, type State } from './state.js';
 
-/** Returns the id of the request. Undefined if it was never created, or if its result has expired. */
-export const requestOf = ({ service }: PaymentParts, { owner, ticket }: Signing): string | undefined =>
-  service.daemon.durable.idOf(owner || undefined, { order: ticket });
+/** The maximum number of an account's payments that are signed, but not mined. */
+const MAX_UNMINED = 64;
+/** A turn that has waited this long is prepared again. An open signing renews its reservation this often. */
+const RENEWAL_MILLIS = RESERVATION_MILLIS / 3;
+/** While the account has as many unmined payments as it may have, the node is asked this often. */
+const FULL_MILLIS = 1_000;
+/** The errors of a signing that another one would get, too. */
+const LASTING_ERRORS: readonly ErrorCode[] = ['PROTOCOL', 'EQUIVOCATION', 'CONTENT'];
 
-export interface SigningCall {
-  readonly account: Account;
-  readonly signings: readonly Signing[];
-  readonly tags: readonly PaymentTag[];
-  readonly note: string | undefined;
-  readonly predecessors?: readonly string[] | undefined;
-}
+type SigningJob = Job & { readonly state: Extract<State, { is: 'signing' }> };
+const isSigning = (job: Job): job is SigningJob => job.state.is === 'signing';
 
-/** Creates the request. The client's permissions were checked with its call, and they never change. */
-export async function requestSignatures({ service }: PaymentParts, call: SigningCall): Promise<void> {
-  const { account, signings, tags, note, predecessors = [] } = call;
-  const [{ owner, ticket }] = signings as [Signing];
-  const messages = signings.map(({ message }) => fromHex(message)!);
-  await service.ask(
-    'sign',
-    { note, detach: true, ...signParamsOf(account, messages) },
+export class Signer {
+  /** The monotonic time since which the node has not answered. */
+  nodeDownSince: number | undefined;
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  readonly #leading: Leading;
+  readonly #asking: Asking;
+  readonly #readiness: Readiness;
+  readonly #account: ChainAccount;
+  /** The turn that has its nonces, and waits for a peer's lower ones. */
+  #turn: { readonly signings: readonly Prepared[]; readonly since: number } | undefined;
+  /** Calls take turns. This has, for each job, the number of the latest turn of its call. */
+  readonly #served = new WeakMap<Job, number>();
+  #turns = 0;
+  /** For each open signing or signed job, the monotonic time since which it has not got on. */
+  readonly #stalledSince = new WeakMap<State, number>();
+  #renewedAt = 0;
+  /** The account's transaction count in the node's latest answer, with those that are not mined. */
+  #pending: number | undefined;
+
+  constructor(parts: PaymentParts, jobs: Jobs, leading: Leading, asking: Asking, account: ChainAccount) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+    this.#leading = leading;
+    this.#asking = asking;
+    this.#readiness = new Readiness(parts, jobs);
+    this.#account = account;
+  }
+
+  /** Takes the results of the signings that have ended, and gives up those that do not get on. */
+  async readResults(jobs: readonly Job[]): Promise<void> {
+    const { daemon } = this.#parts.service;
+    const open = jobs.filter(isSigning).filter(({ signed }) => signed === undefined);
+    for (const alike of groupsOf(open, ({ state }) => state.signing.request)) {
+      const states = alike.map(({ state }) => state);
+      const { request } = states[0]!.signing;
+      if (daemon.durable.isOpen(request)) {
+        if (this.#hasStalled(states[0]!, this.#getsOn(request)))
+          for (const job of alike) this.#interrupt(job, 'its signers have not signed it in time');
+        continue;
+      }
+      const signed = await signedOf(
+        this.#parts,
+        states.map(({ signing }) => signing),
+      );
+      const failure = signed === undefined ? failureOf(this.#parts, request) : undefined;
+      for (const [at, job] of alike.entries())
+        if (job.state !== states[at]) continue;
+        else if (signed !== undefined) job.signed = signed[at];
+        else this.#failed(job, failure);
+    }
+  }
+
+  /** Does all that needs the node, for the jobs that this party may lead. */
+  async advance(jobs: readonly Job[], isPollDue: boolean): Promise<void> {
+    const { claims, service } = this.#parts;
+    const now = service.context.clock.millis();
+    const isStale = (signing: Prepared): boolean =>
+      signing.jobs.some((job) => !jobs.includes(job) || job.state.is !== 'unsigned');
+    if (this.#turn && (now >= this.#turn.since + RENEWAL_MILLIS || this.#turn.signings.some(isStale)))
+      this.#turn = undefined;
+    await this.#keepReservations(jobs, now);
+    const isBusy = (): boolean =>
+      jobs.some((job) => isSigning(job) && job.signed === undefined && this.#jobs.has(job));
+    const due = isBusy() ? [] : this.#due(jobs);
+    if (jobs.length === 0 || !(isPollDue || due.length > 0 || jobs.some(({ signed }) => signed))) return;
+    const node = await this.#askNode(jobs);
+    const line = new NonceLine(this.#parts, this.#account, this.#pending!);
+    await line.dropForged();
+    for (const job of jobs.filter(isSigning))
+      if (!claims.store.get(job.name)?.isChosen && line.mustLeave(job.state.nonce, job.name))
+        this.#interrupt(job, `another transaction has taken the nonce ${job.state.nonce}`, 0);
+    const next = await this.#claimSigned(jobs, line);
+    if (isBusy() || due.length === 0) return;
+    const holder = claims.holderOf(this.#account, next);
+    const isFree = await line.isFree(node, next);
+    for (const job of due) job.behind = isFree ? undefined : { nonce: next, payment: holder?.order.id };
+    // A peer's signing is soon over, so a turn may queue behind it. JSON-RPC may keep a nonce for hours.
+    if (this.#turn === undefined && (isFree || holder !== undefined)) await this.#reserve(due, node, line);
+    const first = this.#turn?.signings[0]?.nonce;
+    if (first === next) this.#open(this.#turn!.signings);
+    else if (first !== undefined && (isFree || first < next)) {
+      this.#turn = undefined;
+      this.#jobs.wake(due[0]!);
+    }
+  }
+
+  /** Has the holders keep the nonces of this party's signings and of its turn, and no others. */
+  async #keepReservations(jobs: readonly Job[], now: number): Promise<void> {
+    const { claims } = this.#parts;
+    const inTurn = noncesOf(this.#turn?.signings ?? []);
+    const nonceOf = (job: Job): number | undefined => (isSigning(job) ? job.state.nonce : inTurn.get(job));
+    const isRenewalDue = now >= this.#renewedAt + RENEWAL_MILLIS;
+    if (isRenewalDue) this.#renewedAt = now;
+    const outdated = jobs.filter((job) => {
+      const claim = claims.store.get(job.name);
+      if (claim?.isChosen) return false;
+      return (
+        claim?.reserved !== nonceOf(job) || (isSigning(job) && (isRenewalDue || !claims.hasBallot(job.name)))
+      );
+    });
+    if (!(await this.#leading.lead(outdated, nonceOf)) && outdated.some((job) => inTurn.has(job)))
+      this.#turn = undefined;
+  }
+
+  /** Returns the jobs that may be signed, in the order of their turns. */
+  #due(jobs: readonly Job[]): Job[] {
+    const { isUp, self } = this.#parts.service.context;
+    const unsigned = jobs.filter(
+      ({ state, isClear, isHeld }) => state.is === 'unsigned' && isClear && !isHeld,
+    );
+    const due = groupsOf(
+      unsigned,
+      ({ state, stored }) => grantOf(state)!.asked?.request ?? stored.call,
+    ).flatMap((alike) => {
+      const [first] = alike as [Job];
+      const { asked } = grantOf(first.state)!;
+      const isDue = asked
+        ? this.#asking.isApproved(first.state) && asked.signers.every((each) => each === self || isUp(each))
+        : !this.#asking.waitsForCall(first);
+      if (!isDue)
+        for (const job of alike)
+          [job.reason, job.behind] = [asked ? undefined : REST_OF_FILE_TEXT, undefined];
+      return isDue ? alike : [];
+    });
+    for (const job of due) if (!this.#served.has(job)) this.#served.set(job, this.#turns);
+    // A row that a signer may have stored comes first, so that it gets the same nonce again.
+    const rankOf = ({ state }: Job): number =>
+      state.is === 'unsigned' && state.grant.asked && state.tried !== undefined
+        ? state.tried
+        : Number.MAX_SAFE_INTEGER;
+    return due.sort((a, b) => rankOf(a) - rankOf(b) || this.#served.get(a)! - this.#served.get(b)!);
+  }
+
+  /** This party's node must not hold up its peers, so signed transactions are claimed even if it is down. */
+  async #askNode(jobs: readonly Job[]): Promise<ChainNode> {
+    const { answers, service } = this.#parts;
+    try {
+      const node = nodeOf(this.#parts, this.#account.chain);
+      this.#pending = Number(await transactionCountOf(node, this.#account.from, 'pending'));
+      answers.delete(accountOf(this.#account));
+      this.nodeDownSince = undefined;
+      return node;
+    } catch (error) {
+      answers.set(accountOf(this.#account), 'down');
+      this.nodeDownSince ??= service.context.clock.millis();
+      if (this.#pending !== undefined)
+        await this.#claimSigned(jobs, new NonceLine(this.#parts, this.#account, this.#pending));
+      throw error;
+    }
+  }
+
+  /** Claims the signed transactions that follow no gap. Returns the lowest nonce without a signed one. */
+  async #claimSigned(jobs: readonly Job[], line: NonceLine): Promise<number> {
+    const { claims } = this.#parts;
+    const signed = jobs
+      .filter(isSigning)
+      .filter(
+        (job) =>
+          job.signed !== undefined &&
+          claims.hasBallot(job.name) &&
+          !line.mustLeave(job.state.nonce, job.name),
+      )
+      .sort((a, b) => a.state.nonce - b.state.nonce);
+    const next = line.firstUnsigned(new Set(signed.map(({ state }) => state.nonce)));
+    const wishes = new Map<Job, Binding>();
+    for (const job of signed) {
+      const { nonce } = job.state;
+      job.behind =
+        nonce < next ? undefined : { nonce: next, payment: claims.holderOf(this.#account, next)?.order.id };
+      if (nonce < next)
+        wishes.set(job, {
+          nonce,
+          transaction: job.signed!,
+          request: requestOf(job.state)!,
+          revision: 0,
+          earlier: [],
+        });
+      else if (this.#hasStalled(job.state, job.behind?.payment !== undefined))
+        this.#interrupt(job, `the nonce ${next} has stayed free`, 0);
+    }
+    await this.#leading.decide(wishes);
+    return line.firstUnsigned();
+  }
+
+  /** Prepares a turn for the first of the `due` jobs and others like it, and reserves its nonces. */
+  async #reserve(due: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
+    const parts = this.#parts;
+    const { clock } = parts.service.context;
+    const [head] = due as [Job];
+    // If a signing fails, the later ones of its turn are signed behind a gap. So a turn has several only if
+    // they need nobody, and no hook can refuse one.
+    const isSure = (job: Job): boolean => !grantOf(job.state)!.asked;
+    const key = signingKeyOf(parts, head);
+    const alike =
+      isSure(head) && !hasHook(parts, head.order.key)
+        ? due.filter(isSure)
+        : due.filter((job) => signingKeyOf(parts, job) === key);
+    const first = await line.firstFree(node);
+    const wanted = alike.slice(0, await line.freeFrom(node, first, Math.min(alike.length, MAX_UNMINED)));
+    const quote = wanted.every((job) => recentQuoteOf(parts, job)) ? wanted.at(-1)!.quote : undefined;
+    const funds =
+      quote && first + wanted.length <= quote.latest + MAX_UNMINED
+        ? quote
+        : await fundsFor(
+            parts,
+            wanted.map(({ order }) => order),
+          );
+    const jobs = wanted.slice(0, Math.max(0, funds.latest + MAX_UNMINED - first));
+    if (jobs.length === 0) {
+      const payment = parts.claims.holderOf(this.#account, funds.latest)?.order.id;
+      for (const job of due) {
+        pause(job, undefined, clock.millis() + FULL_MILLIS);
+        job.behind = { nonce: funds.latest, payment };
+      }
+      return;
+    }
+    const signings = await this.#readiness.prepare(jobs, node, first, funds);
+    const nonces = noncesOf(signings);
+    this.#turns += 1;
+    const calls = new Set(jobs.map(({ stored }) => stored.call));
+    for (const job of due) if (calls.has(job.stored.call)) this.#served.set(job, this.#turns);
+    if (nonces.size < due.length) this.#jobs.wake(head);
+    if (nonces.size === 0) return;
+    let isLed: Promise<boolean>;
     {
-      emit: () => {},
-      signal: service.context.signal,
-      authorise: (params) => params,
-      client: service.clients.withId(owner)?.name,
-      owner: owner || undefined,
-      repetition: { order: ticket },
-      predecessors: predecessors.length > 0 ? [...predecessors] : undefined,
-      payments: tags,
-    },
-  );
-}
-
-export type SigningResult = { readonly signed: string } | { readonly failure: string };
-
-/** Returns the signed transaction of a request that has ended, or why there is none. */
-export async function resultOf(
-  { service }: PaymentParts,
-  request: string,
-  { index, message }: Signing,
-): Promise<SigningResult> {
-  const stored = service.daemon.durable.find(request)?.end?.result;
-  if (stored !== undefined) {
-    const { signatures, publicKey } = jsonOf(stored, 'a stored result', 'FILE') as OperationResult<'sign'>;
-    const assemble = assemblerOf('ethereum', [fromHex(message)!]);
-    return { signed: (await assemble([signatureOf(signatures![index]!)], fromHex(publicKey)!))[0]! };
+      using _lock = await parts.transactions.lockAccount(accountOf(this.#account));
+      const isFree = (await line.freeFrom(node, first, nonces.size)) === nonces.size;
+      if (!isFree) return this.#jobs.wake(head);
+      isLed = this.#leading.lead([...nonces.keys()], (job) => nonces.get(job));
+    }
+    this.#renewedAt = clock.millis();
+    if (await isLed) this.#turn = { signings, since: this.#renewedAt };
   }
-  // Every client of the key will see the reason, so take it in the form that is meant for clients.
-  const ending = resultOfDurable(service, request, { client: '', hasOwnKeys: false });
-  const error = asMpcError(await ending.catch((cause: unknown) => cause));
-  // The advice for an unknown outcome does not apply, because nothing is sent that this party has not
-  // claimed.
-  return { failure: error.code === 'UNDECIDED' ? error.message : withHint(error) };
-}
 
-/** Cancels a request, and returns whether it has ended unsigned. */
-export async function withdraw({ service }: PaymentParts, request: string, reason: string): Promise<boolean> {
-  const { durable } = service.daemon;
-  if (!durable.isOpen(request)) return durable.entry(request)?.state !== 'done';
-  try {
-    await durable.cancel(request, reason);
-    return true;
-  } catch (cause) {
-    if (asMpcError(cause).code !== 'USAGE') throw cause;
-    return false;
+  #open(signings: readonly Prepared[]): void {
+    this.#turn = undefined;
+    for (const { jobs, nonce, request } of signings) {
+      if (jobs.some((job) => job.state.is !== 'unsigned' || !this.#jobs.has(job))) return;
+      const [{ state, stored }] = jobs as [Job];
+      for (const [at, signing] of signingsOf(request).entries()) {
+        this.#jobs.move(jobs[at]!, { is: 'begun', nonce: nonce + at, signing });
+        jobs[at]!.isPlaced = true;
+      }
+      // A client knows its payment by the payment request, and is not shown the signings of its rows.
+      submit(this.#parts, request, grantOf(state)!.asked ? '' : stored.owner);
+    }
+  }
+
+  /** Whether an open signing waits only for work that its signers are doing. */
+  #getsOn(request: string): boolean {
+    const { daemon, context } = this.#parts.service;
+    const own = daemon.initiator.find(request);
+    return (
+      own?.peers.every(context.isUp) === true && (own.isApproved || hasHook(this.#parts, this.#account.key))
+    );
+  }
+
+  /** One crash must not stop the account, so a nonce that stays unsigned becomes free again. */
+  #hasStalled(state: State, getsOn: boolean): boolean {
+    const now = this.#parts.service.context.clock.millis();
+    if (getsOn || !this.#stalledSince.has(state)) this.#stalledSince.set(state, now);
+    return now >= this.#stalledSince.get(state)! + RESERVATION_MILLIS;
+  }
+
+  #failed(job: SigningJob, failure: Failure | undefined): void {
+    const { reason = 'the daemon has stopped', refusal, error } = failure ?? {};
+    const { asked, ceiling } = job.state.grant;
+    const isRefused = refusal === 'hook' || refusal === 'operator' || refusal === 'person';
+    const isDenied =
+      refusal === 'policy' && asked && this.#asking.isApproved(job.state) && !isByPeople(this.#parts, asked);
+    if (
+      isRefused ||
+      isDenied ||
+      LASTING_ERRORS.includes(error?.code ?? 'USAGE') ||
+      (ceiling === undefined && error?.code === 'TIMEOUT')
+    )
+      this.#jobs.move(job, { is: 'failed', reason });
+    else if (refusal === 'nonce') this.#jobs.move(job, { is: 'void' }, reason);
+    else if (refusal !== undefined && asked === undefined)
+      this.#jobs.move(job, { is: 'void', mustAsk: true });
+    else this.#interrupt(job, reason, error?.code === 'INTERRUPTED' ? 0 : TICK_MILLIS);
+  }
+
+  #interrupt(job: Job, why: string, millis = TICK_MILLIS): void {
+    this.#jobs.move(job, { is: 'interrupted' }, why);
+    if (millis > 0)
+      pause(job, `is signed again shortly: ${why}`, this.#parts.service.context.clock.millis() + millis);
   }
 }
+
+const noncesOf = (signings: readonly Prepared[]): Map<Job, number> =>
+  new Map(signings.flatMap(({ jobs, nonce }) => jobs.map((job, at) => [job, nonce + at] as const)));

@@ -2,56 +2,41 @@
  * Checks the payments of one call before anything is created. It tells known ids from new ones, and tries the
  * new ones against the account's balances, the node's estimate of their gas and, for several, the rules.
  */
-import { decimal, larger } from '../content/amount.js';
+import { decimal } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
-import { contentOf } from '../content/ethereum/transfer.js';
+import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import { fromHex, toHex } from '../core/bytes.js';
 import { Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { whyNot } from '../daemon/approvals/refusal.js';
+import type { Verdict } from '../daemon/approvals/verdict.js';
 import { isSameOrder, nameOf, type Order } from '../daemon/claims/claim.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { checkEnabled } from '../party/choose-key.js';
 import { checkUnfrozen } from '../party/freezes/check.js';
-import { transactionCountOf } from '../service/ethereum/chain-queries.js';
 import type { User } from '../service/parts.js';
 import type { OrderParams, PaymentResult } from '../service/payment-schemas.js';
 import { describeOrder } from './describe.js';
-import { capOf, type Draft, type Drafted, estimateGas, signParamsOf } from './drafts.js';
-import {
-  type CostedOrder,
-  checkFunds,
-  coinOfChain,
-  dataFeeOf,
-  type Funds,
-  fundsFor,
-  needsOf,
-} from './funds.js';
+import { estimateGas, type FeeWishes, priceOf, wishesOf } from './fees.js';
+import { type CostedOrder, coinOfChain, type Funds, fundsFor, lackOf } from './funds.js';
 import type { Job, Jobs } from './jobs.js';
-import { NonceLine } from './nonce-line.js';
 import { orderOf, otherOrderError, repeats } from './orders.js';
 import { type Account, nodeOf, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
-import { type PlannedRequest, planRequests, sortedByRules } from './plan.js';
+import { isDenied, type Piece, planPieces, type Row, refusingRules, requestsFor, trialFor } from './plan.js';
+import { isAllowed } from './requests.js';
+import { signsUnasked } from './signers.js';
 
 /** How many estimates of one call the node gets at a time. */
 const PARALLEL_ESTIMATES = 4;
 
-export interface NewOrder {
-  readonly order: Order;
-  readonly gas: bigint;
+export interface NewOrder extends Row {
   readonly quote: Job['quote'];
 }
-
-type DraftedOrder = NewOrder & Draft;
 
 /** The new orders for one chain, with what the node has said about their account. */
 interface OnChain extends Funds {
   readonly orders: readonly NewOrder[];
-  /** The highest data fee of these orders. */
-  readonly dataFee: bigint;
-  /** Set for a dry run, and for a call with several payments. */
-  readonly requests?: readonly PlannedRequest<DraftedOrder>[];
 }
 
 export class Submission {
@@ -60,11 +45,14 @@ export class Submission {
   readonly #payer: Payer;
   readonly #account: Account;
   readonly #params: readonly OrderParams[];
+  readonly #byId: ReadonlyMap<string, OrderParams>;
   /** The name of each payment, in the order of the call. */
   readonly names: readonly string[];
   /** The orders that were submitted before, at any party. */
   known: readonly Order[] = [];
   #chains: readonly OnChain[] = [];
+  /** Set for a dry run, and for a call with several payments. */
+  #pieces: readonly Piece<NewOrder>[] = [];
 
   constructor(
     parts: PaymentParts,
@@ -78,6 +66,7 @@ export class Submission {
     this.#payer = payer;
     this.#account = account;
     this.#params = params;
+    this.#byId = new Map(params.map((each) => [each.id, each]));
     this.names = params.map(({ id }) => nameOf({ ...account, id }));
     const twice = new Set<string>();
     for (const { id } of params)
@@ -91,18 +80,13 @@ export class Submission {
     return this.#chains.flatMap(({ orders }) => orders);
   }
 
-  /**
-   * The known orders whose binding is not chosen, in the order of their nonces. Their first party has sorted
-   * them so that those under one rule share a request. A party that takes over must keep that order, because
-   * each row might need no approvers if it were alone. Rows without a nonce are sorted by asset.
-   */
+  /** The known orders whose binding is not chosen. */
   get open(): Order[] {
-    const rows = this.known.flatMap((order) => {
-      const claim = this.#parts.claims.store.get(nameOf(order));
-      const nonce = claim?.reserved ?? Number.MAX_SAFE_INTEGER;
-      return claim?.isChosen ? [] : { order, nonce, token: order.token ?? '' };
-    });
-    return rows.sort((a, b) => a.nonce - b.nonce || a.token.localeCompare(b.token)).map(({ order }) => order);
+    return this.known.filter((order) => !this.#parts.claims.store.get(nameOf(order))?.isChosen);
+  }
+
+  wishesFor({ id }: Order): FeeWishes {
+    return wishesOf(this.#byId.get(id)!);
   }
 
   /**
@@ -132,23 +116,30 @@ export class Submission {
     }
   }
 
-  /** Describes the signing requests that the new orders would get. Call {@link check} first. */
+  /** Describes the requests that the new orders would get. Call {@link check} first. */
   async describeRequests(user: User): Promise<PaymentResult<'pay-dry-run'>['requests']> {
     const parts = this.#parts;
-    const requests: PaymentResult<'pay-dry-run'>['requests'] = [];
-    for (const { drafts, drafted, ahead } of this.#requests) {
-      const { messages, fees, price } = drafted;
-      const payments = drafts.map(async ({ order, gas, nonce }, at) => {
+    const { key } = this.#account;
+    const isUnasked = signsUnasked(parts, key);
+    const { requests, free } = requestsFor(this.#pieces, ({ verdict }) => isUnasked && isAllowed(verdict));
+    const nonces = new Map(this.#chains.map(({ orders, latest }) => [orders[0]!.order.chain, latest]));
+    const described: PaymentResult<'pay-dry-run'>['requests'] = [];
+    for (const pieces of [...requests, ...free.map((piece) => [piece])]) {
+      const drafts = pieces.flatMap(({ ceilings }) =>
+        Array.from(ceilings, ([row, fees]) => {
+          const nonce = nonces.get(row.order.chain)!;
+          nonces.set(row.order.chain, nonce + 1);
+          return { ...row, fees, nonce, tag: {} };
+        }),
+      );
+      const request = await trialFor(parts, drafts, user.client, refusingRules(parts, pieces, false));
+      const payments = drafts.map(async ({ order, gas, nonce, fees, usual, tip }, at) => {
         const { id, from, chain, asset, amount, to, payee } = await describeOrder(parts, order);
-        const [fee, maxFee] = [price, capOf(fees)].map((each) => decimal(gas * each, COIN_DECIMALS)) as [
-          string,
-          string,
-        ];
-        const transaction = {
-          nonce,
-          gas: Number(gas),
-          transaction: `0x${toHex(messages[at]!)}`,
-        };
+        const [fee = '', maxFee = ''] = [priceOf(usual, tip), capOf(fees)].map((each) =>
+          decimal(gas * each, COIN_DECIMALS),
+        );
+        const transaction = `0x${toHex(request.messages[at]!.message)}`;
+        const feeAsset = coinOfChain(parts, chain).asset;
         return {
           id,
           from,
@@ -159,19 +150,21 @@ export class Submission {
           payee,
           fee,
           maxFee,
-          feeAsset: coinOfChain(parts, chain).asset,
-          ...transaction,
+          feeAsset,
+          nonce,
+          gas: Number(gas),
+          transaction,
         };
       });
-      const verdict = await parts.service.dryRunAfter(ahead, signParamsOf(this.#account, messages), user);
+      const verdict = await parts.service.dryRunAfter(pieces[0]!.ahead, request, user);
       // A client must not learn the rules, nor who approves.
       const rules = verdict.rules
         .filter(({ state }) => state !== 'refuses')
         .map((rule) => ({ ...rule, description: '', reasons: [] }));
       const shown = user.client === undefined ? verdict : { ...verdict, rules, people: [] };
-      requests.push({ payments: await Promise.all(payments), verdict: shown });
+      described.push({ payments: await Promise.all(payments), verdict: shown });
     }
-    return requests;
+    return described;
   }
 
   #knownOrders(): (Order | undefined)[] {
@@ -221,7 +214,7 @@ export class Submission {
         else if (!isSameOrder(earlier, order)) throw otherOrderError(earlier);
       });
     this.known = known.filter((order) => order !== undefined);
-    this.#chains = [];
+    [this.#chains, this.#pieces] = [[], []];
     if (fresh.length === 0) return;
     const stored = store.key(fromHex(this.#account.key)!)!;
     if (!stored.terms.kinds.includes('ethereum'))
@@ -234,24 +227,27 @@ export class Submission {
     this.#chains = await Promise.all(
       chains.map((chain) => this.#readChain(fresh.filter((order) => order.chain === chain))),
     );
-    if (this.#params.length > 1 || isDryRun)
-      this.#chains = await Promise.all(this.#chains.map((onChain) => this.#plan(onChain)));
     // A single payment that the rules deny becomes a request all the same, so that the denial is on record.
-    if (!isDryRun) await this.#checkRules();
+    if (this.#params.length === 1 && !isDryRun) return;
+    this.#pieces = await planPieces(this.#parts, this.fresh, this.#payer.client?.name);
+    const { verdict, rows, ahead } = (!isDryRun && this.#pieces.find(isDenied)) || {};
+    if (verdict)
+      await this.#about(rows![0]!.order, () => Promise.reject(deniedError(verdict, ahead!.length > 0)));
   }
 
   async #readChain(orders: readonly Order[]): Promise<OnChain> {
     const [{ chain, from }] = orders as [Order];
     const node = nodeOf(this.#parts, chain);
-    const { fees, balances, latest } = await fundsFor(this.#parts, orders);
-    const quote = { fees, at: this.#parts.service.context.clock.millis() };
+    const funds = await fundsFor(this.#parts, orders);
+    const quote = { ...funds, at: this.#parts.service.context.clock.millis() };
     // The node's own words for a lack of funds are less clear, so check the amounts before the estimates.
-    checkFunds(
+    const lack = lackOf(
       this.#parts,
-      balances,
+      funds,
       orders.map((order) => ({ order, maxFee: 0n })),
       [],
     );
+    if (lack !== undefined) throw lack;
     const turns = new Semaphore(PARALLEL_ESTIMATES);
     let hasFailed = false;
     const estimates = orders.map(async (order): Promise<NewOrder> => {
@@ -260,6 +256,8 @@ export class Submission {
         return {
           order,
           quote,
+          usual: funds.fees,
+          ...this.wishesFor(order),
           gas: hasFailed ? 0n : await this.#about(order, () => estimateGas(node, from, contentOf(order))),
         };
       } catch (error) {
@@ -267,76 +265,34 @@ export class Submission {
         throw error;
       }
     });
-    const estimated = await Promise.all(estimates);
-    const dataFees = await Promise.all(
-      estimated.map(({ order, gas }) => dataFeeOf(node, contentOf(order), gas)),
-    );
-    return { orders: estimated, dataFee: dataFees.reduce(larger), fees, balances, latest };
+    return { ...funds, orders: await Promise.all(estimates) };
   }
 
   #checkFunds(onChain: OnChain): void {
-    const { orders, fees, balances, dataFee } = onChain;
-    const costed = orders.map(({ order, gas }) => ({ order, maxFee: gas * capOf(fees) + dataFee }));
-    checkFunds(this.#parts, balances, costed, this.#openOrders(onChain));
+    const { orders, fees } = onChain;
+    const costed = orders.map(({ order, gas }) => ({ order, maxFee: gas * capOf(fees) }));
+    const lack = lackOf(this.#parts, onChain, costed, this.#openOrders(onChain));
+    if (lack !== undefined) throw lack;
   }
 
   /** The account's payments that are not mined, at all parties. Their fees are only estimated. */
-  #openOrders({ orders, fees, latest, dataFee }: OnChain): CostedOrder[] {
+  #openOrders({ orders, fees, latest }: OnChain): CostedOrder[] {
     const { order: account, gas } = orders[0]!;
-    const { claims } = this.#parts;
+    const { claims, waiting } = this.#parts;
     const open = new Map<string, Order>();
     for (let nonce = latest; ; nonce += 1) {
       const order = claims.holderOf(account, nonce)?.order;
       if (order === undefined) break;
       open.set(order.id, order);
     }
-    for (const { order, stored } of this.#jobs.all)
-      if (order.from === account.from && order.chain === account.chain && stored.closing === undefined)
-        open.set(order.id, order);
-    return Array.from(open.values(), (order) => ({ order, maxFee: gas * capOf(fees) + dataFee }));
-  }
-
-  /**
-   * Plans the requests, with the nonces that are free at the moment. The new orders get the order of the
-   * plan, so that the queue divides them in the same way.
-   */
-  async #plan(onChain: OnChain): Promise<OnChain> {
-    const parts = this.#parts;
-    const { orders, fees } = onChain;
-    const account = orders[0]!.order;
-    const node = nodeOf(parts, account.chain);
-    const line = new NonceLine(
-      parts,
-      account,
-      Number(await transactionCountOf(node, account.from, 'pending')),
-    );
-    const all = [...orders.map(({ order }) => ({ order, maxFee: 0n })), ...this.#openOrders(onChain)];
-    const needs = needsOf(all).get('')!;
-    const options = { account, client: this.#payer.client?.name, committed: () => needs };
-    const first = await line.takeFree(node, orders.length);
-    const numbered = (list: readonly NewOrder[]): DraftedOrder[] =>
-      list.map((each, at) => ({ ...each, content: contentOf(each.order), nonce: first + at }));
-    const sorted = numbered(await sortedByRules(parts, numbered(orders), fees, options));
-    const requests = await planRequests(parts, sorted, fees, options);
-    // Payments that need no approvers wait for the others (see `mustPark`), so they must come last.
-    const inTurn = requests.toSorted((a, b) => Number(a.drafted.needsNobody) - Number(b.drafted.needsNobody));
-    const isDenied = requests.some(({ drafted }) => drafted.verdict?.is === 'deny');
-    if (isDenied || inTurn.every((each, at) => each === requests[at]))
-      return { ...onChain, orders: sorted, requests };
-    const reordered = numbered(inTurn.flatMap(({ drafts }) => drafts));
-    return { ...onChain, orders: reordered, requests: await planRequests(parts, reordered, fees, options) };
-  }
-
-  async #checkRules(): Promise<void> {
-    for (const { drafts, drafted, ahead } of this.#requests)
-      if (drafted.verdict?.is === 'deny') {
-        const error = deniedError(drafted.verdict, ahead.length > 0);
-        await this.#about(drafts[0]!.order, () => Promise.reject(error));
-      }
-  }
-
-  get #requests(): PlannedRequest<DraftedOrder>[] {
-    return this.#chains.flatMap(({ requests = [] }) => requests);
+    const ofPeers = [...waiting].flatMap((name) => {
+      const claim = this.#jobs.get(name) ? undefined : claims.store.get(name);
+      return claim && !claim.isChosen && bindsOrder(claim) ? claim.order : [];
+    });
+    const own = this.#jobs.all.flatMap(({ order, state }) => (state.is === 'closing' ? [] : order));
+    for (const order of [...ofPeers, ...own])
+      if (order.from === account.from && order.chain === account.chain) open.set(order.id, order);
+    return Array.from(open.values(), (order) => ({ order, maxFee: gas * capOf(fees) }));
   }
 
   /** Runs `act`. If the call has several payments, its error names the payment. */
@@ -351,7 +307,7 @@ export class Submission {
   }
 }
 
-const deniedError = ({ judgement }: NonNullable<Drafted['verdict']>, isLater: boolean): MpcError =>
+const deniedError = ({ judgement }: Verdict, isLater: boolean): MpcError =>
   new MpcError(
     'REJECTED',
     `the rules deny it${isLater ? ', after the other payments' : ''}: ${whyNot(judgement)}`,

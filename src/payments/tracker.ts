@@ -6,8 +6,14 @@
 import { transactionHash } from '../content/ethereum/unsigned.js';
 import type { PartyName } from '../core/errors.js';
 import { hasEnded, type Payment } from '../core/payment.js';
-import type { KeyAccount } from '../daemon/claims/claim.js';
-import { boundOf, type Claim, chosenOf, nameOf, type Order } from '../daemon/claims/claim.js';
+import {
+  boundOf,
+  type Claim,
+  chosenOf,
+  type KeyAccount,
+  nameOf,
+  type Order,
+} from '../daemon/claims/claim.js';
 import {
   accountOf,
   isPending,

@@ -26,22 +26,31 @@ type DryRunParams = CommandParams<'dry-run'>;
 
 /**
  * Throws the errors that the real call would get before any rule is applied, for example for a frozen key or
- * a message that cannot be decoded. `ahead` is what earlier requests of the same plan add to the totals.
+ * a message that cannot be decoded.
  */
 export async function dryRunCommand(
   parts: ServiceParts,
   { draft, ...params }: DryRunParams,
   { signal, client }: User,
-  ahead: readonly SpendCount[] = [],
 ): Promise<DryRunAnswer> {
   if (draft !== undefined) return await tryDraft(parts, params, draft);
   const { context, daemon } = parts;
-  const { self, store, policyApprovals } = context;
   const content = sign.requestOf(params, requesterContextOf(parts, client));
   // `validate` would count a message that cannot be decoded, which raises an alert. So decode first.
-  const { sharing } = inForce(store.key(content.key)!);
+  const { sharing } = inForce(context.store.key(content.key)!);
   await decodeItems(content.items, sharing, context.cluster, { isDryRun: true });
-  const request = approvalRequest(await daemon.validate(content));
+  return await dryRunOf(parts, approvalRequest(await daemon.validate(content)), signal);
+}
+
+/** `ahead` is what earlier requests of the same plan add to the totals. */
+export async function dryRunOf(
+  parts: ServiceParts,
+  request: ApprovalRequest,
+  signal: AbortSignal,
+  ahead: readonly SpendCount[] = [],
+): Promise<DryRunAnswer> {
+  const { context, daemon } = parts;
+  const { self, store, policyApprovals } = context;
   const answer = (outcome: DryRunOutcome, assumptions: string[]): DryRunAnswer =>
     answerOf(request, outcome, { party: self, keyName: storedName(store, request.key), assumptions });
 

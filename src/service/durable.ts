@@ -120,7 +120,7 @@ function errorForCaller(
   choosesIdempotencyKeys = true,
 ): MpcError | undefined {
   const error = end && errorOf(end);
-  if (error === undefined) return undefined;
+  if (error === undefined || state === 'done') return undefined;
   if (isForClient && error.code === 'BUG') return new MpcError('BUG', INTERNAL_ERROR_MESSAGE);
   const told = isForClient ? withoutRulesForOtherKeys(error, end?.isByRules) : error;
   // Do not suggest a new idempotency key if the outcome is unknown. The request may have been signed, so a

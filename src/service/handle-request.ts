@@ -155,7 +155,7 @@ export function requesterContextOf(
   { context, daemon }: ServiceParts,
   client: string | undefined,
   note?: string,
-  { predecessors, payments }: Pick<Requester, 'predecessors' | 'payments'> = {},
+  { predecessors }: Pick<Requester, 'predecessors'> = {},
 ): RequesterContext {
   const { cluster, store, policyApprovals, fingerprintOf, clock, random } = context;
   return {
@@ -168,7 +168,6 @@ export function requesterContextOf(
     client,
     note,
     predecessors,
-    payments,
     isUp: context.isUp,
     failuresOf: (peer) => daemon.initiator.failuresOf(peer),
   };

@@ -98,7 +98,7 @@ export const waitReasonOf = (
   { request, state, hold }: ListedRequest,
 ): string | undefined => {
   const isApprovedForPeer = state === 'approved' && request.from !== context.self;
-  if (hold === 'nonce') return 'a payment with a lower nonce must be signed first';
+  if (hold === 'rows') return 'its payments are signed as soon as they can be paid';
   if (hold === 'freeze' || (isApprovedForPeer && wouldWaitForUnfreeze(context, request)))
     return 'the key is frozen';
   return context.policyApprovals.waitsForFigures(request)
@@ -122,7 +122,8 @@ export function wouldWaitForUnfreeze(
 
 function ofOwn(own: OwnRequest, initiator: Daemon['initiator']): ListedRequest {
   const { request, since, waitingFor, isRunning, isApproved } = own;
-  const state = isRunning ? 'running' : isApproved ? 'approved' : 'waiting';
+  const hold = initiator.holdOf(request.id);
+  const state = isRunning ? 'running' : isApproved || hold === 'rows' ? 'approved' : 'waiting';
   return {
     request,
     valid: request,
@@ -132,7 +133,7 @@ function ofOwn(own: OwnRequest, initiator: Daemon['initiator']): ListedRequest {
     until: undefined,
     approvalsWantedBy: isApproved ? [] : own.approvalsWantedBy,
     commitState: own.commitState,
-    hold: initiator.holdOf(request.id),
+    hold,
     keyTakenBy: state === 'approved' ? initiator.keyTakenBy(own) : undefined,
   };
 }

@@ -11,7 +11,6 @@ import type { RepetitionKey } from '../daemon/requests/durable/store.js';
 import type { OwnRequest, RequestCaller } from '../daemon/requests/own-request.js';
 import type { DecodedItem } from '../party/operation.js';
 import type { OperationName } from '../party/operations/table.js';
-import type { PaymentTag } from '../party/payment-fields.js';
 import type { CallParams, Clients } from './clients/clients.js';
 import type { PaymentCommand, PaymentParams, PaymentResult } from './payment-schemas.js';
 import type { OperationResult, Status } from './schemas.js';
@@ -83,8 +82,6 @@ export interface Requester extends User, Pick<RequestCaller, 'maker'> {
   readonly owner?: string | undefined;
   /** The ids of the requests that this request replaces. */
   readonly predecessors?: string[] | undefined;
-  /** Set if the messages are the transactions of payments. It has one entry for each message. */
-  readonly payments?: readonly PaymentTag[] | undefined;
   /**
    * The call's idempotency key or, if it has none, a hash of the call. A durable request is stored under this
    * value, so that a retry of the call finds the request.

@@ -15,18 +15,19 @@ import type { SpendCount } from '../approvals/rules.js';
 import { isBatchOperation } from '../config/operations.js';
 import { asMpcError } from '../core/errors.js';
 import type { SentTransaction } from '../core/sent-transaction.js';
+import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import { afterStorageFailure } from '../daemon/requests/request-errors.js';
 import type { ValidRequest } from '../daemon/validate-request.js';
 import type { AutoBackup } from '../party/backups/auto-backup.js';
 import type { EventSink } from '../party/events.js';
+import type { RequesterContext } from '../party/operation.js';
 import { sign } from '../party/operations/sign.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { Sharing } from '../protocol/key-share.js';
 import { askDurable, wantsDurableRequest } from './ask-durable.js';
 import { SSH_AGENT } from './clients/clients.js';
 import { runCommand } from './commands.js';
-import { dryRunCommand } from './dry-run.js';
-import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
+import { dryRunOf } from './dry-run.js';
 import { noDurableRequestError, rethrowAsUndecided } from './durable.js';
 import type { DetachedResponse } from './durable-schemas.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
@@ -142,11 +143,25 @@ export class Service implements PublicParts {
     );
   }
 
+  /** Like {@link decode}, for a request of payments, which no caller can make directly. */
+  decodePayments(
+    params: Parameters<typeof sign.requestOf>[0],
+    fields: Pick<RequesterContext, 'client' | 'note' | 'predecessors' | 'payments' | 'paymentRequest'>,
+  ): Promise<ValidRequest> {
+    return this.daemon.validate(
+      sign.requestOf(params, { ...requesterContextOf(this.#parts, undefined), ...fields }),
+    );
+  }
+
   /**
    * Like the command `dry-run`, for a request that is planned after others, which add `ahead` to the totals.
    */
-  dryRunAfter(ahead: readonly SpendCount[], params: object, user: User): Promise<CommandResult<'dry-run'>> {
-    return dryRunCommand(this.#parts, parse(DRY_RUN_COMMANDS['dry-run'].params, params), user, ahead);
+  dryRunAfter(
+    ahead: readonly SpendCount[],
+    request: ApprovalRequest,
+    user: User,
+  ): Promise<CommandResult<'dry-run'>> {
+    return dryRunOf(this.#parts, request, user.signal, ahead);
   }
 
   /** Writes a backup of a share, encrypted to the configured recovery key. */

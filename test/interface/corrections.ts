@@ -21,12 +21,29 @@ const AUTOMATIC_BACKUPS: Correction = {
 };
 
 const AUDIT_FORMAT: Correction = {
-  difference: /^audit show: opened\.format was [245], and is \d+$/,
+  difference: /^audit show: opened\.format was [2456], and is \d+$/,
   reason: 'The number names the format of the audit log, which has further records.',
 };
 
+const PAYMENT_REQUESTS: readonly Correction[] = [
+  {
+    difference: /^payments: (GET .*state=waiting|POST .* that waits): .*\.nonce is missing$/,
+    reason:
+      'The nonce of a waiting payment was a guess, which could change. The field has always been optional.',
+  },
+  {
+    difference: /^payments: .*(dry.run|dryRun).*\.(maxFee|transaction|facts\.fee|summary) was /,
+    reason: 'A dry run shows what approvers get: the payment with its id, and its fee ceiling.',
+  },
+  {
+    difference: /^payments: .*balances.*\[0\]\.amount was /,
+    reason: 'The script has paid other fees, because a speed-up estimates them anew.',
+  },
+];
+
 /** The corrections, indexed by the name of the file in test/fixtures. */
 export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
+  'interface-0.5.0.jsonl': [AUDIT_FORMAT, ...PAYMENT_REQUESTS],
   'interface-0.4.0.jsonl': [
     AUDIT_FORMAT,
     {

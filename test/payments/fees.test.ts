@@ -1,115 +1,152 @@
-// Tests what a payment learns from its node about fees.
+// Tests that the fees of a sent payment follow the chain up to its ceiling, without further approvals.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { currentFees, estimateGas } from '#src/payments/drafts.js';
-import { dataFeeOf } from '#src/payments/funds.js';
-import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
-import { DaemonsWithKey } from '../support/daemons/daemons.js';
-import { ACME, PayingDaemons } from '../support/daemons/payments.js';
-import { ETHER, GWEI, Ledger, TOKEN } from '../support/network/ledger.js';
+import { hexOf, NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import { assertAgreement, DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
+import { PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
+import { GWEI, type Ledger } from '../support/network/ledger.js';
 
-const shared = new DaemonsWithKey(['alice', 'bob'], 2, curveByName('secp256k1'));
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
 
-const inGwei = (...tips: (number | undefined)[]) =>
-  tips.map((tip) => (tip === undefined ? undefined : BigInt(tip) * GWEI));
-const countOf = ({ calls }: Ledger, method: string): number => calls.filter((each) => each === method).length;
+/** No rule allows a cancellation. */
+const PAYROLL = {
+  ...RULES[1],
+  name: 'payroll',
+  approvals: 2,
+  to: '@payees',
+  fee: '0.09',
+  perDay: '6',
+  feesPerDay: '1',
+};
 
-async function tipAt(ledger: Ledger): Promise<number> {
-  const fees = await currentFees(ledger);
-  return 'gasPrice' in fees ? assert.fail('no tip') : Number(fees.maxPriorityFeePerGas / GWEI);
+/** Returns a cluster in which an approved file of three rows is sent, and not mined. */
+async function sentPayroll(
+  fields: object = {},
+  rules: readonly object[] = [PAYROLL],
+): Promise<PayingDaemons> {
+  const cluster = await PayingDaemons.start(shared, { policy: paymentsPolicy(rules), facts: true });
+  cluster.ledger.isAutomatic = false;
+  const payments = [1, 2, 3].map((n) => ({
+    id: `row-${n}`,
+    amount: `${n}`,
+    asset: 'USDC',
+    to: 'Acme Ltd',
+    ...fields,
+  }));
+  cluster.approve((await cluster.run('alice', 'pay', { payments })).payments[0]!.request!);
+  await cluster.passUntil(() => cluster.ledger.pool.length === 3, 'the transactions');
+  return cluster;
 }
 
-test('a payment offers the tip of recent blocks if the node suggests less', async () => {
-  const cluster = await PayingDaemons.start(shared);
-  cluster.ledger.tips = inGwei(3, 3, 3, 3, 3);
-  await cluster.pay('alice', 'invoice');
-  await cluster.reaches('alice', 'invoice', 'paid');
+const areMinable = ({ pool, baseFee }: Ledger): boolean => pool.every(({ maxFee }) => maxFee >= baseFee);
+
+test('a stuck payroll is replaced in one request, without approvers, and adds no amount to its limit', async () => {
+  const cluster = await sentPayroll();
+  const { ledger, daemons } = cluster;
+  const { request } = await cluster.get('alice', 'row-1');
+  await cluster.pass(120_000);
+  assert.equal(new Set(ledger.offered.map(({ hash }) => hash)).size, 3);
+  ledger.baseFee = 100n * GWEI;
+  await cluster.passUntil(() => areMinable(ledger), 'the replacements', 5_000);
   assert.deepEqual(
-    cluster.ledger.mined.map(({ tip, maxFee }) => [tip, maxFee]),
-    [[3n * GWEI, 23n * GWEI]],
+    ledger.pool.map(({ maxFee, tip }) => [maxFee / GWEI, (8n * tip) / GWEI]),
+    Array(3).fill([201n, 9n]),
   );
+  assert.equal(recordsOf(daemons, 'bob', 'signing').length, 2);
+  ledger.mine();
+  const paid = await cluster.reaches('bob', 'row-3', 'paid');
+  assert.deepEqual([paid.request, paid.hash], [request, ledger.mined[2]!.hash]);
+  assert.equal(daemons.at('bob').context.policyApprovals.spent('payroll', 'amount'), '6');
+  await assertAgreement(daemons, true);
 });
 
-test('neither empty blocks nor a few outliers move the floor of the tip', async () => {
-  const empty = Array<undefined>(15).fill(undefined);
-  for (const [tips, expected] of [
-    [inGwei(...empty, 4, 4, 4, 4, 4), 4],
-    [inGwei(900, 0, 10, 900, 4, 9), 9],
-    [inGwei(...empty, 900, 900, 900, 900), 1],
-    [inGwei(0, 0, 0, 0, 0), 1],
-  ] as const)
-    assert.equal(await tipAt(Object.assign(new Ledger(), { tips })), expected);
+test('above the ceiling a payment says so, and one speed-up asks approvers for its whole file', async () => {
+  const cluster = await sentPayroll({ maxFee: '0.004' });
+  const { ledger } = cluster;
+  ledger.baseFee = 100n * GWEI;
+  await cluster.pass(30_000);
+  assert.match(
+    (await cluster.get('alice', 'row-2')).reason!,
+    /^the fees have risen above its ceiling of 0.004 ETH/,
+  );
+  assert.ok(ledger.offered.every(({ maxFee }) => maxFee === 21n * GWEI));
+  const requests = new Set<string | undefined>();
+  for (const id of ['row-2', 'row-1', 'row-3'])
+    requests.add((await cluster.run('alice', 'speed-up-payment', { id })).payment.replacement!.request);
+  assert.equal(requests.size, 1);
+  cluster.approve([...requests][0]!);
+  await cluster.passUntil(() => areMinable(ledger), 'the replacements', 5_000);
+  await assertAgreement(cluster.daemons, true);
 });
 
-test("the node's suggestion stands if it gives no usable history", async () => {
-  for (const error of [new NodeRefusal(-32601, 'no such method', undefined), Ledger.DOWN]) {
-    const ledger = new Ledger();
-    ledger.fails = (method) => (method === 'eth_feeHistory' ? error : undefined);
-    assert.equal(await tipAt(ledger), 1);
-  }
-  const ratios = { gasUsedRatio: [1, 1, 1, 1, 1] };
-  for (const history of [null, ratios, { ...ratios, reward: Array(5).fill(['1e99']) }]) {
-    const ledger = new Ledger();
-    const other = Object.assign(new Ledger(), { answer: () => history });
-    ledger.divert = (method) => (method === 'eth_feeHistory' ? other : undefined);
-    assert.equal(await tipAt(ledger), 1);
-  }
+test('a replacement stays below the ceiling if it can be mined so', async () => {
+  const cluster = await sentPayroll({ maxFee: '0.004' });
+  cluster.ledger.baseFee = 40n * GWEI;
+  await cluster.passUntil(() => areMinable(cluster.ledger), 'the replacements', 5_000);
+  assert.ok(cluster.ledger.pool.every(({ maxFee, gas }) => maxFee * gas <= 4_000_000n * GWEI));
 });
 
-test('a burst reads the history once, and the floor follows the chain', async () => {
-  const ledger = Object.assign(new Ledger(), { tips: inGwei(3, 3, 3, 3, 3) });
-  await Promise.all([tipAt(ledger), tipAt(ledger)]);
-  ledger.tips = inGwei(7, 7, 7, 7, 7);
-  ledger.height += 4;
-  assert.deepEqual([await tipAt(ledger), countOf(ledger, 'eth_feeHistory')], [3, 1]);
-  ledger.height += 1;
-  assert.equal(await tipAt(ledger), 7);
+test('the present rules apply to a replacement, and the rise of its fee counts against their limit', async () => {
+  const cluster = await sentPayroll({}, [{ ...PAYROLL, feesPerDay: '0.006' }]);
+  cluster.ledger.baseFee = 100n * GWEI;
+  await cluster.pass(30_000);
+  assert.match((await cluster.get('alice', 'row-1')).reason!, /the rules deny higher ones: .*in 24 hours/);
+  assert.equal(recordsOf(cluster.daemons, 'bob', 'signing').length, 1);
 });
 
-test('the estimate of a token payment takes one call', async () => {
-  const ledger = new Ledger();
-  await estimateGas(ledger, ACME, { to: TOKEN, value: 0n, data: '0xa9059cbb' });
-  assert.deepEqual(ledger.calls, ['eth_estimateGas']);
+test('a covered cancellation needs neither approvers nor a rule for the own address', async () => {
+  const cluster = await sentPayroll();
+  const { payment } = await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
+  await cluster.passUntil(
+    () => cluster.ledger.pool.some(({ to }) => to === payment.from.toLowerCase()),
+    'the cancellation',
+  );
+  cluster.ledger.mine();
+  assert.equal(cluster.ledger.paid.length, 2);
+  await assertAgreement(cluster.daemons, true);
 });
 
-test('the data fee covers an incompressible transaction and its gas, in a few calls for any number of rows', async () => {
-  const transfer = { to: TOKEN, value: 0n, data: `0x${'00'.repeat(68)}` };
-  const feesAt = (ledger: Ledger) =>
-    Promise.all(Array.from({ length: 1_000 }, (_, row) => dataFeeOf(ledger, transfer, BigInt(65_000 + row))));
-  for (const [rollup, least, calls] of [
-    [{ perByte: 1n }, 2 * (50 + 68 + 68), 3],
-    [{ perByte: 0n, perGas: 1n }, 65_999, 3],
-    [undefined, 0, 1],
-  ] as const) {
-    const ledger = Object.assign(new Ledger(), { rollup });
-    const fee = (await feesAt(ledger)).at(-1)!;
-    assert.ok(fee >= least && fee <= 2 * least, `${fee}`);
-    assert.equal(ledger.calls.length, calls);
-  }
+test('the operator speeds up and cancels a payment that the rules allow only for its client', async () => {
+  const cluster = await PayingDaemons.start(shared, {
+    policy: paymentsPolicy([{ ...RULES[1], from: 'alice', client: 'shop' }]),
+    facts: true,
+  });
+  const { ledger, daemons } = cluster;
+  ledger.isAutomatic = false;
+  daemons.at('alice').clients.add({ name: 'shop', keys: ['treasury'], may: ['sign'] });
+  await cluster.pay('alice', 'order', '1', { asset: 'USDC', tip: '0.5' }, { client: 'shop' });
+  await cluster.passUntil(() => ledger.pool[0]?.tip === GWEI / 2n, 'the transaction');
+  await assert.rejects(
+    cluster.run('alice', 'speed-up-payment', { id: 'order', maxFee: '0.0017' }),
+    /needs a highest fee of at least/,
+  );
+  await cluster.run('alice', 'speed-up-payment', { id: 'order', tip: '3' });
+  await cluster.passUntil(() => ledger.pool[0]!.tip === 3n * GWEI, 'the speed-up');
+  await cluster.run('alice', 'cancel-payment', { id: 'order' });
+  await cluster.passUntil(() => ledger.pool[0]!.data === '0x', 'the cancellation');
+  await assertAgreement(daemons, true);
 });
 
-test("the check of funds includes a rollup's present data fee, also for open payments and a speed-up", async () => {
+test('a tip is raised only while the estimate exceeds it, and gas only if the node asks for more', async () => {
   const cluster = await PayingDaemons.start(shared);
   const { ledger } = cluster;
-  const lacksFunds = { code: 'USAGE', message: /needs [\d.]+ ETH with the fees/ };
-  // The data of a payment costs about 0.034 ETH.
-  const rollup = { perByte: ETHER / 10_000n };
-  Object.assign(ledger, { rollup, isAutomatic: false, funds: { coin: ETHER, token: 0n } });
-  await assert.rejects(cluster.pay('alice', 'first', '0.99'), lacksFunds);
-  await cluster.pay('alice', 'first', '0.9');
-  await cluster.reaches('alice', 'first', 'sent');
-  await assert.rejects(cluster.pay('alice', 'second', '0.05'), lacksFunds);
-  ledger.rollup = { ...rollup, perGas: ETHER / 100_000n };
-  await assert.rejects(cluster.run('alice', 'speed-up-payment', { id: 'first' }), lacksFunds);
-  ledger.rollup = { perByte: 1n };
-  await cluster.pay('alice', 'second', '0.05');
-});
-
-test('a chain without the oracle is asked for it only once', async () => {
-  const cluster = await PayingDaemons.start(shared);
-  for (const id of ['first', 'second']) await cluster.pay('alice', id);
-  assert.equal(countOf(cluster.ledger, 'eth_call'), 1);
+  ledger.isAutomatic = false;
+  await cluster.pay('alice', 'small');
+  await cluster.passUntil(() => ledger.pool.length === 1, 'the transaction');
+  const answers = new Map([['eth_maxPriorityFeePerGas', 3n * GWEI]]);
+  const stuck = (method: string): Ledger =>
+    ({ answer: () => hexOf(answers.get(method)!) }) as unknown as Ledger;
+  ledger.divert = (method) => (answers.has(method) ? stuck(method) : undefined);
+  await cluster.pass(240_000);
+  assert.deepEqual([...new Set(ledger.offered.map(({ tip }) => tip))], [GWEI, 3n * GWEI]);
+  ledger.pool = [];
+  answers.set('eth_estimateGas', 40_000n);
+  ledger.fails = (method) =>
+    method === 'eth_sendRawTransaction' && recordsOf(cluster.daemons, 'alice', 'signing').length < 3
+      ? new NodeRefusal(-32000, 'intrinsic gas too low', undefined)
+      : undefined;
+  await cluster.passUntil(() => ledger.pool[0]?.gas === 48_000n, 'more gas', 5_000);
 });

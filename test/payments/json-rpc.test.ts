@@ -31,7 +31,9 @@ async function withHiddenTransaction(): Promise<PayingDaemons> {
 test('a waiting transaction of JSON-RPC moves to the nonce of a payment that fails, at any party', async () => {
   for (const payer of ['alice', 'bob']) {
     const cluster = await PayingDaemons.start(shared);
-    await cluster.pay(payer, 'large', '5');
+    cluster.dropsFrom(payer, 'request');
+    await cluster.pay(payer, 'large');
+    cluster.drops = () => false;
     const sent = (await cluster.toolAt('alice'))({ value: 4n * ETHER });
     const hasNonce = (nonce: string) => () => headsAt(cluster, 'alice')[0]?.nonce === nonce;
     await cluster.passUntil(hasNonce('1'), 'the transaction');
@@ -85,7 +87,7 @@ test('a new holder keeps off the nonce of a transaction from before the resharin
   await cluster.reshare('alice', ['alice', 'bob']);
   await (await cluster.toolAt('alice'))({});
   await cluster.reshare('alice', ['alice', 'bob', 'charlie']);
-  assert.equal((await cluster.pay('charlie', 'next')).nonce, 1);
+  assert.deepEqual((await cluster.pay('charlie', 'next')).behind, { nonce: 0 });
 });
 
 test('a nonce is freed for one key although another key with the same address still uses it', async () => {
@@ -119,14 +121,19 @@ test('a payment gives way to a transaction that has got its nonce while the part
   const { ledger } = cluster;
   [ledger.isAutomatic, ledger.showsPool] = [false, false];
   const send = await cluster.toolAt('alice');
-  cluster.drops = ({ to, frame }) =>
-    to === 'alice' && 'subject' in frame && frame.subject.startsWith('claim');
-  assert.equal((await cluster.pay('bob', 'large', '5')).nonce, 0);
+  cluster.drops = ({ from, to, frame }) =>
+    'subject' in frame &&
+    (frame.subject.startsWith('claim') ? to === 'alice' : from === 'bob' && frame.subject === 'request');
+  assert.equal((await cluster.pay('bob', 'small', '0.5')).nonce, 0);
   await send({});
-  await cluster.passUntil(async () => (await cluster.get('bob', 'large')).nonce === 1, 'the move', 5_000);
+  await cluster.passUntil(
+    async () => (await cluster.get('bob', 'small')).behind?.nonce === 0,
+    'the move',
+    5_000,
+  );
 });
 
-test('a file keeps its request if a gap before a transaction of JSON-RPC is too small for it', async () => {
+test('the rows of a file fill a gap before a transaction of JSON-RPC, and go on behind it', async () => {
   for (const self of ['alice', 'bob']) {
     const cluster = await PayingDaemons.start(shared);
     const send = await cluster.toolAt('alice');
@@ -140,7 +147,6 @@ test('a file keeps its request if a gap before a transaction of JSON-RPC is too 
     await cluster.pass(60_000);
     assert.equal((await cluster.get(self, 'a')).request, request);
     cluster.approve(request!);
-    await cluster.pay(self, 'filler', '0.1');
     await cluster.reaches(self, 'b', 'paid');
   }
 });
@@ -169,6 +175,7 @@ test('the retry of a transaction that the node has refused does not replace the 
   await cluster.passUntil(() => headsAt(cluster, 'alice')[0]?.state === 'refused', 'the refusal', 5_000);
   await assert.rejects(refused, /the node refuses it/);
   ledger.fails = () => undefined;
-  assert.equal((await cluster.pay('bob', 'invoice', '5')).nonce, 0);
+  cluster.dropsFrom('bob', 'request');
+  assert.equal((await cluster.pay('bob', 'invoice', '0.5')).nonce, 0);
   await assert.rejects(send({}), /another payment has the nonce 0/);
 });

@@ -118,10 +118,9 @@ test("an operator's freeze holds up only the payments at that party, and says so
   assert.equal(cluster.daemons.at('bob').daemon.initiator.find(request!)?.request.from, 'bob');
 });
 
-test("two parties that reach each other only through the third do not take each other's nonces", async (t) => {
+test("two parties that reach each other only through the third do not take each other's payments", async (t) => {
   const cluster = await PayingDaemons.start(three);
-  const first = await cluster.pay('bob', 'first', '5');
-  const second = await cluster.pay('alice', 'second', '4');
+  const { request } = await cluster.pay('bob', 'first', '5');
   cluster.drops = ({ from, to }) => ![from, to].includes('charlie');
   for (const [self, peer] of [
     ['alice', 'bob'],
@@ -132,11 +131,10 @@ test("two parties that reach each other only through the third do not take each 
       'isUp',
       (name: string) => ![self, peer].includes(name as never),
     );
-  await cluster.pay('alice', 'third', '3');
+  await cluster.pay('alice', 'first', '5');
   await cluster.pass(70_000);
-  const all = await Promise.all(['first', 'second', 'third'].map((id) => cluster.get('charlie', id)));
-  assert.deepEqual([all[0]!.request, all[1]!.request], [first.request, second.request]);
-  assert.deepEqual(all.map(({ nonce }) => nonce).sort(), [0, 1, 2]);
+  assert.equal((await cluster.get('charlie', 'first')).request, request);
+  assert.equal(claimAt(cluster, 'charlie', 'first')!.promised.party, 'bob');
 });
 
 test('the restart of a party costs no approvals at another', async () => {
@@ -153,22 +151,7 @@ test('the restart of a party costs no approvals at another', async () => {
   assert.equal((await cluster.reaches('bob', 'second', 'paid')).request, second.request);
 });
 
-test('a party whose node stays down does not keep others from closing a gap, or from taking over', async () => {
-  const cluster = await PayingDaemons.start(three);
-  await cluster.pay('alice', 'gap', '5');
-  await cluster.pay('bob', 'small');
-  await cluster.pay('charlie', 'last', '4');
-  cluster.withoutNode.add('charlie');
-  await cluster.run('alice', 'cancel-payment', { id: 'gap' });
-  await cluster.reaches('bob', 'small', 'paid');
-  await cluster.pay('alice', 'last', '4');
-  const { initiator } = cluster.daemons.at('alice').daemon;
-  await cluster.passUntil(() => initiator.list().length > 0, 'the takeover', 5_000);
-  cluster.approve(initiator.list()[0]!.request.id);
-  await cluster.reaches('alice', 'last', 'paid');
-});
-
-test('a waiting payment holds nobody up while its party is down, and moves when that is back', async () => {
+test('a waiting payment holds nobody up while its party is down, and goes on when that is back', async () => {
   const cluster = await PayingDaemons.start(three);
   await cluster.pay('alice', 'large', '5');
   await cluster.kill('alice');
@@ -209,48 +192,21 @@ test('a party that comes back withdraws its request for a payment that another h
   assert.equal((await cluster.run('charlie', 'request-state', { id: request })).state, 'cancelled');
 });
 
-test("the outage of one party's node holds up neither its approved payment nor those of others", async () => {
+test("the outage of one party's node holds up no payment of the others, which can take its own over", async () => {
   const cluster = await PayingDaemons.start(three);
-  await cluster.pay('bob', 'large', '5');
-  await cluster.pay('bob', 'held');
+  const { request } = await cluster.pay('bob', 'large', '5');
   cluster.withoutNode.add('bob');
-  await approveAt(cluster.daemons.at('alice'), cluster.daemons.at('bob'));
-  assert.equal((await cluster.reaches('bob', 'large', 'sent')).nodeIsDown, true);
-  assert.equal((await cluster.get('bob', 'held')).nodeIsDown, true);
+  cluster.approve(request!);
   await cluster.pay('alice', 'next', '0.5');
-  await cluster.pay('charlie', 'held');
-  for (const id of ['next', 'large', 'held'])
-    assert.equal((await cluster.reaches('alice', id, 'paid')).nodeIsDown, undefined);
-  assert.equal(cluster.ledger.paid.length, 3);
-});
-
-test('two parties that have both had a payment signed do not take it from each other for ever', async () => {
-  const cluster = await PayingDaemons.start(three);
-  const approveBy = async (one: string, other: string, id: string | undefined): Promise<void> => {
-    await cluster.pass(5_000);
-    for (const [self, person] of [
-      [one, 'ann'],
-      [other, 'bea'],
-    ] as const) {
-      const daemon = cluster.daemons.at(self);
-      daemon.context.statements.decide(id!, decisionAt(daemon, person, id!));
-    }
-  };
-  await cluster.pay('charlie', 'first', '5');
-  // Without the hold, both transactions are signed while they cannot be claimed. A race can do the same.
-  for (const self of ['alice', 'bob']) cluster.daemons.at(self).daemon.initiator.holdWhile(() => false);
-  const isSigned = (self: string, request: string | undefined) => async () =>
-    (await cluster.run(self, 'request-state', { id: request })).state === 'done';
-  const atAlice = await cluster.pay('alice', 'second', '4');
-  await approveBy('alice', 'bob', atAlice.request);
-  await cluster.passUntil(isSigned('alice', atAlice.request), 'the first signature');
-  await cluster.kill('alice');
-  const atBob = await cluster.pay('bob', 'second', '4');
-  await approveBy('bob', 'charlie', atBob.request);
-  await cluster.passUntil(isSigned('bob', atBob.request), 'the second signature');
-  await cluster.up('alice');
-  await cluster.pass(30_000);
-  assert.ok(claimAt(cluster, 'charlie', 'second')!.promised.number < 10);
+  await cluster.reaches('alice', 'next', 'paid');
+  await cluster.pass(5_000);
+  assert.equal((await cluster.get('bob', 'large')).nodeIsDown, true);
+  await cluster.pay('alice', 'large', '5');
+  const { initiator } = cluster.daemons.at('alice').daemon;
+  await cluster.passUntil(() => initiator.list().length > 0, 'the takeover', 5_000);
+  cluster.approve(initiator.list()[0]!.request.id);
+  assert.equal((await cluster.reaches('alice', 'large', 'paid')).nodeIsDown, undefined);
+  assert.equal(cluster.ledger.paid.length, 2);
 });
 
 test('a signed transaction is not sent without a majority, and never after the payment was cancelled', async () => {
@@ -369,29 +325,18 @@ test('of two payments that a lost party may each have bound to one nonce, the ch
   assert.equal(ledger.paid.length, 2);
 });
 
-test('the reservation of a lost state folder blocks no other payment, not even at its own party', async () => {
+test('the reservation of a lost state folder soon blocks no other payment, not even at its own party', async () => {
   for (const self of ['alice', 'bob']) {
     const cluster = await PayingDaemons.start(three);
-    await cluster.pay('alice', 'large', '5');
+    cluster.dropsFrom('alice', 'request');
+    assert.equal((await cluster.pay('alice', 'lost')).nonce, 0);
+    cluster.drops = () => false;
     await recover(cluster, 'alice');
     await cluster.pay(self, 'small');
-    await cluster.pass(20_000);
+    await cluster.pass(45_000);
     const { state, nonce } = await cluster.get(self, 'small');
     assert.deepEqual([state, nonce], ['paid', 0]);
   }
-});
-
-test('the reservation of a lost state folder does not keep a lower payment from moving into a gap', async () => {
-  const cluster = await PayingDaemons.start(three);
-  await cluster.pay('charlie', 'first', '5');
-  await cluster.pay('bob', 'small');
-  assert.equal((await cluster.pay('alice', 'lost', '5')).nonce, 2);
-  await recover(cluster, 'alice');
-  await cluster.run('charlie', 'cancel-payment', { id: 'first' });
-  // That is before the holders look for orphans by themselves.
-  await cluster.pass(20_000);
-  assert.equal((await cluster.get('bob', 'small')).nonce, 0);
-  await cluster.reaches('bob', 'small', 'paid');
 });
 
 test('an order that loses its id to another one is not reported as failed', async () => {
@@ -438,4 +383,28 @@ test('a forged claim blocks no nonce, and cannot displace a true one', async () 
   );
   await cluster.pay('bob', 'next');
   await cluster.reaches('bob', 'next', 'paid');
+});
+
+test('a cancellation at a peer that crosses the claim of two rows leaves no gap', async () => {
+  const cluster = await PayingDaemons.start(three);
+  const payments = ['first', 'second'].map((id) => ({ id, amount: '0.1', asset: 'ETH', to: ACME }));
+  const { ledger, daemons } = cluster;
+  const call = ledger.call.bind(ledger);
+  let resume: (() => void) | undefined;
+  // alice has both signatures, and waits for her node before she claims them.
+  ledger.call = async (method, ...params) => {
+    if (!resume && method === 'eth_getTransactionCount' && recordsOf(daemons, 'alice', 'done').length > 0)
+      await new Promise<void>((resolve) => {
+        resume = resolve;
+      });
+    return await call(method, ...params);
+  };
+  await cluster.run('alice', 'pay', { payments });
+  await cluster.passUntil(() => resume !== undefined, 'the signatures', 1);
+  cluster.drops = ({ from, to }) => from === 'bob' && to === 'alice';
+  assert.equal((await cluster.run('bob', 'cancel-payment', { id: 'first' })).payment.state, 'failed');
+  cluster.drops = () => false;
+  resume!();
+  assert.equal((await cluster.reaches('alice', 'second', 'paid')).nonce, 0);
+  assert.equal(ledger.paid.length, 1);
 });

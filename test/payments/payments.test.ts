@@ -3,16 +3,15 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { stateLines } from '#src/cli/payments/text.js';
+import { DECIMALS_CALL } from '#src/content/ethereum/transfer.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
-import type { PaymentParts } from '#src/payments/parts.js';
-import { planRequests } from '#src/payments/plan.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isInFinalBlock } from '#src/service/ethereum/chain-queries.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
-import { approveAt, decisionAt } from '../support/approvals/people.js';
+import { approveAt } from '../support/approvals/people.js';
 import {
   assertAgreement,
   DaemonsWithKey,
@@ -181,23 +180,7 @@ test("a client cancels another caller's payment only with the permission to reje
   );
 });
 
-test('a speed-up that is approved late does not undo a cancellation at another party', async () => {
-  const cluster = await start();
-  const { ledger } = cluster;
-  ledger.isAutomatic = false;
-  await cluster.pay('alice', 'large', '5');
-  await approve(cluster);
-  await cluster.reaches('alice', 'large', 'sent');
-  await cluster.run('alice', 'speed-up-payment', { id: 'large' });
-  await cluster.run('bob', 'cancel-payment', { id: 'large' });
-  await cluster.passUntil(() => ledger.pool[0]!.value === 0n, 'the cancellation');
-  await approve(cluster);
-  await cluster.pass(10_000);
-  const { replacement, hash } = await cluster.get('alice', 'large');
-  assert.deepEqual([replacement?.state, hash, ledger.pool[0]!.value], ['failed', ledger.pool[0]!.hash, 0n]);
-});
-
-test('a payment waits for its approvers, with room in its fee cap up to the limit of the rule', async () => {
+test('a payment waits for its approvers, and may pay as much in fees as its rule allows', async () => {
   const cluster = await start(RULES.map((rule) => ({ ...rule, fee: '0.001' })));
   const params = { payments: [{ id: 'large', amount: '5', asset: 'ETH', to: ACME }] };
   const { requests } = await cluster.run('alice', 'pay-dry-run', params);
@@ -209,7 +192,7 @@ test('a payment waits for its approvers, with room in its fee cap up to the limi
   ] = requests as [(typeof requests)[0]];
   assert.deepEqual(
     [tried!.fee, tried!.maxFee, verdict.decision, verdict.rules[0]!.rule],
-    ['0.000231', '0.000861', 'waiting', 'large'],
+    ['0.000231', '0.000999999999999', 'waiting', 'large'],
   );
   await assert.rejects(cluster.get('alice', 'large'), /there is no payment/);
   const waiting = await cluster.pay('alice', 'large', '5');
@@ -225,121 +208,26 @@ test('a payment waits for its approvers, with room in its fee cap up to the limi
   assert.equal(recordsOf(cluster.daemons, 'charlie', 'requested').length, 1);
 });
 
-test('a denied or rejected payment has failed for good, and the one behind it moves into its place', async () => {
+test('a denied or rejected payment has failed for good', async () => {
   const cluster = await start();
-  const { daemons, ledger } = cluster;
   await cluster.pay('alice', 'denied', '11');
   assert.match((await cluster.reaches('bob', 'denied', 'failed')).reason!, /amount/);
-  const { request } = await cluster.pay('alice', 'rejected', '5');
-  await cluster.pay('bob', 'small');
-  await cluster.pass(65_000);
-  const behind = await cluster.get('bob', 'small');
-  assert.deepEqual([behind.state, behind.behind], ['waiting', { nonce: 0, payment: 'rejected' }]);
-  assert.deepEqual(
-    recordsOf(daemons, 'bob', 'requested').filter((line) => line.includes('"from":"bob"')),
-    [],
-  );
-  assert.match(cluster.problemsAt('bob'), /"small" waits behind the payment "rejected"/);
-  daemons
-    .at('alice')
-    .context.statements.decide(
-      request!,
-      decisionAt(daemons.at('alice'), 'ann', request!, { decision: 'rejected' }),
-    );
-  assert.equal((await cluster.reaches('bob', 'small', 'paid')).nonce, 0);
-  assert.equal(recordsOf(daemons, 'bob', 'signing').length, 1);
+  cluster.reject((await cluster.pay('alice', 'rejected', '5')).request!);
+  assert.match((await cluster.reaches('bob', 'rejected', 'failed')).reason!, /^rejected by ann/);
   for (const self of PARTIES) assert.equal((await cluster.pay(self, 'rejected', '5')).state, 'failed');
   assert.deepEqual(
-    [ledger.offered.length, cluster.ends],
-    [1, ['alice denied failed', 'alice rejected failed', 'bob small paid']],
-  );
-});
-
-test('an approved payment is signed only after those before it, and can be rejected until then', async () => {
-  const cluster = await start();
-  const { daemons, ledger } = cluster;
-  const requests: string[] = [];
-  for (const [self, id] of [
-    ['bob', 'first'],
-    ['alice', 'second'],
-    ['alice', 'third'],
-  ] as const)
-    requests.push((await cluster.pay(self, id, `${requests.length + 2}`)).request!);
-  const [first, second, third] = requests as [string, string, string];
-  for (const id of [second, third]) cluster.approve(id);
-  await cluster.pass(5_000);
-  assert.deepEqual(recordsOf(daemons, 'alice', 'signing'), []);
-  for (const self of PARTIES)
-    assert.equal(
-      (await cluster.get(self, 'second')).reason,
-      'waits behind the payment "first", which has the nonce 0',
-    );
-  const bob = daemons.at('bob');
-  bob.context.statements.decide(third, decisionAt(bob, 'ann', third, { decision: 'rejected' }));
-  cluster.approve(first);
-  await cluster.reaches('alice', 'second', 'paid');
-  await cluster.reaches('alice', 'third', 'failed');
-  assert.equal(ledger.paid.length, 2);
-});
-
-test('the payments of a request move into a gap together, and count once against the limit', async () => {
-  const cluster = await start([{ ...RULES[1], approvals: 2, perDay: '7' }]);
-  const pay = async (prefix: string): Promise<string> => {
-    const payments = rows('1', '2', '3').map((row) => ({ ...row, id: prefix + row.id }));
-    return (await cluster.run('alice', 'pay', { payments })).payments[0]!.request!;
-  };
-  const [wrong, right] = [await pay('wrong '), await pay('right ')];
-  cluster.approve(right);
-  await cluster.pass(5_000);
-  await cluster.run('alice', 'cancel', { id: wrong });
-  await cluster.pass(20_000);
-  cluster.approve((await cluster.get('alice', 'right row-0')).request!);
-  await cluster.reaches('alice', 'right row-2', 'paid');
-  assert.equal(cluster.ledger.paid.length, 3);
-});
-
-test('the payments of a call keep consecutive nonces, and are not split to fill a gap', async () => {
-  const cluster = await start([{ ...RULES[1], approvals: 2 }]);
-  for (const id of ['gap', 'between']) await cluster.pay('bob', id, '9', { asset: 'USDC' });
-  await cluster.run('bob', 'cancel-payment', { id: 'gap' });
-  await cluster.run('alice', 'pay', { payments: rows('1', '2', '3') });
-  const line = async (): Promise<string> => {
-    const all = await Promise.all(['between', 'row-0', 'row-2'].map((id) => cluster.get('alice', id)));
-    return `${all.map(({ nonce }) => nonce)} ${new Set(all.map(({ request }) => request)).size}`;
-  };
-  assert.equal(await line(), '1,2,4 2');
-  await cluster.passUntil(async () => (await line()).startsWith('0,'), 'the first move', 5_000);
-  cluster.approve((await cluster.get('bob', 'between')).request!);
-  await cluster.passUntil(async () => (await line()) === '0,1,3 2', 'the second move', 5_000);
-});
-
-test('a request ends where the nonces of its payments do not follow each other', async () => {
-  const cluster = await start();
-  const { address } = await cluster.run('alice', 'balances', {});
-  const account = { key: cluster.key, path: '', from: address.toLowerCase(), chain: 1 };
-  const content = { to: ACME, value: 1n, data: '0x' };
-  const planned = await planRequests(
-    { service: cluster.at('alice').context.service } as PaymentParts,
-    [0, 1, 3, 4].map((nonce) => ({ content, nonce, gas: 21_000n })),
-    { gasPrice: GWEI },
-    { account, client: undefined, committed: () => 0n },
-  );
-  assert.deepEqual(
-    planned.map(({ drafts }) => drafts.map(({ nonce }) => nonce)),
-    [
-      [0, 1],
-      [3, 4],
-    ],
+    [cluster.ledger.offered, cluster.ends],
+    [[], ['alice denied failed', 'alice rejected failed']],
   );
 });
 
 test('cancelling a request also ends the one that has replaced it', async () => {
   const cluster = await start();
-  const [first, second] = [await cluster.pay('alice', 'a', '5'), await cluster.pay('alice', 'b', '4')];
-  await cluster.run('alice', 'cancel', { id: first.request });
-  await cluster.passUntil(async () => (await cluster.get('alice', 'b')).nonce === 0, 'the move', 5_000);
-  await cluster.run('alice', 'cancel', { id: second.request });
-  assert.equal((await cluster.get('bob', 'b')).state, 'failed');
+  const { request } = await cluster.pay('alice', 'large', '5');
+  const { payment } = await cluster.run('alice', 'speed-up-payment', { id: 'large' });
+  assert.ok(![request, undefined].includes(payment.request));
+  await cluster.run('alice', 'cancel', { id: request });
+  assert.equal((await cluster.get('bob', 'large')).state, 'failed');
 });
 
 test("a repeated payment that still waits is refused if its payee's address has changed", async () => {
@@ -363,16 +251,6 @@ test('the removal of a payee makes only its own payment of a request fail', asyn
   assert.equal(cluster.ledger.paid.length, 2);
 });
 
-test('the room in the fee caps of a call does not use up a limit that its usual caps fit', async () => {
-  const cluster = await start([{ ...RULES[2], amount: '2', feesPerDay: '0.0014' }]);
-  const payments = ['a', 'b', 'c'].map((id) => ({ id, amount: '2', asset: 'ETH', to: ACME }));
-  const { requests } = await cluster.run('alice', 'pay-dry-run', { payments });
-  assert.deepEqual(
-    requests.map(({ verdict }) => verdict.decision),
-    ['waiting', 'waiting', 'waiting'],
-  );
-});
-
 test('concurrent payments that exceed a limit together use it only for those that are paid', async () => {
   const cluster = await start([{ ...RULES[0], amount: '3', perDay: '4' }]);
   await Promise.all(['3', '2', '0.8'].map((amount) => cluster.pay('alice', amount, amount)));
@@ -384,26 +262,13 @@ test('concurrent payments that exceed a limit together use it only for those tha
   assert.deepEqual(cluster.ends.toSorted(), ['alice 0.8 paid', 'alice 2 failed', 'alice 3 paid']);
 });
 
-test('a payment that a limit leaves to approvers says so, and the next is not signed before it', async () => {
+test('a payment that a limit leaves to approvers says so, and the next passes it', async () => {
   const cluster = await start([{ ...RULES[0], perDay: '1.5' }, RULES[2]!]);
   await Promise.all(['1', '0.9', '0.2'].map((amount) => cluster.pay('alice', amount, amount)));
   await cluster.reaches('alice', '1', 'paid');
   await cluster.pass(5_000);
   assert.equal((await cluster.get('alice', '0.9')).reason, 'waits for approval');
-  assert.equal(recordsOf(cluster.daemons, 'alice', 'signing').length, 1);
-});
-
-test('a gap is closed while another account of the key keeps paying', async () => {
-  const cluster = await start();
-  await cluster.pay('alice', 'gap', '5');
-  await cluster.pay('alice', 'small');
-  await cluster.run('alice', 'cancel-payment', { id: 'gap' });
-  for (let turn = 0; turn < 6; turn += 1) {
-    const payments = [{ id: `other ${turn}`, amount: '0.1', asset: 'ETH', to: ACME }];
-    await cluster.run('alice', 'pay', { payments, path: '1' });
-    cluster.clock.pass(2_500);
-  }
-  assert.notEqual((await cluster.get('alice', 'small')).state, 'waiting');
+  assert.equal(recordsOf(cluster.daemons, 'alice', 'signing').length, 2);
 });
 
 test('a speed-up that the balance does not cover is refused', async () => {
@@ -412,20 +277,16 @@ test('a speed-up that the balance does not cover is refused', async () => {
   cluster.ledger.funds.coin = ETHER + 21_000n * 22n * GWEI;
   await cluster.pay('alice', 'all');
   await cluster.reaches('alice', 'all', 'sent');
-  await assert.rejects(cluster.run('alice', 'speed-up-payment', { id: 'all' }), /this payment needs 1.0005/);
+  await assert.rejects(cluster.run('alice', 'speed-up-payment', { id: 'all' }), /this payment needs 1.00049/);
 });
 
-test('a waiting payment moves if another transaction uses its nonce, even one with the same content', async () => {
+test('a waiting payment keeps its request if a wallet makes a transaction with the same content', async () => {
   const cluster = await start();
   const { from, request } = await cluster.pay('alice', 'large', '5');
   cluster.ledger.mineForeign(from, ACME, 5n * ETHER);
-  await cluster.passUntil(
-    async () => ![request, undefined].includes((await cluster.get('alice', 'large')).request),
-    'the move',
-    5_000,
-  );
   await approve(cluster);
-  assert.equal((await cluster.reaches('bob', 'large', 'paid')).nonce, 1);
+  const paid = await cluster.reaches('bob', 'large', 'paid');
+  assert.deepEqual([paid.nonce, paid.request], [1, request]);
 });
 
 test('several payments share requests, none is made if one is wrong, and a second call adds only the missing', async () => {
@@ -465,9 +326,9 @@ test('a call is divided where the rules would deny one request, and its parts co
     (await cluster.run('alice', 'pay-dry-run', { payments: [...payments, ...more] })).requests.map(
       (request) => `${request.payments.map(({ amount }) => amount).join('+')} ${request.verdict.decision}`,
     );
-  assert.deepEqual(await plan([]), ['40+50 waiting', '60 waiting', '0.4+0.4 approved', '0.4 approved']);
+  assert.deepEqual(await plan([]), ['40+50+0.4+0.4 waiting', '60+0.4 waiting']);
   const tooMuch = rows('0', '0', '0', '90', '20').slice(3);
-  assert.deepEqual((await plan(tooMuch)).slice(1, 4), ['60 waiting', '90 waiting', '20 rejected']);
+  assert.deepEqual((await plan(tooMuch)).slice(1), ['60+0.4 waiting', '90 waiting', '20 rejected']);
   for (const [more, message] of [
     [tooMuch, /^payment "row-4": the rules deny it, after the other payments: .*260 USDC in 24 hours/],
     [['a', 'b', 'c'].map(coin), /^payment "c": the rules deny it, after the other payments/],
@@ -557,18 +418,18 @@ test('every party says what a payment waits for', async () => {
     ...new Set(await Promise.all(PARTIES.map(async (self) => (await cluster.get(self, id)).reason))),
   ];
   await cluster.pay('alice', 'large', '5');
-  await cluster.pay('bob', 'small');
   assert.deepEqual(await reasonsOf('large'), ['waits for approval']);
   const behind = ['waits behind the payment "large", which has the nonce 0'];
-  assert.deepEqual(await reasonsOf('small'), behind);
   cluster.ledger.isAutomatic = false;
   await approve(cluster);
+  await cluster.reaches('alice', 'large', 'sent');
+  await cluster.pay('bob', 'small');
   await cluster.reaches('bob', 'small', 'sent');
   await cluster.pass(5_000);
   assert.deepEqual(await reasonsOf('small'), behind);
 });
 
-test('a waiting payment is cancelled at any party, and the others of its request are asked for again', async () => {
+test('a waiting payment is cancelled at any party, and the others of its request go on', async () => {
   const cluster = await start([{ ...RULES[1], approvals: 2 }]);
   await cluster.run('alice', 'pay', { payments: rows('1', '2', '3') });
   const { payment } = await cluster.run('bob', 'cancel-payment', { id: 'row-0' });
@@ -733,15 +594,18 @@ test('a token is not paid if its contract has other decimals than the list', asy
   const { ledger } = cluster;
   ledger.decimals = 18n;
   // An error of the node must not pass for a contract without the function.
-  const contractCalls = (): number => ledger.calls.filter((each) => each === 'eth_call').length;
-  ledger.fails = (method) =>
-    method === 'eth_call' && contractCalls() === 2 ? new NodeRefusal(-32005, 'busy', undefined) : undefined;
+  let asked = 0;
+  ledger.divert = (method, [call]) => {
+    if (method === 'eth_call' && (call as { data: string }).data === DECIMALS_CALL && ++asked === 1)
+      throw new NodeRefusal(-32005, 'busy', undefined);
+    return undefined;
+  };
   await assert.rejects(cluster.pay('alice', 'id', '250', { asset: 'USDC' }), /busy/);
   const message = /USDC is listed with 6 decimals, but its contract 0x7070\w+ on chain 1 has 18/;
   await assert.rejects(cluster.pay('alice', 'id', '250', { asset: 'USDC' }), { code: 'USAGE', message });
   const { balances } = await cluster.run('alice', 'balances', {});
   assert.match(balances[1]!.problem!, message);
-  assert.deepEqual([balances[1]!.amount, contractCalls(), ledger.offered], [undefined, 5, []]);
+  assert.deepEqual([balances[1]!.amount, asked, ledger.offered], [undefined, 2, []]);
 });
 
 test('a reorganisation takes a payment back to sent, and a refused one is offered until the node takes it', async () => {

@@ -13,8 +13,11 @@ import { Ledger } from '../support/network/ledger.js';
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
 
-/** Every payment may be made, but none may be cancelled on the chain. */
-const WITHOUT_CANCELLATIONS = { policy: paymentsPolicy([{ ...RULES[0], to: '@payees' }]) };
+/** Installs rules under which a payment can be stopped, but not cancelled on the chain. */
+function denyAll({ daemons }: PayingDaemons, rules: readonly object[] = [{ ...RULES[1] }]): void {
+  for (const self of daemons.homes.parties)
+    daemons.at(self).context.policyApprovals.install(paymentsPolicy(rules));
+}
 
 /** Has alice sign the payment `fraud` while no node takes transactions. Returns the id of its request. */
 async function signUnsent(cluster: PayingDaemons, user?: Partial<User>): Promise<string> {
@@ -71,9 +74,10 @@ test("no party sends a removed client's payment, until somebody speeds it up", a
 });
 
 test('a party that has missed a stop asks a majority before it sends the transaction again', async () => {
-  const cluster = await PayingDaemons.start(shared, WITHOUT_CANCELLATIONS);
+  const cluster = await PayingDaemons.start(shared);
   await signUnsent(cluster);
   await cluster.pass(5_000);
+  denyAll(cluster);
   cluster.drops = ({ to, frame }) =>
     to === 'alice' && 'subject' in frame && frame.subject.startsWith('claim');
   await cluster.run('bob', 'cancel-payment', { id: 'fraud' });
@@ -103,6 +107,7 @@ test('a speed-up that is approved after a stop at another party is not sent', as
   cluster.ledger.isAutomatic = false;
   cluster.approve((await cluster.pay('alice', 'fraud', '5')).request!);
   await cluster.reaches('alice', 'fraud', 'sent');
+  denyAll(cluster, [{ ...RULES[2], name: 'renamed', to: '@payees' }]);
   // The speed-up undoes this first stop, but not the second.
   await cluster.run('bob', 'cancel-payment', { id: 'fraud' });
   const { payment } = await cluster.run('alice', 'speed-up-payment', { id: 'fraud' });
@@ -113,15 +118,14 @@ test('a speed-up that is approved after a stop at another party is not sent', as
   assert.equal(new Set(cluster.ledger.offered.map(({ hash }) => hash)).size, 1);
 });
 
-test('cancelling its request makes a signed payment fail, if it has not left its party', async () => {
+test('cancelling its request makes a payment fail whose signing has begun', async () => {
   const cluster = await PayingDaemons.start(shared);
-  cluster.daemons.at('alice').daemon.initiator.holdWhile(() => false);
-  await cluster.pay('bob', 'first', '5');
   const { request } = await cluster.pay('alice', 'fraud', '4');
+  cluster.dropsFrom('alice', 'begin');
   cluster.approve(request!);
-  const isSigned = async (): Promise<boolean> =>
-    (await cluster.run('alice', 'request-state', { id: request })).state === 'done';
-  await cluster.passUntil(isSigned, 'the signature');
+  await cluster.passUntil(async () => (await cluster.get('alice', 'fraud')).nonce === 0, 'the signing');
   await cluster.run('alice', 'cancel', { id: request });
-  assert.equal((await cluster.get('charlie', 'fraud')).state, 'failed');
+  cluster.drops = () => false;
+  await cluster.pass(40_000);
+  assert.deepEqual([(await cluster.get('charlie', 'fraud')).state, cluster.ledger.offered], ['failed', []]);
 });

@@ -1,6 +1,7 @@
 /** Builds and recognises plain transfers of a chain's coin or of an ERC-20 token. Hex is in lower case. */
 import { fromHex } from '../../core/bytes.js';
 import { loadEthSigner } from '../packages.js';
+import type { EthereumLibrary } from './library.js';
 import { verifyTransaction } from './signed-transaction.js';
 import type { Fees } from './unsigned.js';
 
@@ -49,26 +50,43 @@ export const isEventOf = (
   log.topics.join() === [TRANSFER_EVENT, `0x${wordOf(from)}`, `0x${wordOf(to)}`].join() &&
   log.data === `0x${wordOf(units)}`;
 
-export interface SignedTransfer extends TransactionContent {
-  readonly hash: string;
-  /** The sender whom the signature proves. */
-  readonly from: string;
+/** A cancellation pays nothing, and only uses up a nonce of the account `from`. */
+export const cancellationOf = (from: string): TransactionContent => ({ to: from, value: 0n, data: '0x' });
+
+/** A transaction of type 0 or 2 without an access list. Those are the only ones that payments have. */
+export interface PlainTransaction extends TransactionContent {
   readonly chain: bigint | undefined;
   readonly nonce: bigint;
   readonly gas: bigint;
   readonly fees: Fees;
 }
 
-/** Parses a signed transaction of type 0 or 2, in hex. Returns undefined if it is anything else. */
+export interface SignedTransfer extends PlainTransaction {
+  readonly hash: string;
+  /** The sender whom the signature proves. */
+  readonly from: string;
+}
+
+/** Parses a signed transaction in hex. Returns undefined unless it is plain. */
 export async function parseTransfer(hex: string): Promise<SignedTransfer | undefined> {
   const bytes = fromHex(hex.slice(2));
   const verified = bytes && (await verifyTransaction(bytes));
   if (verified === undefined) return undefined;
-  const { type, raw, hash } = verified.transaction;
-  if (type !== 'legacy' && type !== 'eip1559') return undefined;
+  const plain = plainOf(verified.transaction);
+  return plain && { hash: verified.transaction.hash, from: verified.sender.toLowerCase(), ...plain };
+}
+
+/** Parses a well-formed transaction, and checks no signature. Returns undefined unless it is plain. */
+export const parsePlain = async (bytes: Uint8Array): Promise<PlainTransaction | undefined> =>
+  plainOf((await loadEthSigner()).Transaction.fromBytes(bytes));
+
+function plainOf({
+  type,
+  raw,
+}: ReturnType<EthereumLibrary['Transaction']['fromBytes']>): PlainTransaction | undefined {
+  if (type !== 'legacy' && (type !== 'eip1559' || ('accessList' in raw && raw.accessList.length > 0)))
+    return undefined;
   return {
-    hash,
-    from: verified.sender.toLowerCase(),
     chain: raw.chainId,
     nonce: raw.nonce,
     gas: raw.gasLimit,
@@ -82,6 +100,8 @@ export async function parseTransfer(hex: string): Promise<SignedTransfer | undef
   };
 }
 
+/** The highest price of gas that a transaction may pay. */
+export const capOf = (fees: Fees): bigint => ('gasPrice' in fees ? fees.gasPrice : fees.maxFeePerGas);
 export type MinedTransfer = Pick<SignedTransfer, 'from' | 'nonce' | keyof TransactionContent>;
 
 /** Reads a transaction without checking its signature, because a receipt has shown that it is `from`'s. */

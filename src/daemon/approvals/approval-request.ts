@@ -8,6 +8,7 @@ import { type RiskFlag, riskFlagsOf } from '../../content/risk-flags.js';
 import type { PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { DecodedItem } from '../../party/operation.js';
+import type { PaymentRequestField } from '../../storage/audit/fields.js';
 import { type Refusal, reasonOf } from './refusal.js';
 
 /** A request in the form in which the operator, the approval hook or the approval policy decides on it. */
@@ -44,6 +45,8 @@ export interface ApprovalRequest {
   readonly receivers?: readonly PartyName[] | undefined;
   /** The messages to sign, as this party decoded them. */
   readonly messages: readonly DecodedItem[];
+  /** Set for a payment request, whose messages are rows without nonces. */
+  readonly paymentRequest?: PaymentRequestField | undefined;
 }
 
 /** A party's decision on a request, and who made it. */

@@ -42,12 +42,13 @@ export interface Greeting {
   readonly policy?: string | undefined;
   /** The origin (URL) of the peer's console. */
   readonly console?: string | undefined;
+  readonly signer?: ControlBody<'greeting'>['signer'];
 }
 
 export interface ExchangeOptions {
   readonly context: Pick<
     DaemonContext,
-    'self' | 'cluster' | 'policyApprovals' | 'isUp' | 'post' | 'emit' | 'clock' | 'signal'
+    'self' | 'cluster' | 'policyApprovals' | 'rows' | 'isUp' | 'post' | 'emit' | 'clock' | 'signal'
   >;
   /** The version of ecdsa-mpc that this daemon announces to its peers. */
   readonly version: string;
@@ -242,11 +243,11 @@ export class ApprovalExchange {
     const policy = greeting.policy === null ? undefined : toHex(greeting.policy);
     const before = this.#greetings.get(peer);
     const hasNewPolicy = before?.policy !== policy;
-    const { version } = greeting;
+    const { version, signer } = greeting;
     this.rulesNumber += 1;
     this.#updateAndReportCaughtUp(() => {
       if (hasNewPolicy) this.#withoutSuccessor.delete(peer);
-      this.#greetings.set(peer, { version, policy, console: greeting.console ?? undefined });
+      this.#greetings.set(peer, { version, policy, signer, console: greeting.console ?? undefined });
       if (policy === this.#ownHash || this.#differing.has(peer)) return;
       this.#differing.add(peer);
       clock.after(DIFFERENCE_MILLIS, () => this.#reportDifference(peer));
@@ -278,7 +279,7 @@ export class ApprovalExchange {
     });
   }
 
-  /** Sends `peer` this daemon's version, approval policy hash and console origin. */
+  /** Sends `peer` this daemon's version, approval policy hash, console origin and approval mode. */
   #greet(peer: PartyName): void {
     const { context, version } = this.#options;
     const { file } = context.policyApprovals;
@@ -286,6 +287,7 @@ export class ApprovalExchange {
       version,
       policy: file.policy === undefined ? null : fromHex(file.policy.hash)!,
       console: this.consoleOf(context.self) ?? null,
+      signer: { mode: context.policyApprovals.mode, folder: context.rows.folder },
     });
   }
 

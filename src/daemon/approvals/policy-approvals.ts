@@ -16,6 +16,7 @@ import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { PolicyEvaluation, SpendCount } from '../../approvals/rules.js';
 import type { TotalKey } from '../../approvals/spend-entries.js';
 import { isForApproversOnly } from '../../config/operations.js';
+import type { ApprovalMode } from '../../config/settings.js';
 import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { fromHex } from '../../core/bytes.js';
@@ -74,6 +75,11 @@ export class PolicyApprovals {
       decides: (operation) => this.decides(operation),
     };
     this.#changes = new PolicyChanges(context, state);
+  }
+
+  /** Who decides on signing requests here. */
+  get mode(): ApprovalMode['by'] {
+    return this.isInForce ? 'policy' : (this.#context.approvalMode() ?? 'command');
   }
 
   /** Whether the approval policy decides on requests for this operation. */
@@ -270,13 +276,15 @@ export class PolicyApprovals {
       return seen!.get(name)!;
     };
     const { decisions, suspended } = this.#context.statements();
+    const basis = this.#context.rows.basisOf(request);
     return verdictOf({
       request,
+      basis,
       policy,
       isBehind: policy === this.file.policy && this.isBehind(request.from),
       key: this.#namesOf(request),
       approvals: decisions
-        .approvalsOf(request.lot ?? request.id)
+        .approvalsOf(basis?.is === 'rows' ? basis.of.id : (request.lot ?? request.id))
         .map(({ approval: { person }, console }) => ({ person, console })),
       rejection: decisions.rejectionOf(request.id)?.approval,
       suspended,

@@ -10,6 +10,7 @@ import type { PartyIdentity } from '../../network/party-signature.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { ClusterLimits } from '../limits/cluster-limits.js';
 import type { Statements } from '../statements/statements.js';
+import type { PaymentRows } from './payment-rows.js';
 import type { PolicyFile, PolicyFileContext } from './policy-file.js';
 
 export interface PolicyContext extends PolicyFileContext {
@@ -18,6 +19,7 @@ export interface PolicyContext extends PolicyFileContext {
   readonly identity: PartyIdentity;
   readonly clock: Clock;
   readonly limits: ClusterLimits;
+  readonly rows: Pick<PaymentRows, 'basisOf'>;
   readonly approvalMode: () => Settings['approval']['by'] | undefined;
   /**
    * Whether this party's approval policy may be out of date, so that it could wrongly deny a request from

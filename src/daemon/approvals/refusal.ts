@@ -92,8 +92,12 @@ export const refusalSchema = z.discriminatedUnion('type', [
    * - `check`: the request fails some other check. It conflicts with the party's settings or keys, or its
    *   content is not acceptable.
    * - `not-admitted`: the request is too old or has already ended, or too many requests are open.
+   * - `nonce`: the party has signed a row with another nonce, or cannot know. It needs a new approval.
    */
-  z.strictObject({ type: z.enum(['operator', 'hook', 'not-holder', 'check', 'not-admitted']), reason }),
+  z.strictObject({
+    type: z.enum(['operator', 'hook', 'not-holder', 'check', 'not-admitted', 'nonce']),
+    reason,
+  }),
 ]);
 export type Refusal = z.output<typeof refusalSchema>;
 type Denial = Extract<Refusal, { type: 'policy' }>;

@@ -15,6 +15,8 @@ import {
 } from '../../approvals/rules.js';
 import type { ApprovalRequest } from './approval-request.js';
 import { evaluateBatchOperation } from './evaluate-batch.js';
+import { evaluatePayments } from './evaluate-payments.js';
+import type { PaymentBasis } from './payment-rows.js';
 import { approverRefusal, policyRefusal, type Refusal } from './refusal.js';
 
 export interface VerdictInputs {
@@ -23,6 +25,7 @@ export interface VerdictInputs {
   /** Whether this party may have missed a change that replaces `policy`. */
   readonly isBehind: boolean;
   readonly key: KeyNames;
+  readonly basis?: PaymentBasis | undefined;
   readonly approvals: readonly VerifiedApproval[];
   readonly rejection: PasskeyApproval | undefined;
   readonly suspended: ReadonlySet<string>;
@@ -68,15 +71,19 @@ export type Verdict = { readonly judgement: PolicyEvaluation } & (
 export function verdictOf(inputs: VerdictInputs): Verdict {
   const { request, policy, key, approvals, rejection, suspended, spent, spentOrReserved, replaced, now } =
     inputs;
+  const { basis } = inputs;
   const judgeWith = (circumstances: EvaluationInputs): PolicyEvaluation => {
     const judgeOne = (one: RuleRequest): PolicyEvaluation =>
       evaluatePolicy(policy, one, approvals, circumstances);
+    if (basis !== undefined)
+      return evaluatePayments(basis, policy, { ...request, ...key }, approvals, circumstances);
     return request.keys
       ? evaluateBatchOperation(request, judgeOne)
       : judgeOne(Object.assign({}, request, key));
   };
   const strict = judgeWith({ now, replaced, suspended, spent: spentOrReserved ?? spent });
   if (rejection !== undefined) return { is: 'deny', refusal: approverRefusal(rejection), judgement: strict };
+  if (basis?.is === 'refused') return { is: 'deny', refusal: basis.refusal, judgement: strict };
   if (strict.decision === 'approved') return { is: 'allow', judgement: strict };
 
   const judgement = spentOrReserved === undefined ? strict : judgeWith({ now, replaced, suspended, spent });

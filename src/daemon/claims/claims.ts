@@ -67,6 +67,8 @@ export interface Proposal {
  */
 export type Leadership = 'leading' | 'bound' | 'refused' | Order;
 
+/** For this long, a reservation keeps other payments from its nonce, unless its leader renews it. */
+export const RESERVATION_MILLIS = 30_000;
 /** For this long, a leader counts as running after a peer has said so. */
 const SEEN_MILLIS = 15_000;
 
@@ -91,6 +93,8 @@ export class Claims implements Disposable {
   /** The monotonic time at which a peer has last heeded a leader that this party is not connected to. */
   readonly #seenAt = new Map<PartyName, number>();
 
+  /** The monotonic time at which each reservation was stored, or first seen after the start. */
+  readonly #reservedAt = new WeakMap<Claim, number>();
   readonly #cachedProofOf = memoized((claim: Claim) => this.#proofOf(claim));
 
   constructor(context: ClaimsContext) {
@@ -99,7 +103,9 @@ export class Claims implements Disposable {
     this.calls = new Calls(context);
     this.copies = new Copies(context, this.store, (claim, from) => this.#take(claim, from));
     this.otherNonces = new OtherNonces(context, (key) => this.copies.holdersOf(key));
-    this.store.watchers.add((name, { promised, isChosen }) => {
+    this.store.watchers.add((name, claim) => {
+      const { promised, isChosen, reserved } = claim;
+      if (reserved !== undefined) this.#reservedAt.set(claim, context.clock.millis());
       const ballot = this.#unused.get(name)?.ballot;
       if (ballot && (isChosen || compareBallots(ballot, promised) !== 0)) this.#unused.delete(name);
     });
@@ -115,11 +121,18 @@ export class Claims implements Disposable {
    * leader can go on, so that an outage or a freeze at one party holds nobody up.
    */
   holderOf(account: KeyAccount, nonce: number, except?: string): Claim | undefined {
-    const { self, limits } = this.#context;
-    const isLive = ({ order, promised: { party } }: Claim): boolean =>
-      party === self
+    const { self, limits, clock } = this.#context;
+    const isLive = (claim: Claim): boolean => {
+      const {
+        order,
+        promised: { party },
+      } = claim;
+      if (!this.#reservedAt.has(claim)) this.#reservedAt.set(claim, clock.millis());
+      if (clock.millis() >= this.#reservedAt.get(claim)! + RESERVATION_MILLIS) return false;
+      return party === self
         ? this.isLeading(nameOf(order))
         : this.#canGoOn(party, order.key) && !limits.ignored.includes(party);
+    };
     const rivals = this.store
       .withNonce(account, nonce)
       .filter(({ order }) => order.key === account.key && nameOf(order) !== except);
@@ -173,7 +186,7 @@ export class Claims implements Disposable {
           const number = (this.store.get(nameOf(order))?.promised.number ?? 0) + 1;
           return { order, reserved, promised: { number, party: self } };
         });
-        const own = claims.map((claim) => this.#vote('promise', claim, self, holders));
+        const own = this.#votes('promise', claims, self, holders);
         const isFree = (votes: Votes, at: number): boolean =>
           hasMajority(votes, at, holders) && votesOn(votes, at).every(({ claim }) => !claim?.accepted);
         const votes = await this.#call({ step: 'promise', key, holders, claims }, own, (given) =>
@@ -197,13 +210,18 @@ export class Claims implements Disposable {
     const { self, post, isUp } = this.#context;
     const open = wishes.filter(({ order }) => !this.store.get(nameOf(order))?.isChosen);
     const led = await this.lead(open.filter(({ order }) => !this.hasBallot(nameOf(order))));
+    let hasGap = false;
     const proposed = open.flatMap(({ order, binding }): Claim[] => {
       const name = nameOf(order);
       const { ballot, adopted } = this.#unused.get(name) ?? {};
-      this.#unused.delete(name);
       const stored = this.store.get(name)?.order;
-      if (ballot === undefined || stored === undefined || !isSameOrder(stored, order)) return [];
-      return [{ order: stored, promised: ballot, accepted: { ballot, binding: adopted ?? binding } }];
+      const isLed = ballot !== undefined && stored !== undefined && isSameOrder(stored, order);
+      hasGap ||= !isLed && 'nonce' in binding;
+      if (hasGap && 'nonce' in binding) return [];
+      this.#unused.delete(name);
+      return isLed
+        ? [{ order: stored, promised: ballot, accepted: { ballot, binding: adopted ?? binding } }]
+        : [];
     });
     const { missing } = await this.#inBatches(
       proposed,
@@ -211,7 +229,8 @@ export class Claims implements Disposable {
       undefined,
       async (batch, key, holders) => {
         // A peer takes the call for this party's own vote, so it gets only what this party has accepted.
-        const claims = batch.filter((claim) => this.#vote('accept', claim, self, holders).agrees);
+        const accepted = this.#votes('accept', batch, self, holders);
+        const claims = batch.filter((_, at) => accepted[at]!.agrees);
         const own = claims.map(() => ({ agrees: true, isLeading: false }));
         const votes = await this.#call({ step: 'accept', key, holders, claims }, own, (given) =>
           claims.every((_, at) => hasMajority(given, at, holders)),
@@ -227,20 +246,6 @@ export class Claims implements Disposable {
       },
     );
     return led.missing.length > 0 ? led.missing : missing;
-  }
-
-  /**
-   * Returns those of these payments of one key on which no peer works, as after the loss of a state folder.
-   * It ends their reservations.
-   */
-  async dropOrphaned(orders: readonly Order[]): Promise<Order[]> {
-    const { missing, each } = await this.read(orders);
-    const claimOf = (order: Order): Claim | undefined => this.store.get(nameOf(order));
-    const isOrphan = (order: Order, at: number): boolean =>
-      each[at]!.length === 0 && !claimOf(order)?.accepted && !this.isLeading(nameOf(order));
-    const orphans = missing.length > 0 ? [] : orders.filter(isOrphan);
-    await this.lead(orphans.flatMap((order) => (claimOf(order)?.reserved === undefined ? [] : { order })));
-    return orphans;
   }
 
   /** Frees an id for which this party has never had a majority. */
@@ -286,7 +291,7 @@ export class Claims implements Disposable {
     const votes =
       message.step === 'read'
         ? message.payments.map((each) => this.#read(each))
-        : message.claims.map((claim) => this.#vote(message.step, claim, peer, holders));
+        : this.#votes(message.step, message.claims, peer, holders);
     post(peer, 'claim-votes', { call, votes });
   }
 
@@ -312,7 +317,26 @@ export class Claims implements Disposable {
     return { agrees: true, claim, isLeading: this.isLeading(name), seesLeader };
   }
 
-  /** Applies a step of the leader `from`, which may be this party. */
+  /**
+   * Applies a step of the leader `from`, which may be this party. The transactions of a call have rising
+   * nonces. Once one is refused, so are the later ones, which would otherwise be sent behind a gap.
+   */
+  #votes(
+    step: 'promise' | 'accept',
+    claims: readonly Claim[],
+    from: PartyName,
+    holders: readonly PartyName[],
+  ): Vote[] {
+    let hasGap = false;
+    return claims.map((claim) => {
+      const hasNonce = step === 'accept' && boundOf(claim) !== undefined;
+      if (hasGap && hasNonce) return { agrees: false, isLeading: this.isLeading(nameOf(claim.order)) };
+      const vote = this.#vote(step, claim, from, holders);
+      hasGap ||= hasNonce && !vote.agrees;
+      return vote;
+    });
+  }
+
   #vote(step: 'promise' | 'accept', asked: Claim, from: PartyName, holders: readonly PartyName[]): Vote {
     const name = nameOf(asked.order);
     const [stored, isLeading] = [this.store.get(name), this.isLeading(name)];

@@ -13,7 +13,7 @@
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import { withOtherQuorum } from '../../party/quorum.js';
-import { requestEvent, type ValidRequest } from '../validate-request.js';
+import { paymentRequestOf, requestEvent, type ValidRequest } from '../validate-request.js';
 import type { Announcer } from './announcer.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { type PeerExclusion, QuorumTracker, type QuorumTrackerContext } from './quorum-tracker.js';
@@ -43,14 +43,12 @@ const DISK_PENALTIES = { ok: 0, slow: 1_000, stalled: LAST_CHOICE_PENALTY } as c
 const BUSY_ATTEMPTS = 12;
 
 /**
- * What a request that a quorum has approved still waits for: the end of a freeze, or the payments with lower
- * nonces.
+ * What a request that a quorum has approved still waits for: the end of a freeze or, if it is a payment
+ * request, the signing of its rows.
  */
-export type Hold = 'freeze' | 'nonce';
+export type Hold = 'freeze' | 'rows';
 
 export class Chooser {
-  /** Whether the request must not be signed yet, because it is a payment behind an unsigned one. */
-  isEarly: (request: ValidRequest) => boolean = () => false;
   readonly #context: InitiatorContext;
   readonly #quorumTrackerContext: QuorumTrackerContext;
   readonly #announcer: Announcer;
@@ -219,8 +217,9 @@ export class Chooser {
     if (before !== undefined) own.choose(undefined);
     this.#holds.delete(own);
     let chosen = this.#hasProposal(own) ? this.#choose(own, isLate) : undefined;
-    if (chosen !== undefined && own.commitState === 'uncommitted' && this.isEarly(chosen)) {
-      this.#holds.set(own, 'nonce');
+    if (chosen !== undefined && paymentRequestOf(chosen.content) !== undefined) {
+      this.#holds.set(own, 'rows');
+      own.condition.changed();
       chosen = undefined;
     }
     if (chosen !== undefined) {
@@ -262,7 +261,7 @@ export class Chooser {
     const { self, clock, post } = this.#context;
     const partiesLackingApprovals = (): readonly PartyName[] => {
       const { approvals, lackingApprovals } = own.quorumTracker;
-      return own.isApproved || approvals.size === 0
+      return own.isApproved || this.#holds.get(own) === 'rows' || approvals.size === 0
         ? []
         : lackingApprovals.concat(approvals.has(self) ? [] : self).sort();
     };

@@ -9,7 +9,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { isOperation, operationOf } from '../../party/operations/table.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
 import type { ControlBody } from '../control-messages.js';
-import { callAtTime, expiryOf } from './open-request.js';
+import { callAtTime, expiryOf, lifetimeOf } from './open-request.js';
 import type { ParticipantContext } from './peer-request.js';
 import { reportedEnding, unneededRecord } from './peer-requests.js';
 import { failureRecord } from './request-errors.js';
@@ -32,8 +32,8 @@ export class DormantRequests implements Disposable {
       if (!isDurable || request.from === self) continue;
       const expire = (): void =>
         this.fail(id, new MpcError('TIMEOUT', `${request.from} has not come back in time`), 'expired');
-      const time = expiryOf({ made: request.made ?? 0 }, context);
-      this.#timers.set(id, callAtTime(clock, time, context.settings.requestTimeoutMillis, expire));
+      const time = expiryOf({ ...request, made: request.made ?? 0 }, context);
+      this.#timers.set(id, callAtTime(clock, time, lifetimeOf(request, context.settings), expire));
     }
   }
 

@@ -19,6 +19,7 @@ import { refused } from '../../party/request-fields.js';
 import { printId } from '../../protocol/key-share.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { Admission } from '../approvals/admission.js';
+import type { PaymentRows } from '../approvals/payment-rows.js';
 import { BusyError } from '../busy-error.js';
 import type { DaemonContext } from '../context.js';
 import type { SigningSession } from '../limits/cluster-limits.js';
@@ -35,6 +36,7 @@ type GateContext = Pick<
   | 'clock'
   | 'policyApprovals'
   | 'limits'
+  | 'rows'
   | 'partials'
   | 'statements'
   | 'record'
@@ -98,6 +100,7 @@ export class AttemptGate implements Disposable {
     this.#checkDecoding();
     this.checkKeys();
     this.#checkRejections();
+    this.#checkRows();
     context.limits.followMode();
     if (this.#isDecidedByPolicy())
       this.#admission = context.policyApprovals.admit(requests.map(approvalRequest), this.#session);
@@ -120,6 +123,7 @@ export class AttemptGate implements Disposable {
     const { store, record, limits } = this.#context;
     const { owners, signal, deferred } = this.#options;
     let count: (() => CountedSpend) | undefined;
+    let storeRows: ReturnType<PaymentRows['check']> | undefined;
     try {
       const verdicts =
         signing && limits.exchange.allowed(this.#session.id, this.#session.signers, sessionSignal);
@@ -130,12 +134,14 @@ export class AttemptGate implements Disposable {
       this.#checkRejections();
       if (this.#isDecidedByPolicy() !== (this.#admission !== undefined)) throw modeChangedError();
       count = this.#admission?.confirm();
+      storeRows = this.#checkRows();
     } catch (error) {
       if (error instanceof BusyError && !signal.aborted) await deferred?.(error);
       throw error;
     }
     if (!this.#isResend) {
       this.#counted = count?.();
+      storeRows?.(this.#admission?.judgements.map(({ rule }) => rule) ?? []);
       if (signing !== undefined) this.partials.markReleased();
       for (const event of this.#records(signing)) record(event);
     }
@@ -186,6 +192,10 @@ export class AttemptGate implements Disposable {
   #checkDecoding(): void {
     if (!this.#isResend && this.#requests.some((request) => isOutdated(this.#context, request)))
       throw new BusyError('the approval policy or the holders have changed since the request was decoded');
+  }
+
+  #checkRows(): ReturnType<PaymentRows['check']> | undefined {
+    return this.#isResend ? undefined : this.#context.rows.check(this.#requests.map(approvalRequest));
   }
 
   #checkRejections(): void {

@@ -46,6 +46,7 @@ import {
   describeRequest,
   hasOtherHolders,
   isOutdated,
+  paymentRequestOf,
   requestEvent,
   type ValidRequest,
   validateRequest,
@@ -53,7 +54,7 @@ import {
 import { Announcer } from './announcer.js';
 import { Chooser, type Hold } from './chooser.js';
 import { CutOffAttempts } from './cut-off-attempts.js';
-import { callAtTime, expiryOf, tooLateTo } from './open-request.js';
+import { callAtTime, expiryOf, lifetimeOf, tooLateTo } from './open-request.js';
 import { type InitiatorContext, OwnRequest, type RequestCaller, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
 import {
@@ -139,11 +140,6 @@ export class Initiator {
     return own && this.#chooser.holdOf(own);
   }
 
-  /** Keeps approved requests from being signed while `isEarly` holds. A review lets them go on. */
-  holdWhile(isEarly: (request: ValidRequest) => boolean): void {
-    this.#chooser.isEarly = isEarly;
-  }
-
   usage(): Record<string, ResourceUsage> {
     return this.#announcer.usage();
   }
@@ -195,9 +191,12 @@ export class Initiator {
     this.#own.set(id, own);
     this.#scheduler.add(own);
     own.startTimer('expiry', () =>
-      callAtTime(clock, expiryOf(request, this.#context), settings.requestTimeoutMillis, () =>
+      callAtTime(clock, expiryOf(request, this.#context), lifetimeOf(request, settings), () =>
         own.endAfterAttempt({
-          error: expired(own, this.#context, policyApprovals.waitsForPeople(request)),
+          error:
+            this.#chooser.holdOf(own) === 'rows'
+              ? new MpcError('TIMEOUT', `the request ${id} has expired before all its payments could be paid`)
+              : expired(own, this.#context, policyApprovals.waitsForPeople(request)),
           state: 'expired',
         }),
       ),
@@ -415,7 +414,8 @@ export class Initiator {
   #tryHeadStart(own: OwnRequest): void {
     const { quorumTracker, caller, self } = own;
     if (quorumTracker.isToAll || caller.isResumed || !quorumTracker.approvals.has(self)) return;
-    if (this.answers.areQuick(own) && !this.#chooser.isEarly(own.request)) this.#scheduler.tryHeadStart(own);
+    if (this.answers.areQuick(own) && !paymentRequestOf(own.request.content))
+      this.#scheduler.tryHeadStart(own);
   }
 
   #decideHere(own: OwnRequest): void {
@@ -459,7 +459,11 @@ export class Initiator {
         own.end({ error, state: 'rejected' });
         return;
       }
-      this.#record(own, { state: 'rejected', error, isByRules: dependsOnRules(refusal) }, event);
+      this.#record(
+        own,
+        { state: 'rejected', error, isByRules: dependsOnRules(refusal), refusal: refusal.type },
+        event,
+      );
       own.end({ error, state: 'rejected' });
     }
     this.#emitToCallerAndOutput(own, { event: 'decision', party: self, id, ...decisionForRecord(decided) });
@@ -519,19 +523,21 @@ export class Initiator {
       state === 'rejected' &&
       !isByApprover &&
       [...quorumTracker.withheld.values()].some(({ by }) => by === 'rules');
+    const refusal = isByApprover ? 'person' : quorumTracker.obstacle?.refusal;
     if (!own.hasEnded)
-      this.#record(own, { state, error, isByRules }, failureRecord(own.request.id, error, state));
+      this.#record(own, { state, error, isByRules, refusal }, failureRecord(own.request.id, error, state));
     this.#reportEnd(own, error);
     return error;
   }
 
   #record(own: OwnRequest, end: RequestEnd, event: AuditEvent): void {
-    own.conclude(end);
+    own.conclude(end, this.#context.rows.isUsed(own.request.id));
     this.#context.record(event);
   }
 
   /** Reports the final state to the peers and in the daemon's output. */
-  #reportEnd(own: OwnRequest, error?: MpcError): void {
+  #reportEnd(own: OwnRequest, failure?: MpcError): void {
+    const error = own.state === 'done' ? undefined : failure;
     const { emit, self: party } = this.#context;
     const { id, from, operation, participants } = own.request;
     this.answers.reportEnd(own, {

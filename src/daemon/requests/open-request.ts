@@ -18,15 +18,17 @@
  * - Only the first call of `end` has an effect, and no attempt begins after it.
  */
 
+import { longestLifetimeOf } from '../../config/settings.js';
 import { anyOf, type CombinedSignal } from '../../core/abort-signal.js';
 import { fromHex } from '../../core/bytes.js';
-import type { Clock } from '../../core/clock.js';
-import { boundsOf } from '../../core/clock.js';
+import { boundsOf, type Clock } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
+import type { OperationRequest } from '../../party/operations/table.js';
 import type { CommitState } from '../../storage/audit/commit-state.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
-import type { ReceivedRequest } from '../validate-request.js';
+import type { DaemonContext } from '../context.js';
+import { paymentRequestOf, type ReceivedRequest } from '../validate-request.js';
 import {
   type EndReason,
   type EndState,
@@ -249,9 +251,19 @@ export class OpenRequest {
  * cannot extend the lifetime of its request.
  */
 export const expiryOf = (
-  { made }: Pick<ReceivedRequest, 'made'>,
-  { clock, settings }: { clock: Clock; settings: { readonly requestTimeoutMillis: number } },
-): number => Math.min(made, clock.now().getTime()) + settings.requestTimeoutMillis;
+  request: Lasting & Pick<ReceivedRequest, 'made'>,
+  { clock, settings }: { clock: Clock; settings: Lifetimes },
+): number => Math.min(request.made, clock.now().getTime()) + lifetimeOf(request, settings);
+
+/** A request as it was received, or as the audit log has it. */
+type Lasting = { readonly content?: OperationRequest; readonly paymentRequest?: object | undefined };
+type Lifetimes = Pick<DaemonContext['settings'], 'requestTimeoutMillis' | 'paymentTimeoutMillis'>;
+
+/** Returns for how long a request stays open, and its approvals count. */
+export function lifetimeOf({ content, paymentRequest }: Lasting, settings: Lifetimes): number {
+  const isLong = (paymentRequest ?? (content && paymentRequestOf(content))) !== undefined;
+  return isLong ? longestLifetimeOf(settings) : settings.requestTimeoutMillis;
+}
 
 /**
  * Calls `act` at `time`, in milliseconds since 1970. This party's clock may be wrong, so `time` must also be

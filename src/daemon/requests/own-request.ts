@@ -15,20 +15,18 @@
  */
 
 import { whenAborted } from '../../core/abort-signal.js';
-import type { MpcError, PartyName } from '../../core/errors.js';
-import { invariant } from '../../core/errors.js';
+import { invariant, type MpcError, type PartyName } from '../../core/errors.js';
 import type { EventSink } from '../../party/events.js';
 import type { OperationOutcome, RunContext } from '../../party/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
+import type { Refusal } from '../approvals/refusal.js';
 import type { DaemonContext } from '../context.js';
-import type { ValidRequest } from '../validate-request.js';
-import { withDecoding } from '../validate-request.js';
+import { type ValidRequest, withDecoding } from '../validate-request.js';
 import type { HeadStart } from './head-start.js';
 import { OpenRequest } from './open-request.js';
 import type { QuorumTracker } from './quorum-tracker.js';
 import type { RequestQueue } from './request-queue.js';
-import type { EndReason, EndState } from './states.js';
-import { byCaller } from './states.js';
+import { byCaller, type EndReason, type EndState } from './states.js';
 
 /** The final state of a request of this party, with its outcome or error. */
 export type RequestEnd =
@@ -38,6 +36,7 @@ export type RequestEnd =
       readonly error: MpcError;
       /** True if the refusal came from a party's rules or settings, and not from an approver. */
       readonly isByRules: boolean;
+      readonly refusal?: Refusal['type'] | undefined;
     };
 
 /** The user or client that has submitted a request to this daemon. */
@@ -420,10 +419,10 @@ export class OwnRequest extends OpenRequest implements Disposable {
 
   /**
    * Moves the request to its final state, and notifies its caller. The audit record of that state must be
-   * written next.
+   * written next. A payment request that `hasSignedRows` is done, whatever has ended it.
    */
-  conclude(end: RequestEnd): void {
-    this.close(end.state);
+  conclude(end: RequestEnd, hasSignedRows = false): void {
+    this.close(hasSignedRows ? 'done' : end.state);
     this.#isRefusedByRules = end.state !== 'done' && end.isByRules;
     this.caller.ends?.(end);
   }

@@ -160,6 +160,7 @@ export class PeerAnswers {
       this.#chooser.exclude(own, from, {
         error: refusalError(from, refusal, own.request),
         by: dependsOnRules(refusal) ? 'rules' : 'others',
+        refusal: refusal.type,
       });
     const { self: party, emit } = this.#context;
     const decision = approved ? 'approved' : 'rejected';
@@ -313,7 +314,12 @@ export class PeerAnswers {
     const state = logged.commitState !== 'uncommitted' ? 'undecided' : stateAfter(error, ending);
     record(failureRecord(id, error, state));
     const reason = reasonForPeers(logged.request.operation, state, error);
-    const report = { id: fromHex(id)!, state, code: error.code, reason };
+    const report = {
+      id: fromHex(id)!,
+      state: this.#context.rows.isUsed(id) ? 'done' : state,
+      code: error.code,
+      reason,
+    } as const;
     for (const peer of this.#peersUp()) post(peer, 'end', report);
   }
 

@@ -15,7 +15,7 @@ import type { AuditEvent } from '../../storage/audit/record.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import { type ControlBody, fitsQuota, MAX_REASON, type RequestLoad } from '../control-messages.js';
 import { type ReceivedRequest, requestEvent } from '../validate-request.js';
-import { callAtTime, expiryOf } from './open-request.js';
+import { callAtTime, expiryOf, lifetimeOf } from './open-request.js';
 import { PeerBatchOperations } from './peer-batch-operations.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
@@ -74,7 +74,7 @@ export class PeerRequests {
       clock.now(),
       new Date(until),
       statements.decisions.open(id, operation.name, request),
-      callAtTime(clock, until, this.#context.settings.requestTimeoutMillis, () => this.#expire(open)),
+      callAtTime(clock, until, lifetimeOf(request, this.#context.settings), () => this.#expire(open)),
     );
     this.#open.set(id, open);
     this.#loads.set(from, load);
@@ -139,6 +139,8 @@ export class PeerRequests {
     //   has stopped or is unreachable.
     if (!isLogged || (open.isDurable && ending.state === undefined)) this.remove(open);
     else if (report?.state === 'done' && open.isApproved && isBatchOperation(request.operation.name))
+      this.close(open, 'done', { event: 'done', id: request.id });
+    else if (this.#context.rows.isUsed(request.id))
       this.close(open, 'done', { event: 'done', id: request.id });
     else if (hasTakenEffect(this.#context, request.id, request.content))
       this.close(open, 'done', effectRecord(request.id, open.commitState));
@@ -254,7 +256,7 @@ export class PeerRequests {
     const { post } = this.#context;
     const reason = open.isApproved
       ? 'its approval has expired'
-      : `nobody has decided within ${formatDuration(this.#context.settings.requestTimeoutMillis)}`;
+      : `nobody has decided within ${formatDuration(lifetimeOf(open.request, this.#context.settings))}`;
     if (!open.isRunning && open.ending === undefined)
       post(from, 'withdrawn', { id: open.id, end: 'expired', reason });
     const error = open.isApproved

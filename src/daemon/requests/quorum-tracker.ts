@@ -9,6 +9,7 @@
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import type { KeyHolder } from '../../party/operation.js';
+import type { Refusal } from '../approvals/refusal.js';
 import { holdersOf, type ValidRequest, withDecoding, withParties } from '../validate-request.js';
 
 /** The quorum for which a party has approved a request. */
@@ -28,6 +29,7 @@ export interface PeerExclusion {
    * Undefined if the request has not ended there, and only one attempt to execute it has failed.
    */
   readonly by?: 'rules' | 'others' | 'time' | 'end' | undefined;
+  readonly refusal?: Refusal['type'] | undefined;
 }
 
 export interface QuorumTrackerContext extends KeyHolder {

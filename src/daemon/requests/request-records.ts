@@ -14,7 +14,13 @@ import {
 } from '../../storage/audit/facts.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
-import { identityOf, paymentTagsOf, type ReceivedRequest, type ValidRequest } from '../validate-request.js';
+import {
+  identityOf,
+  paymentRequestOf,
+  paymentTagsOf,
+  type ReceivedRequest,
+  type ValidRequest,
+} from '../validate-request.js';
 
 /** Records a new request, with the name of its key at this party. */
 export function recordRequested(
@@ -35,6 +41,7 @@ export function recordRequested(
     ...identityOf(request),
     predecessors: facts.predecessors,
     payments: paymentTagsOf(content),
+    paymentRequest: paymentRequestOf(content),
     idempotencyKey: content.idempotencyKey,
     keyName,
     newName,

@@ -4,6 +4,7 @@
  * tell the peer that the request was cancelled.
  */
 import { z } from 'zod';
+import { longestLifetimeOf } from '../../config/settings.js';
 import type { PartyName } from '../../core/errors.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import type { ParticipantContext } from './peer-request.js';
@@ -41,7 +42,7 @@ export class UnloggedCancellations {
     const keys =
       this.#keys.get(from) ?? new Set(this.#table.keys().filter((key) => key.startsWith(`${from} `)));
     this.#keys.set(from, keys.add(`${from} ${id}`));
-    this.#table.put(`${from} ${id}`, true, clock.now().getTime() + settings.requestTimeoutMillis);
+    this.#table.put(`${from} ${id}`, true, clock.now().getTime() + longestLifetimeOf(settings));
     const [oldest] = keys;
     if (keys.size <= MAX_CANCELLATIONS) return;
     keys.delete(oldest!);

@@ -6,7 +6,7 @@ import type { PasskeyApproval } from '../../approvals/assertion.js';
 import type { Enrolments } from '../../approvals/enrolments.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
-import type { Settings } from '../../config/settings.js';
+import type { longestLifetimeOf } from '../../config/settings.js';
 import { fromHex, type Random } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -22,7 +22,7 @@ import type { StatementOf } from './statement.js';
 export interface StatementsContext extends Recording {
   readonly self: PartyName;
   readonly cluster: ClusterConfig;
-  readonly settings: Pick<Settings, 'requestTimeoutMillis'>;
+  readonly settings: Parameters<typeof longestLifetimeOf>[0];
   readonly identity: PartyIdentity;
   readonly store: Keystore;
   readonly keys: Pick<KeyRing, 'freezer'>;

@@ -22,6 +22,7 @@ import {
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { partiesOf } from '../../config/cluster.js';
 import { ruleOperationOf } from '../../config/operations.js';
+import { longestLifetimeOf } from '../../config/settings.js';
 import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import type { RequestSummaryFields } from '../../party/operation.js';
@@ -331,7 +332,7 @@ export class Decisions {
     // The request is over, but a successor may still arrive. That is possible only for an API client's
     // Ethereum transaction (`isMovable`), and only until the request's expiry time.
     const isMovable = request.client !== undefined && request.items?.[0]?.startsWith('ethereum ');
-    const mayFollow = isMovable && boundsOf(clock).earliest < made + settings.requestTimeoutMillis;
+    const mayFollow = isMovable && boundsOf(clock).earliest < made + longestLifetimeOf(settings);
     return !mayFollow && this.#successorsOf(id).length === 0;
   }
 
@@ -353,7 +354,7 @@ export class Decisions {
     const { clock, settings } = this.#context;
     const quota = this.#quotaOf(approval);
     for (const [id, since] of quota) {
-      if (quota.size < MAX_RELAYED || clock.millis() - since < settings.requestTimeoutMillis) break;
+      if (quota.size < MAX_RELAYED || clock.millis() - since < longestLifetimeOf(settings)) break;
       quota.delete(id);
       this.#relayed.delete(id);
     }

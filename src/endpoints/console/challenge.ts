@@ -12,6 +12,7 @@ import { toHex } from '../../core/bytes.js';
 import { escapeHidden } from '../../core/display-name.js';
 import { MpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
+import { lifetimeOf } from '../../daemon/requests/open-request.js';
 import { parse } from '../../service/parse.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 
@@ -51,22 +52,23 @@ export function checkOwnName(person: string, signedInApprover: string | undefine
 
 /**
  * Returns the challenge for a decision on a request, or for the enrolment of a passkey. A signed approval
- * stays valid for the duration in the setting `requestTimeout`.
+ * stays valid for as long as a request of its kind may stay open.
  *
  * Throws `USAGE` if the input is invalid or there is no approval policy. For an enrolment, it also runs
  * {@link checkOwnName}. Otherwise the browser could prompt for a signature that the daemon then refuses.
  */
 export function challengeFor(
-  { policyApprovals, statements, settings, clock }: PublicContext,
+  { policyApprovals, statements, settings, clock, audit }: PublicContext,
   asked: unknown,
   signedInApprover?: string,
 ): Challenge {
   const input = parse(schema, asked);
   if ('person' in input) checkOwnName(input.person, signedInApprover);
   const policy = policyOf(policyApprovals);
+  const request = 'id' in input ? audit.unfinished().get(input.id)?.request : undefined;
   const signed = {
     decision: 'decision' in input ? input.decision : 'approved',
-    until: clock.now().getTime() + settings.requestTimeoutMillis,
+    until: clock.now().getTime() + lifetimeOf(request ?? {}, settings),
     policy: policy.hash,
     reason: 'id' in input && input.decision === 'rejected' ? reasonOf(input.reason) : undefined,
   } as const;

@@ -85,9 +85,10 @@ export function aboutRequest(
   const { from, client, operation, key, keyName } = context.audit.unfinished().get(id)?.request ?? {};
   const { facts, total, messages = [] } = open?.valid ?? {};
   const summary = messages.length === 1 ? messages[0]!.summary : facts?.summary;
-  const payments = messages.flatMap((read) =>
-    read.payment ? { ...read.payment, summary: read.summary } : [],
-  );
+  const payments = messages.flatMap(({ payment, summary }) => {
+    const { request: _, terms: __, ...shown } = payment ?? {};
+    return 'id' in shown ? { ...shown, summary } : [];
+  });
   return {
     id,
     from,

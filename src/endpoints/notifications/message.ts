@@ -108,8 +108,9 @@ const HEADINGS: Readonly<Record<Notification['event'], string>> = {
 };
 
 function headingOf(notification: Notification): string {
-  const { event, operation, voided } = notification;
+  const { event, operation, voided, reason } = notification;
   if (voided) return 'Approval needed again';
+  if (event === 'held' && reason !== undefined) return 'Approved payments wait for a signer';
   if (event === 'done' && operation === 'sign') return 'Request signed';
   return isOutdatedProposal(notification) ? 'Proposal outdated' : HEADINGS[event];
 }
@@ -122,9 +123,9 @@ function placeOf({ event, party, operator, onlyHere }: Notification): string {
 }
 
 /** Says how far the end of a request holds, unless that is clear from the heading. */
-function scopeOf({ event, from = '', onlyHere, omitted }: Notification): string | undefined {
+function scopeOf({ event, from = '', onlyHere, omitted, reason }: Notification): string | undefined {
   if (onlyHere) return `Other parties may still complete the request. ${literal(from)} knows its outcome.`;
-  if (event === 'held')
+  if (event === 'held' && reason === undefined)
     return 'It is signed when the key is unfrozen, unless it is rejected or expires first.';
   return event === 'undecided' && !omitted
     ? 'The request may have been signed, or may have taken effect.'

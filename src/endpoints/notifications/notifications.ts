@@ -25,6 +25,7 @@ import type { JournalTable } from '../../storage/journal/journal.js';
 import type { PostResult } from '../webhooks/post.js';
 import { endIdOf } from '../webhooks/start-webhooks.js';
 import {
+  aboutRequest,
   eventOf,
   frozenEvent,
   type NotificationDetails,
@@ -220,6 +221,11 @@ export class Notifications implements Disposable {
       this.#announce(details);
       this.#stored.put(mark, null, this.#now + GIVE_UP_MILLIS);
     });
+  }
+
+  /** Posts that an approved payment request waits for a signer. Its approvers would take it for paid. */
+  onHeld(id: string, reason: string): void {
+    this.#runAndLogErrors(() => this.#announce({ ...aboutRequest(this.#source, id), event: 'held', reason }));
   }
 
   [Symbol.dispose](): void {

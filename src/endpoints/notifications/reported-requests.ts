@@ -7,6 +7,7 @@
  * for the initiator's report. It asks for the report whenever the initiator connects.
  */
 import { z } from 'zod';
+import { paymentRequestIdOf } from '../../approvals/recorded-rows.js';
 import { EVENTS, type NotificationEvent } from '../../config/notification-settings.js';
 import type { PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
@@ -209,7 +210,9 @@ export class ReportedRequests {
   /** Handles the end of a request at this party. With `isNews`, it is posted even as the first message. */
   #endedHere(id: string, { state, ...what }: Outcome, isNews: boolean): void {
     const { self, audit, isUp } = this.#source.context;
-    const from = this.#initiators.get(id) ?? (isNews ? audit.unfinished().get(id)?.request.from : undefined);
+    const logged = audit.unfinished().get(id)?.request;
+    const from =
+      this.#initiators.get(id) ?? (isNews && logged && !paymentRequestIdOf(logged) ? logged.from : undefined);
     if (from === undefined || this.#ended.has(id)) return;
     if (from === self || state === 'done') {
       this.#end(id, { state, ...what });
@@ -225,8 +228,9 @@ export class ReportedRequests {
 
   #reported(from: PartyName, id: string, { state, code, reason }: ControlBody<'end'>): void {
     const { audit } = this.#source.context;
-    const logged = state === 'rejected' ? audit.unfinished().get(id) : undefined;
-    if ((this.#initiators.get(id) ?? logged?.request.from) !== from) return;
+    const logged = state === 'rejected' ? audit.unfinished().get(id)?.request : undefined;
+    // People know a signing of rows only by its payment request.
+    if ((this.#initiators.get(id) ?? logged?.from) !== from || (logged && paymentRequestIdOf(logged))) return;
     const why = legible(reason, MAX_REASON) || undefined;
     // The initiator's word cannot take back a partial signature.
     if (state !== 'done' && audit.begun(from).endOf(id) === 'signing')

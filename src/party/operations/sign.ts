@@ -18,6 +18,7 @@ import {
 import { signedOriginalSchema } from '../../content/signed-original.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { asciiJson } from '../../core/untrusted.js';
 import type { Curve } from '../../crypto/curve/curve.js';
 import { MAX_PATH_LENGTH, parsePath } from '../../crypto/curve/derivation.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
@@ -25,14 +26,14 @@ import { type SchemeName, schemeOf } from '../../crypto/curve/names.js';
 import { describeSignature } from '../../crypto/signatures/described.js';
 import { printId } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
-import { predecessorsField } from '../../storage/audit/fields.js';
+import { MAX_ROWS, paymentRequestField, predecessorsField } from '../../storage/audit/fields.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { checkNoSolanaPayment } from '../backups/recovered-attributes.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
 import { checkUnfrozen, frozenLast } from '../freezes/check.js';
 import { gated } from '../gate.js';
 import type { CallableOperation, DecodedItem, SignInputs } from '../operation.js';
-import { paymentTagSchema } from '../payment-fields.js';
+import { MAX_NOTES_LENGTH, type PaymentTag, paymentTagSchema } from '../payment-fields.js';
 import { chooseQuorum, resolveQuorum } from '../quorum.js';
 import {
   commonFieldsFor,
@@ -68,22 +69,28 @@ const itemField = z.strictObject({
 
 export { itemParams, type RequestItem };
 
-const request = z.strictObject({
-  operation: z.literal('sign'),
-  ...commonRequestFields,
-  key: keyIdField,
-  /** Exactly the parties that sign, in the order of their names. */
-  quorum: partiesField,
-  receivers: partiesField,
-  /**
-   * Who gets the signatures: `all` for every signer, or the name of one party, which must then be a signer.
-   * If this field is set, `quorum` and `receivers` are only a proposal, and the initiator may later choose
-   * another quorum.
-   */
-  receiver: partyField.exactOptional(),
-  items: z.array(itemField).min(1).max(MAX_ITEMS),
-  predecessors: predecessorsField.exactOptional(),
-});
+const request = z
+  .strictObject({
+    operation: z.literal('sign'),
+    ...commonRequestFields,
+    key: keyIdField,
+    /** Exactly the parties that sign, in the order of their names. */
+    quorum: partiesField,
+    receivers: partiesField,
+    /**
+     * Who gets the signatures: `all` for every signer, or the name of one party, which must then be a signer.
+     * If this field is set, `quorum` and `receivers` are only a proposal, and the initiator may later choose
+     * another quorum.
+     */
+    receiver: partyField.exactOptional(),
+    items: z.array(itemField).min(1).max(MAX_ROWS),
+    predecessors: predecessorsField.exactOptional(),
+    paymentRequest: paymentRequestField.exactOptional(),
+  })
+  .refine(
+    ({ items, paymentRequest }) => paymentRequest !== undefined || items.length <= MAX_ITEMS,
+    'has too many messages',
+  );
 export type SignRequest = z.output<typeof request>;
 
 const result = resultOf(signedFields, ({ sharing, receivers, signatures }: SignOutcome) => ({
@@ -104,7 +111,7 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
 
   requestOf(
     { key, items, quorum: wanted, receiver },
-    { cluster, store, clock, random, client, note, predecessors, payments, isUp, failuresOf },
+    { cluster, store, clock, random, client, note, predecessors, payments, paymentRequest, isUp, failuresOf },
   ) {
     const stored = chooseKey(store, key);
     const { sharing } = newestOf(stored);
@@ -133,13 +140,15 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
       // (which provides `isUp`), and only if the caller has not named a quorum (`wanted`).
       ...(isUp !== undefined && wanted === undefined && { receiver: receiver ?? store.party }),
       ...(predecessors && { predecessors }),
+      ...(paymentRequest && { paymentRequest }),
       items: items
         .map((item) => requestItemOf(item, kindOf(item, kinds, sharing.curve.name)))
         .map((item, at) => (payments === undefined ? item : { ...item, payment: payments[at]! })),
     };
   },
 
-  participants({ key: keyId, quorum, receivers, receiver, items }, party) {
+  participants(asked, party) {
+    const { key: keyId, quorum, receivers, receiver, items } = asked;
     const signers = signersOf({ keyId, quorum }, party);
     if (quorum.includes(party.store.party) && !party.isOpen) checkUnfrozen(party.store, keyId);
     if (quorum.filter((name) => receivers.includes(name)).join() !== receivers.join())
@@ -151,9 +160,7 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
     const other = items.find(({ kind }) => !kinds.includes(kind));
     if (other !== undefined)
       throw refused(`the key signs ${kinds.join(', ')} at ${party.store.party}, not ${other.kind}`);
-    const payments = items.filter(({ kind, payment }) => payment !== undefined && kind === 'ethereum');
-    if (payments.length < items.length && items.some(({ payment }) => payment !== undefined))
-      throw refused('a request with payments has a message that is not the transaction of a payment');
+    checkPaymentTags(asked);
     checkNoSolanaPayment(party.store, inForce(stored).sharing, items);
     return signers;
   },
@@ -184,8 +191,10 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
     return { summary, key, quorum, receivers, receiver, items: items.map(describeItem), predecessors };
   },
 
-  decode: ({ key, items }, { cluster, store }) =>
-    decodeItems(items, inForce(store.key(key)!).sharing, cluster),
+  decode: ({ key, items, paymentRequest }, { cluster, store }) =>
+    decodeItems(items, inForce(store.key(key)!).sharing, cluster, {
+      most: paymentRequest ? MAX_ROWS : MAX_ITEMS,
+    }),
 
   presignatures: ({ key, quorum }, { curve }) =>
     schemeFor(curve).hasPresignatures ? { keyId: key, quorum } : undefined,
@@ -199,6 +208,38 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
       : signStored(context, scheme, context.stored, asked);
   }),
 };
+
+/** Throws unless the request is a payment request, a signing of payments, replacements, or none of these. */
+function checkPaymentTags({ items, paymentRequest, quorum, receiver }: SignRequest): void {
+  const first = items[0]!.payment;
+  if (paymentRequest === undefined && items.every(({ payment }) => payment === undefined)) return;
+  const tags = items.flatMap(({ kind, payment }) => (kind === 'ethereum' && payment) || []);
+  if (first === undefined || tags.length < items.length)
+    throw refused('a request with payments has a message that is not the transaction of a payment');
+  const isReplacement = first.replaces !== undefined;
+  const fits = ({ replaces, request, terms }: PaymentTag): boolean => {
+    if ((replaces !== undefined) !== isReplacement || request !== first.request) return false;
+    if (terms === undefined) return first.terms === undefined && (request ?? paymentRequest) === undefined;
+    const isRow = terms.nonce === undefined;
+    return (
+      first.terms !== undefined &&
+      isRow === (paymentRequest !== undefined) &&
+      (isReplacement || 'content' in terms)
+    );
+  };
+  const isRequestValid =
+    !isReplacement && first.request === undefined && paymentRequest?.folders.length === quorum.length;
+  // Approvals count only for the named signers, so neither request may leave its quorum open.
+  const hasNamedSigners = paymentRequest !== undefined || (first.request !== undefined && !isReplacement);
+  if (
+    !tags.every(fits) ||
+    new Set(tags.map(({ id }) => id)).size < tags.length ||
+    (paymentRequest !== undefined && !isRequestValid) ||
+    (hasNamedSigners && receiver !== undefined) ||
+    asciiJson(tags.flatMap(({ note }) => note ?? [])).length > MAX_NOTES_LENGTH
+  )
+    throw refused('the payments of the request do not fit together');
+}
 
 const receiversOf = (quorum: readonly PartyName[], receiver: string): PartyName[] =>
   receiver === 'all' ? [...quorum] : [receiver];

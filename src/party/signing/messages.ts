@@ -16,7 +16,7 @@ import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { DecodedItem } from '../operation.js';
 import type { PaymentTag } from '../payment-fields.js';
 import { rootKeyOf } from '../root-key.js';
-import { asPayment, replacedBy } from './payments.js';
+import { asPayment, checkTerms, replacedBy } from './payments.js';
 import { countRefusal } from './refusals.js';
 
 /** A message to sign, as it appears in a request. */
@@ -53,7 +53,7 @@ export async function decodeItems(
   items: readonly RequestItem[],
   sharing: DecodingKey,
   cluster: DecodingConfig,
-  { isDryRun = false } = {},
+  { isDryRun = false, most = MAX_ITEMS } = {},
 ): Promise<readonly DecodedItem[]> {
   const decodings: DecodedItem[] = [];
   let calls = 0;
@@ -70,8 +70,8 @@ export async function decodeItems(
       });
   }
   const count = decodings.flatMap(({ digests }) => digests).length;
-  if (count <= MAX_ITEMS) return decodings;
-  throw new MpcError('USAGE', `${count} signatures in one request, and ${MAX_ITEMS} are allowed`, {
+  if (count <= most) return decodings;
+  throw new MpcError('USAGE', `${count} signatures in one request, and ${most} are allowed`, {
     hint: 'divide the messages among several requests',
   });
 }
@@ -88,6 +88,7 @@ export async function decodeItem(
   const { hosts, names, payees } = cluster;
   const context = { ...catalogOf(cluster), key, path, hosts, names, payees };
   const read = await decodeMessage(kind, message, context);
+  if (payment?.terms) await checkTerms(message, read.signer!, payment.terms);
   const replaced = payment?.replaces && (await replacedBy(read, payment.replaces, context));
   const original = replaced?.original ?? item.original;
   const signedFee = original && (await signedFeeOf(item, original, derived ?? publicKey, context));

@@ -4,13 +4,16 @@
  */
 import { normalizedAddress } from '../../content/addresses.js';
 import { decodeMessage } from '../../content/content.js';
+import { coins } from '../../content/ethereum/assets.js';
 import { parseSignedTransaction, type SignedTransaction } from '../../content/ethereum/signed-transaction.js';
+import { capOf, parsePlain } from '../../content/ethereum/transfer.js';
 import { remarked, withMarks } from '../../content/marks.js';
 import { type DecodedMessage, type DecoderContext, refusal } from '../../content/message-type.js';
 import { asMpcError } from '../../core/errors.js';
 import { quoted, quotedText } from '../../core/untrusted.js';
+import type { PaymentTerms } from '../../storage/audit/fields.js';
 import type { DecodedItem } from '../operation.js';
-import type { PaymentTag } from '../payment-fields.js';
+import { type PaymentTag, termsOf } from '../payment-fields.js';
 
 const WHOLE = Number.POSITIVE_INFINITY;
 
@@ -44,24 +47,53 @@ export async function replacedBy(
   }
 }
 
+/** Throws `CONTENT` unless `message` is a plain transaction of the account `from` with these terms. */
+export async function checkTerms(message: Uint8Array, from: string, terms: PaymentTerms): Promise<void> {
+  const plain = await parsePlain(message);
+  const account = { chain: Number(plain?.chain), from: from.toLowerCase() };
+  const nonce = terms.nonce === undefined ? undefined : Number(plain?.nonce);
+  const actual = plain && termsOf(account, plain, plain.gas * capOf(plain.fees), nonce);
+  if (actual?.fee !== terms.fee || actual.content !== terms.content || actual.nonce !== terms.nonce)
+    throw refusal('the transaction is not that of its payment', 'make payments with `ecdsa-mpc pay`');
+}
+
+/** Rounds a fee up to three digits. A ceiling is a multiple of the gas, and so is never a round number. */
+function roundedUp(wei: bigint): bigint {
+  const step = 10n ** BigInt(Math.max(0, String(wei).length - 3));
+  return ((wei + step - 1n) / step) * step;
+}
+
 /** `isSpeedUp` says that `read` differs from `replaced` only in its fees. */
 export function asPayment(
   read: DecodedMessage,
-  { id, by, note }: PaymentTag,
+  { id, by, note, request, terms }: PaymentTag,
   replaced: ReplacedTransaction | undefined,
   isSpeedUp: boolean,
-  { names }: DecoderContext,
+  context: DecoderContext,
 ): DecodedMessage & Pick<DecodedItem, 'payment'> {
+  const isRow = terms !== undefined && terms.nonce === undefined;
+  const fields = read.fields.flatMap(({ name, value }, at) => {
+    if (isRow && name === 'gas')
+      return {
+        name,
+        value: `at most ${coins(Number(read.facts.chain), roundedUp(BigInt(terms.fee)), context)}`,
+      };
+    // The nonce, the gas and its price are chosen only when a row is signed.
+    return isRow && (name === 'nonce' || name === 'price')
+      ? []
+      : { name, value: remarked(value, read.marks, at) };
+  });
   const own = remarked(read.summary, read.marks);
   const unverified = (name: string, text: string | undefined) =>
     text ? [{ name, value: `${quotedText(text, WHOLE)} (unverified)` }] : [];
   const [to = ''] = read.facts.to ?? [];
-  const listed = names?.get(normalizedAddress(to) ?? to);
+  const listed = context.names?.get(normalizedAddress(to) ?? to);
   return withMarks({
     ...read,
+    ...(isRow && { consumes: undefined, fees: undefined }),
     summary: `${replaced ? replacementText(read, own, replaced, isSpeedUp) : own}, with the id ${quoted(id, WHOLE)}`,
     fields: [
-      ...read.fields.map(({ name, value }, at) => ({ name, value: remarked(value, read.marks, at) })),
+      ...fields,
       ...(replaced ? [{ name: 'replaces', value: replaced.hash }] : []),
       { name: 'payment id', value: quoted(id, WHOLE) },
       ...unverified('payment note', note),
@@ -73,6 +105,8 @@ export function asPayment(
       note: note || undefined,
       payee: listed?.startsWith('in the list ') ? undefined : listed,
       replaces: replaced?.hash,
+      request,
+      terms,
     },
   });
 }

@@ -11,6 +11,8 @@ import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 
 /** The maximum number of signatures, and of approvals, of one request. */
 export const MAX_ITEMS = 64;
+/** The maximum number of rows of a payment request. */
+export const MAX_ROWS = 1_000;
 
 const MAX_REASON = 500;
 
@@ -141,6 +143,29 @@ export const predecessorsField = z.array(digest).min(1).max(MAX_PREDECESSORS);
 export const callersId = z.string().regex(/^[ -~]{1,255}$/, 'not printable');
 
 /**
+ * What a payment's transaction commits to, without its recipient and amount in the clear. The requester
+ * states it, so that the request's id covers it. Each party compares it with the transaction.
+ */
+export const paymentTermsField = z.strictObject({
+  /** The SHA-256 of the chain, `to`, `value` and `data`. Missing for a cancellation. */
+  content: digest.exactOptional(),
+  /** The gas times its highest price, in wei. For a row of a payment request, that is its fee ceiling. */
+  fee: z.string().regex(/^(0|[1-9]\d{0,77})$/),
+  /** Missing for a row of a payment request. */
+  nonce: z.int().min(0).exactOptional(),
+});
+export type PaymentTerms = z.output<typeof paymentTermsField>;
+
+/** Marks a signing request as a payment request, which signs nothing (daemon/approvals/payment-rows.ts). */
+export const paymentRequestField = z.strictObject({
+  /** The id of each signer's state folder, in the order of the quorum. */
+  folders: z.array(hex(8)).min(1).max(MAX_PARTIES),
+  /** The rules that have refused the rows at their submission, for example because of a used-up limit. */
+  without: z.array(rule).max(1_000),
+});
+export type PaymentRequestField = z.output<typeof paymentRequestField>;
+
+/**
  * The initiator's word that a message is the transaction of a payment (see party/payment-fields.ts). The
  * payment's note, and the signed transaction that the message `replaces`, are given by their SHA-256.
  */
@@ -149,6 +174,8 @@ const paymentTag = z.strictObject({
   by: callersId.optional(),
   noteHash: digest.optional(),
   replaces: digest.optional(),
+  request: digest.optional(),
+  terms: paymentTermsField.optional(),
 });
 export type RecordedPaymentTag = z.output<typeof paymentTag>;
 
@@ -170,7 +197,7 @@ export const request = {
    */
   items: z
     .array(z.string().regex(/^[a-z-]{1,32} [0-9a-f]{64} \d{1,10}( [0-9/]{1,120})?$/, 'not a message'))
-    .max(MAX_ITEMS)
+    .max(MAX_ROWS)
     .optional(),
   nonce: hex(16).optional(),
   /**
@@ -184,7 +211,8 @@ export const request = {
   /** The earlier requests for the same payment. `details` covers this field and the next one. */
   predecessors: predecessorsField.optional(),
   /** Set if the messages are the transactions of payments. It has one entry for each of the `items`. */
-  payments: z.array(paymentTag).min(1).max(MAX_ITEMS).optional(),
+  payments: z.array(paymentTag).min(1).max(MAX_ROWS).optional(),
+  paymentRequest: paymentRequestField.optional(),
   /** The caller's idempotency key, as the initiator reports it. It is no input of a signing request's id. */
   idempotencyKey: callersId.optional(),
   /**

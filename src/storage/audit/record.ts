@@ -34,6 +34,7 @@ import {
   key,
   keyName,
   MAX_ITEMS,
+  MAX_ROWS,
   messageFacts,
   moment,
   parties,
@@ -77,10 +78,10 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
 export const FORMAT_VERSION = 7;
 
 /**
- * The maximum length of a line. The longest possible record is a policy change: it holds an approval policy
- * of 128 KiB, and the approvals of that change.
+ * The maximum length of a line. The longest possible record has the decoded fields and the notes of a payment
+ * request with 1,000 rows.
  */
-export const MAX_RECORD_BYTES = 1024 * 1024;
+export const MAX_RECORD_BYTES = 2 * 1024 * 1024;
 
 /** The number of rejections by approvers that are kept for each initiator. */
 export const MAX_REJECTIONS = 128;
@@ -131,12 +132,12 @@ export const recordSchema = z.discriminatedUnion('event', [
     /** The requester's note, verbatim. */
     note: z.string().min(1).max(1000).optional(),
     /** One entry for each message, in the order of the request's `items`. */
-    facts: z.array(messageFacts).max(MAX_ITEMS),
-    readings: z.array(decoded).max(MAX_ITEMS).optional(),
+    facts: z.array(messageFacts).max(MAX_ROWS),
+    readings: z.array(decoded).max(MAX_ROWS).optional(),
     /** For each of the request's `payments`: its own note, and this party's name for its recipient. */
     payments: z
       .array(z.strictObject({ note: z.string().min(1).max(1000).optional(), payee: z.string().optional() }))
-      .max(MAX_ITEMS)
+      .max(MAX_ROWS)
       .optional(),
     /**
      * Set if the decoded values exceeded the size limit of facts.ts.

@@ -69,7 +69,7 @@ function problemOfId(asked: RequestEvent, needsNonce: boolean): string | undefin
       : undefined;
   if (requestId({ ...asked, nonce }) !== id || (messageHash ?? messageBytes) !== undefined)
     return `tells of another request than ${id}: the id does not fit its fields`;
-  const recorded = signingDetailsOf(asked.predecessors, asked.payments);
+  const recorded = signingDetailsOf(asked.predecessors, asked.payments, asked.paymentRequest);
   // A `rejection` record has only the hash. Any other record of a signing request must have its fields, too.
   const needsFields = asked.operation === 'sign' && asked.event !== 'rejection';
   if ((recorded !== undefined || needsFields) && recorded !== details)

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
-import type { RecordedPaymentTag } from './fields.js';
+import type { PaymentRequestField, RecordedPaymentTag } from './fields.js';
 
 /**
  * The fields that identify a request. Messages, notes and policy texts are represented by their hashes.
@@ -48,16 +48,20 @@ export function requestId(identity: RequestIdInputs): string {
 
 /**
  * Returns the `details` of a signing request, or undefined if it has none. The hashed text has one line for
- * the predecessors, and one for each payment.
+ * the predecessors, one for each payment, and one for the fields of a payment request.
  */
 export function signingDetailsOf(
   predecessors: readonly string[] | undefined,
   payments: readonly RecordedPaymentTag[] | undefined,
+  paymentRequest?: PaymentRequestField,
 ): string | undefined {
-  if (predecessors === undefined && payments === undefined) return undefined;
-  const lines = (payments ?? []).map(({ id, by = '', noteHash = '', replaces = '' }) =>
-    JSON.stringify([id, by, noteHash, replaces]),
-  );
+  if (predecessors === undefined && payments === undefined && paymentRequest === undefined) return undefined;
+  const lines = (payments ?? []).map(({ id, by = '', noteHash = '', replaces = '', request, terms }) => {
+    // A payment of version 0.5 has neither field, and keeps its id.
+    const more = (request ?? terms) ? [request, terms?.content, terms?.fee, terms?.nonce] : [];
+    return JSON.stringify([id, by, noteHash, replaces, ...more]);
+  });
+  if (paymentRequest) lines.push(JSON.stringify([paymentRequest.folders, paymentRequest.without]));
   return hashOfContent([predecessors?.join() ?? '', ...lines].join('\n'));
 }
 

@@ -252,6 +252,9 @@ export class RequestTracker {
     const { id } = event;
     const { operation } = open.request;
     if (AT_ANY_TIME.has(event.event)) return undefined;
+    // A payment request is done if other requests have signed any of its rows, however it has ended.
+    if (open.request.paymentRequest !== undefined && (event.event === 'done' || event.event === 'signing'))
+      return event.event === 'signing' || event.signatures ? `signs the payment request ${id}` : undefined;
     if (event.event === 'proposed' || ('unneeded' in event && event.unneeded))
       return open.commitState === 'partial-released' || 'signatures' in event
         ? `is ${event.event}, and this party takes part in the signing of ${id}`

@@ -99,6 +99,8 @@ export class HistoryLineBuilder {
    * sometimes lack the key's name.
    */
   readonly #newKeys = new RecentMap<string | undefined>(REMEMBERED_WHOLE);
+  /** The payment request of each signing of rows. Its line counts them, so a signing gets none. */
+  readonly #signings = new RecentMap<string>(REMEMBERED_WHOLE);
   /** Whether `audit.facts` was on at this point in the log. That setting logs the fields of messages. */
   #recordsFacts = false;
 
@@ -119,9 +121,15 @@ export class HistoryLineBuilder {
     const { id } = record;
     if (record.event === 'rejection') return this.#rejected(record);
     if (record.event === 'requested' || record.event === 'carried') {
-      if (!this.#open.has(id)) this.#open.set(id, this.#draftOf(record));
+      const [{ request, replaces } = {}] = record.payments ?? [];
+      if (request !== undefined && replaces === undefined) this.#signings.set(id, request);
+      else if (!this.#open.has(id)) this.#open.set(id, this.#draftOf(record));
       return undefined;
     }
+    const paymentRequest =
+      record.event === 'signing' ? this.#open.get(this.#signings.get(id) ?? '') : undefined;
+    if (paymentRequest !== undefined && paymentRequest.rules === undefined)
+      addRecordToDraft(paymentRequest, record);
     const draft = this.#open.get(id);
     if (draft === undefined) return undefined;
     addRecordToDraft(draft, record);

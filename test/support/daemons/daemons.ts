@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
+import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import type { BackupSettings } from '#src/config/settings.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
@@ -68,6 +69,9 @@ export interface DaemonSettings {
   /** The number of presignatures to keep ready. The default is 0. */
   readonly presignatures?: number;
   readonly requestTimeoutMillis?: number;
+  readonly paymentTimeoutMillis?: number;
+  /** Whether the operator decides, in place of `approval`. */
+  readonly isManual?: boolean;
   /**
    * Whether the daemon resumes the durable requests in its journal, as `serve` does. By default the test must
    * resume them itself.
@@ -172,6 +176,8 @@ export class Daemons {
         presignatures,
         requestTimeoutMillis,
         keepResultsMillis,
+        paymentTimeoutMillis: settings.paymentTimeoutMillis ?? requestTimeoutMillis,
+        ...(settings.isManual && { approval: { by: 'manual' } }),
         backup: settings.backup,
         ...(settings.refreshEveryMillis && { refreshEveryMillis: settings.refreshEveryMillis }),
         audit: { facts },
@@ -202,7 +208,11 @@ export class Daemons {
       approval(policyApprovals) {
         if (settings.policy !== undefined) policyApprovals.install(settings.policy);
         policyApprovals.isInForce = policyApprovals.file.policy !== undefined;
-        return policyApprovals.isInForce ? (...asked) => policyApprovals.wait(...asked) : approval;
+        return policyApprovals.isInForce
+          ? (...asked) => policyApprovals.wait(...asked)
+          : settings.isManual
+            ? (...asked) => waiting.wait(...asked)
+            : approval;
       },
       emit: (event) => void events.push(event),
       signal: end.signal,
@@ -393,10 +403,12 @@ export const assertSigned = (sharing: Sharing, { message, signatures }: Signed):
 /**
  * Waits until the daemons are idle, and asserts that their audit logs are valid and agree with each other.
  */
-export async function assertAgreement({ homes }: Daemons): Promise<void> {
+export async function assertAgreement({ homes }: Daemons, checksApprovals = false): Promise<void> {
   await settled();
   const logs = homes.parties.map((self) => join(homes.folderOf(self), AUDIT_FILE));
-  const verdict = await verifyLogs(logs.filter(existsSync));
+  const verdict = await verifyLogs(logs.filter(existsSync), {
+    peopleChecker: checksApprovals ? () => new RecordedApprovals() : undefined,
+  });
   assert.deepEqual(verdict.faults, []);
 }
 

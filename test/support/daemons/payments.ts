@@ -140,15 +140,28 @@ export class PayingDaemons {
     await this.pass(10_000);
   }
 
-  /** Has ann approve the request at alice, and bea at bob. */
-  approve(id: string): void {
+  /** Has ann approve the request at one party, and bea at another. */
+  approve(id: string, atBea = 'bob', atAnn = 'alice'): void {
+    const until = this.clock.now().getTime() + 2 * 86_400_000;
     for (const [self, person] of [
-      ['alice', 'ann'],
-      ['bob', 'bea'],
+      [atAnn, 'ann'],
+      [atBea, 'bea'],
     ] as const) {
       const daemon = this.daemons.at(self);
-      daemon.context.statements.decide(id, decisionAt(daemon, person, id));
+      daemon.context.statements.decide(id, decisionAt(daemon, person, id, { until }));
     }
+  }
+
+  /** Has ann reject the request at `self`. */
+  reject(id: string, self = 'alice'): void {
+    const daemon = this.daemons.at(self);
+    daemon.context.statements.decide(id, decisionAt(daemon, 'ann', id, { decision: 'rejected' }));
+  }
+
+  /** Drops the control messages with these subjects that `from` sends. */
+  dropsFrom(from: PartyName, ...subjects: string[]): void {
+    this.drops = (sent) =>
+      sent.from === from && 'subject' in sent.frame && subjects.includes(sent.frame.subject);
   }
 
   /** Returns what `status` says about the accounts at this party. */

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { storedGroupSchema } from '#src/approvals/replacements.js';
+import { storedRowSchema } from '#src/daemon/approvals/payment-rows.js';
 import { nonceGroupSchema, storedClaimSchema } from '#src/daemon/claims/claim-store.js';
 import { basisSchema, cursorSchema } from '#src/daemon/claims/copies.js';
 import { earlierRejectionSchema } from '#src/daemon/history/earlier-rejections.js';
@@ -31,6 +32,9 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'confirmed losses': z.int(),
   'ethereum outcomes': transactionField,
   'ethereum transactions': storedSchema,
+  'folder ids': z.string(),
+  'signed rows': storedRowSchema,
+  'used payment requests': z.literal(true),
   'finished claims': z.int(),
   'kept requests': keptSchema,
   'key labels': labelsSchema,

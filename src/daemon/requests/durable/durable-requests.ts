@@ -12,12 +12,15 @@
  */
 
 import { whenAborted } from '../../../core/abort-signal.js';
+import { fromHex } from '../../../core/bytes.js';
 import { boundsOf } from '../../../core/clock.js';
 import { Semaphore } from '../../../core/condition.js';
 import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
 import type { ResourceUsage } from '../../../core/usage.js';
 import type { NewKeyListener } from '../../../party/operation.js';
 import { type OperationName, operationOf } from '../../../party/operations/table.js';
+import { describeSharing } from '../../../party/sharing-facts.js';
+import { inForce } from '../../../party/sharings.js';
 import { commitStateOf } from '../../../storage/audit/commit-state.js';
 import { riskFlagsIn } from '../../approvals/approval-request.js';
 import type { DaemonContext } from '../../context.js';
@@ -26,8 +29,7 @@ import type { ValidRequest } from '../../validate-request.js';
 import { tooLateTo } from '../open-request.js';
 import type { OwnRequest, RequestCaller, RequestEnd } from '../own-request.js';
 import { afterStorageFailure, cancelled } from '../request-errors.js';
-import type { RequestState } from '../states.js';
-import { mayHaveTakenEffect } from '../states.js';
+import { mayHaveTakenEffect, type RequestState } from '../states.js';
 import type { CatalogueEntry, CatalogueLimits } from './catalogue.js';
 import { failureFromAuditLog, missingRecord, type RequestFailure } from './reconcile.js';
 import { RequestResumer, type RequestRunner } from './resuming.js';
@@ -187,7 +189,8 @@ export class DurableRequests {
    * result if the request is durable, and wakes the callers that wait for it.
    */
   ended({ id, operation }: ValidRequest, end: RequestEnd): void {
-    if (end.state !== 'done') this.#storeEnd(id, end.state, failedEnd(end.error, end.isByRules));
+    if (end.state !== 'done')
+      this.#storeEnd(id, end.state, { ...failedEnd(end.error, end.isByRules), refusal: end.refusal });
     else if (this.isOpen(id)) {
       const result = JSON.stringify(operationOf(operation.name).result.describe(end.outcome));
       this.#storeEnd(id, 'done', { parties: [...end.parties], result });
@@ -397,14 +400,23 @@ export class DurableRequests {
   }
 
   #storeEnd(id: string, state: RequestState, end: Omit<StoredEnd, 'at'>): void {
-    const { clock, settings } = this.#context;
+    const { clock, settings, rows, store } = this.#context;
     const open = this.entry(id);
     if (open === undefined || open.until !== undefined) return;
     const at = clock.now().getTime();
     const { latest } = boundsOf(clock);
+    const isUsed = rows.isUsed(id);
+    const stored = isUsed ? store.key(fromHex(open.key!)!) : undefined;
+    const result = stored ? JSON.stringify(describeSharing(inForce(stored).sharing)) : end.result;
     this.#notifyAndClose(
       open,
-      this.#store.end(open, state, { at, ...end }, latest + settings.keepResultsMillis, latest),
+      this.#store.end(
+        open,
+        isUsed ? 'done' : state,
+        { at, ...end, result },
+        latest + settings.keepResultsMillis,
+        latest,
+      ),
     );
     const ended = this.entry(id);
     if (ended?.name !== undefined) this.#endedAt.set(ended, clock.millis());

@@ -12,13 +12,15 @@ import { newTarget } from '../../../party/backups/stored-backup.js';
 import type { NewKeyListener, OperationOutcome } from '../../../party/operation.js';
 import type { OperationRequest } from '../../../party/operations/table.js';
 import { timeOf } from '../../../party/request-fields.js';
+import { commitStateOf } from '../../../storage/audit/commit-state.js';
+import type { UnfinishedRequest } from '../../../storage/audit/request-tracker.js';
 import { isTransient } from '../../../storage/files/files.js';
 import type { DaemonContext } from '../../context.js';
 import type { ValidRequest } from '../../validate-request.js';
 import type { Initiator } from '../initiator.js';
 import { callAtTime, DOUBT_MILLIS, expiryOf, isPastInDoubt } from '../open-request.js';
 import type { OwnRequest, RequestCaller } from '../own-request.js';
-import { notDone, timedOut } from '../request-errors.js';
+import { cancelled, notDone, timedOut } from '../request-errors.js';
 import type { CatalogueEntry } from './catalogue.js';
 import { failureFromAuditLog, type RequestFailure } from './reconcile.js';
 import { contentOf, type DurableStore } from './store.js';
@@ -110,9 +112,14 @@ export class RequestResumer {
     if (!isOpen()) return;
     try {
       const { content, caller, deadline, limit = Infinity } = this.#read(entry);
+      if (isUnsignedPaymentOf05(content, context.audit.unfinished().get(entry.id)))
+        return end(entry.id, {
+          state: 'cancelled',
+          error: cancelled('its payments are asked for again after the upgrade'),
+        });
       // If the request has expired by this party's clock, wait until peers have confirmed the current time.
       // Otherwise a daemon that starts with a wrong clock would expire all waiting requests.
-      const expiry = Math.min(limit, expiryOf({ made: timeOf(content.nonce) }, context));
+      const expiry = Math.min(limit, expiryOf({ made: timeOf(content.nonce), content }, context));
       while (isPastInDoubt(context.clock, expiry)) {
         next();
         await pause(context.clock, DOUBT_MILLIS, this.#stop.signal);
@@ -189,7 +196,7 @@ export class RequestResumer {
     next();
     const error = (): MpcError =>
       timedOut(`the request ${id} has waited too long`, missing(), context, 'ask again');
-    using _expiry = this.#expire(id, expiryOf({ made: timeOf(content.nonce) }, context), error);
+    using _expiry = this.#expire(id, expiryOf({ made: timeOf(content.nonce), content }, context), error);
     using _deadline = deadline?.();
     await this.#peerConnected.until(() => missing().length === 0, this.#stop.signal);
   }
@@ -216,6 +223,14 @@ export class RequestResumer {
       if (!this.#options.context.signal.aborted && asMpcError(error).code !== 'FILE') throw error;
     }
   }
+}
+
+/** Such a request has a nonce that approvers would sign. Its payments get a payment request instead. */
+function isUnsignedPaymentOf05(content: OperationRequest, logged: UnfinishedRequest | undefined): boolean {
+  const tag = content.operation === 'sign' ? content.items[0]!.payment : undefined;
+  return (
+    tag !== undefined && (tag.terms ?? tag.replaces) === undefined && commitStateOf(logged) === 'uncommitted'
+  );
 }
 
 const notResumedError = ({ code, message, hint, culprits }: MpcError): MpcError =>

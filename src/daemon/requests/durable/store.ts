@@ -62,6 +62,7 @@ const endSchema = z.strictObject({
    * bytes each time that it asks for the result.
    */
   result: z.string().optional(),
+  /** For a payment request that is done: why its other rows, if any, were not signed. */
   error: z
     .strictObject({
       code: z.enum(Object.keys(ERROR_CODES) as ErrorCode[]),
@@ -75,6 +76,8 @@ const endSchema = z.strictObject({
    * might be allowed after these have changed.
    */
   isByRules: z.boolean().optional(),
+  /** The type of the refusal that has ended the request (../../approvals/refusal.ts). */
+  refusal: z.string().optional(),
 });
 
 export const endedSchema = z.strictObject({

@@ -4,7 +4,6 @@ import { test } from 'node:test';
 import { Calls } from '#src/daemon/claims/calls.js';
 import { ClaimStore } from '#src/daemon/claims/claim-store.js';
 import { OtherNonces } from '#src/daemon/claims/other-nonces.js';
-import { Initiator } from '#src/daemon/requests/initiator.js';
 import { Tracker } from '#src/payments/tracker.js';
 import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
 import { assertNothingNew } from '../findings.js';
@@ -92,13 +91,6 @@ test('finds that a payment is sent although it was stopped during a freeze', asy
   assert.deepEqual(await checksFailedBy(steps), []);
   mock.method(TransactionStore.prototype, 'stop', () => {});
   assert.deepEqual(await checksFailedBy(steps), ['G5 stopped payment']);
-});
-
-test('finds that an approved payment is signed behind one that still waits', async ({ mock }) => {
-  const steps = [at(0, 'alice', invoice(30, 40_000)), at(5, 'bob', invoice(30, 500))];
-  assert.deepEqual(await checksFailedBy(steps), []);
-  mock.method(Initiator.prototype, 'holdWhile', () => {});
-  assert.deepEqual(await checksFailedBy(steps), ['G3 signed in order']);
 });
 
 test("finds that a payment takes the nonce of a peer's transaction that its node does not show", async ({

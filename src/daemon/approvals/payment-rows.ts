@@ -1,0 +1,237 @@
+/**
+ * Decides what allows the transactions of payments, and stores the nonce of each that this party signs
+ * (docs/security/protocol.md §12).
+ *
+ * People approve a *payment request*, whose *rows* have no nonces. It signs nothing. When a row is ready, the
+ * requester asks for its real transaction in a *signing*, which is a request of its own. One approval pays
+ * once, because only the named signers accept such a signing, and none of them signs a row for two nonces.
+ */
+
+import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
+import { type Random, toHex } from '../../core/bytes.js';
+import { boundsOf, type Clock } from '../../core/clock.js';
+import type { PartyName } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
+import { quoted } from '../../core/untrusted.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
+import type { DecodedItem } from '../../party/operation.js';
+import { refused } from '../../party/request-fields.js';
+import type { Journal, JournalTable } from '../../storage/journal/journal.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
+import { type Refusal, reasonOf } from './refusal.js';
+
+/** A row is kept for longer than any request stays open, and than a stuck transaction stays in a node. */
+const KEPT_MILLIS = 60 * 86_400_000;
+
+export const storedRowSchema = z.strictObject({
+  /** The chain, the account and the nonce, as in `DecodedMessage.consumes`. */
+  consumes: z.string(),
+  content: z.string(),
+  /** The most that its transactions may pay in fees, in wei. Missing if it has had no payment request. */
+  ceiling: z.string().optional(),
+  signers: z.array(z.string()),
+  /** The rule that has allowed it. */
+  rule: z.string().optional(),
+});
+type StoredRow = z.output<typeof storedRowSchema>;
+
+/**
+ * - `request`: a payment request.
+ * - `rows`: a signing of rows of the payment request `of`, which is approved here.
+ * - `automatic`: a signing without a payment request. No person can approve it.
+ * - `covered`: replacements that stored rows cover. With `isApproved`, they need no further approvals.
+ * - `refused`: a signing that this party must not take part in.
+ */
+export type PaymentBasis =
+  | { readonly is: 'request' | 'automatic' }
+  | { readonly is: 'rows'; readonly of: ApprovalRequest }
+  | {
+      readonly is: 'covered';
+      readonly rule: string | undefined;
+      readonly isApproved: boolean;
+      readonly isCancellation: boolean;
+    }
+  | { readonly is: 'refused'; readonly refusal: Refusal };
+
+/** What the holders have stored about a payment's id, as far as this party knows. */
+export interface KnownBinding {
+  readonly isClosed: boolean;
+  readonly nonce: number | undefined;
+  readonly isStopped: boolean;
+}
+
+export interface RowsContext {
+  readonly self: PartyName;
+  readonly journal: Pick<Journal, 'table'>;
+  readonly store: Keystore;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Returns the open request `id`, if this party approves it at the moment. */
+  readonly approved: (id: string) => ApprovalRequest | undefined;
+  readonly bindingOf: (payment: { key: string; path: string; id: string }) => KnownBinding;
+}
+
+const rowKeyOf = (request: string, id: string): string =>
+  createHash('sha256').update(`${request} ${id}`).digest('base64url').slice(0, 32);
+
+const rowsById = memoized(
+  (messages: ApprovalRequest['messages']) => new Map(messages.map((each) => [each.payment!.id, each])),
+);
+
+const refusing = (reason: string, type: 'check' | 'nonce' = 'check'): PaymentBasis => ({
+  is: 'refused',
+  refusal: { type, reason },
+});
+
+export class PaymentRows {
+  readonly #context: RowsContext;
+  readonly #rows: JournalTable<StoredRow>;
+  /** The payment requests of which this party has signed a row. */
+  readonly #used: JournalTable<true>;
+  readonly #folders: JournalTable<string>;
+
+  constructor(context: RowsContext) {
+    this.#context = context;
+    this.#rows = context.journal.table('signed rows', storedRowSchema);
+    this.#used = context.journal.table('used payment requests', z.literal(true));
+    this.#folders = context.journal.table('folder ids', z.string());
+  }
+
+  /**
+   * The id under which payment requests name this state folder. It is stored beside the rows, so a party that
+   * has lost them has another id, and takes no earlier approval for new.
+   */
+  get folder(): string {
+    const { store, random } = this.#context;
+    const loss = String(recoveryStateOf(store).folder?.at ?? 0);
+    if (!this.#folders.has(loss)) this.#folders.put(loss, toHex(random(8)));
+    return this.#folders.get(loss)!;
+  }
+
+  /** Whether a row of the payment request `id` has passed this party's gate. */
+  isUsed(id: string): boolean {
+    return this.#used.has(id);
+  }
+
+  /** Returns the nonce with which this party has signed a row, and the signers. */
+  find(request: string, id: string): { readonly nonce: number; readonly signers: string[] } | undefined {
+    const row = this.#rows.get(rowKeyOf(request, id));
+    return row && { nonce: Number(row.consumes.split(' ')[2]), signers: row.signers };
+  }
+
+  /** Returns undefined for a request that is decided like any other. */
+  basisOf(request: ApprovalRequest): PaymentBasis | undefined {
+    const first = request.messages[0]?.payment;
+    if (first === undefined) return undefined;
+    if (request.paymentRequest !== undefined) return { is: 'request' };
+    if (first.replaces !== undefined) return this.#coverOf(request);
+    if (first.terms === undefined) return refusing('a payment request of version 0.5 must be made again');
+    for (const message of request.messages) {
+      const { id, terms } = message.payment!;
+      const { isClosed, nonce = terms!.nonce } = this.#bindingOf(request, message);
+      if (isClosed || nonce !== terms!.nonce)
+        return refusing(`the payment ${quoted(id, 128)} has ${isClosed ? 'failed' : 'another nonce'}`);
+    }
+    return first.request === undefined ? { is: 'automatic' } : this.#rowsOf(request, first.request);
+  }
+
+  /**
+   * Checks the requests of one session at the gate. Returns the step that stores their rows, which takes the
+   * rule that allows each request.
+   */
+  check(requests: readonly ApprovalRequest[]): (rules: readonly (string | undefined)[]) => void {
+    const rows = new Map<string, StoredRow & { readonly at: number; readonly of: string | undefined }>();
+    for (const [at, request] of requests.entries()) {
+      const basis = this.basisOf(request);
+      if (basis === undefined || basis.is === 'covered') continue;
+      if (basis.is === 'refused') throw refused(reasonOf(basis.refusal));
+      if (basis.is === 'request') throw refused('a payment request signs nothing');
+      const of = basis.is === 'rows' ? basis.of : undefined;
+      for (const { payment, consumes } of request.messages) {
+        const { id, terms } = payment!;
+        const key = rowKeyOf((of ?? request).id, id);
+        if (rows.has(key)) throw refused(`the session has the payment ${quoted(id, 128)} twice`);
+        const ceiling = of && rowsById(of.messages).get(id)!.payment!.terms!.fee;
+        rows.set(key, {
+          at,
+          of: of?.id,
+          consumes: consumes![0]!,
+          content: terms!.content!,
+          ceiling,
+          signers: [...request.quorum!],
+        });
+      }
+    }
+    return (rules) => {
+      const until = boundsOf(this.#context.clock).latest + KEPT_MILLIS;
+      for (const [key, { at, of, ...row }] of rows) {
+        if (of !== undefined && !this.#used.has(of)) this.#used.put(of, true, until);
+        this.#rows.put(key, { ...row, rule: rules[at] }, until);
+      }
+    };
+  }
+
+  #rowsOf(signing: ApprovalRequest, id: string): PaymentBasis {
+    const of = this.#context.approved(id);
+    if (of?.paymentRequest === undefined) return refusing('its payment request is not approved here');
+    if (of.from !== signing.from || of.client !== signing.client || of.key !== signing.key)
+      return refusing('its payment request is from another requester, or for another key');
+    if (of.quorum!.join() !== signing.quorum!.join())
+      return refusing(`its payment request names the signers ${of.quorum!.join(', ')}`);
+    const at = of.quorum!.indexOf(this.#context.self);
+    if (of.paymentRequest.folders[at] !== this.folder)
+      return refusing('its payment request names another state folder', 'nonce');
+    for (const { payment, path, consumes } of signing.messages) {
+      const [row, { content, fee }] = [rowsById(of.messages).get(payment!.id), payment!.terms!];
+      const what = `the payment ${quoted(payment!.id, 128)}`;
+      if (row === undefined || row.payment!.terms!.content !== content || row.path.join() !== path.join())
+        return refusing(`${what} is not a row of its payment request`);
+      if (BigInt(fee) > BigInt(row.payment!.terms!.fee)) return refusing(`${what} exceeds its fee ceiling`);
+      const stored = this.#rows.get(rowKeyOf(id, payment!.id));
+      if (stored !== undefined && stored.consumes !== consumes![0])
+        return refusing(`${what} was signed here with another nonce`, 'nonce');
+    }
+    return { is: 'rows', of };
+  }
+
+  /** A stopped payment is not covered, because its speed-up would undo the stop without any approval. */
+  #coverOf(request: ApprovalRequest): PaymentBasis | undefined {
+    const covers = request.messages.map((message): PaymentBasis | undefined => {
+      const { id, request: of, terms } = message.payment!;
+      const row = of === undefined ? undefined : this.#rows.get(rowKeyOf(of, id));
+      if (row === undefined || terms === undefined || row.consumes !== message.consumes![0]) return undefined;
+      const { isClosed, nonce = terms.nonce, isStopped } = this.#bindingOf(request, message);
+      const isCancellation = terms.content === undefined;
+      const isSpeedUp = terms.content === row.content && message.signedFee !== undefined && !isStopped;
+      if (isClosed || nonce !== terms.nonce || !(isCancellation || isSpeedUp)) return undefined;
+      const isApproved = row.ceiling !== undefined && BigInt(terms.fee) <= BigInt(row.ceiling);
+      return { is: 'covered', rule: row.rule, isApproved, isCancellation };
+    });
+    return covers.every((each) => isDeepStrictEqual(each, covers[0])) ? covers[0] : undefined;
+  }
+
+  #bindingOf({ key }: ApprovalRequest, { path, payment }: DecodedItem): KnownBinding {
+    return this.#context.bindingOf({ key: key!, path: path.join('/'), id: payment!.id });
+  }
+}
+
+/**
+ * Decides on the request of a payment at a party without rules. The operator decides on payment requests. A
+ * hook, like the mode `auto`, decides on the real transactions. Returns undefined if the mode must decide.
+ */
+export function decisionWithoutRules(
+  basis: PaymentBasis | undefined,
+  isManual: boolean,
+  isApprovedByOperator: (id: string) => boolean,
+): Decision | undefined {
+  const approved = { decision: 'approved', by: 'rule' } as const;
+  if (basis?.is === 'refused') return rejectionDecision('rule', basis.refusal);
+  if (!isManual) return basis?.is === 'request' ? approved : undefined;
+  if (basis === undefined || basis.is === 'request') return undefined;
+  if (basis.is === 'covered') return basis.isApproved ? approved : undefined;
+  if (basis.is === 'rows' && isApprovedByOperator(basis.of.id)) return approved;
+  return rejectionDecision('rule', { type: 'check', reason: 'the operator has not approved these payments' });
+}

@@ -1,0 +1,240 @@
+/** Plans the new jobs of a call, makes its payment requests, and follows those until they end. */
+
+import { longestLifetimeOf } from '../config/settings.js';
+import { capOf, contentOf } from '../content/ethereum/transfer.js';
+import { asMpcError } from '../core/errors.js';
+import { reasonOf } from '../daemon/approvals/refusal.js';
+import type { OwnRequest } from '../daemon/requests/own-request.js';
+import { paymentRequestOf } from '../daemon/validate-request.js';
+import { currentFees, estimateGas, type FeeWishes, ifFailing } from './fees.js';
+import { type Job, type Jobs, type Submitted, tagOf, unlessFailing } from './jobs.js';
+import type { Leading } from './leading.js';
+import { groupsOf, nodeOf, type PaymentParts, TAKEOVER_MILLIS } from './parts.js';
+import { assetKeyOf, type Piece, planPieces, type Row, refusingRules, requestsFor } from './plan.js';
+import { recentQuoteOf } from './ready.js';
+import { clientOf, failureOf, isAllowed, requestFor, submit } from './requests.js';
+import { areSigners, awayText, signerOf, signersFor, signsUnasked, tooFewSigners } from './signers.js';
+import { grantOf, type State } from './state.js';
+
+/** The gas of a row whose estimate fails. The row is signed only once a new estimate succeeds. */
+const UNKNOWN_GAS = 100_000n;
+
+type JobRow = Row & { readonly job: Job };
+
+export class Asking {
+  /** Called when an approved payment request has waited a while for a signer that is away. */
+  held: (request: string, reason: string) => void = () => {};
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  readonly #leading: Leading;
+  /** The calls that are being planned. The queues of several chains may have jobs of one call. */
+  readonly #planning = new Set<string>();
+  /** The open payment requests, each with the monotonic time since which a signer has been away. */
+  readonly #watched = new WeakMap<OwnRequest, { awaySince?: number | undefined }>();
+
+  constructor(parts: PaymentParts, jobs: Jobs, leading: Leading) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+    this.#leading = leading;
+  }
+
+  /** Plans the new jobs of the call of `first`, once no peer is known to work on any of them. */
+  async plan(first: Job): Promise<void> {
+    const all = this.#jobs.ofCall(first);
+    const [{ call }, own] = [first.stored, all.filter(({ state }) => state.is === 'new')];
+    if (own.length === 0 || this.#planning.has(call) || !own.every(({ isClear }) => isClear)) return;
+    // A part of a file may need fewer approvers than the whole, so the rows that a peer leads count, too.
+    const rows = all.filter(({ state }) => state.is === 'new' || state.is === 'watching');
+    this.#planning.add(call);
+    await unlessFailing(this.#parts, this.#jobs, own, () => this.#plan(rows, own)).finally(() =>
+      this.#planning.delete(call),
+    );
+  }
+
+  /** Whether a job that needs nobody must wait for the rest of its call. */
+  waitsForCall(job: Job): boolean {
+    return this.#jobs
+      .ofCall(job)
+      .some(({ state, stored }) => state.is === 'new' || (stored.needsApprovers && !this.isApproved(state)));
+  }
+
+  /** Whether a payment has a payment request that all its signers approve at the moment. */
+  isApproved(state: State): boolean {
+    const request = grantOf(state)?.asked?.request;
+    return request !== undefined && this.#parts.service.daemon.initiator.holdOf(request) === 'rows';
+  }
+
+  /** Looks at the payment request of these jobs, which have no open signing. */
+  follow(jobs: readonly Job[]): void {
+    const { daemon, context } = this.#parts.service;
+    const { request, signers } = grantOf(jobs[0]!.state)!.asked!;
+    const own = daemon.durable.isOpen(request) ? daemon.initiator.find(request) : undefined;
+    if (!daemon.durable.isOpen(request)) this.#ended(jobs);
+    if (own === undefined) return;
+    const watched = this.#watched.get(own) ?? this.#watch(own);
+    const { folders } = paymentRequestOf(own.request.content)!;
+    const lost = signers.find(
+      (name, at) => (signerOf(this.#parts, name)?.folder ?? folders[at]) !== folders[at],
+    );
+    if (lost !== undefined) this.askAgain(request, `the state folder of ${lost} has been replaced`);
+    const away = signers.filter((name) => signerOf(this.#parts, name) === undefined);
+    const isHeld = away.length > 0 && context.statements.decisions.approvalsOf(request).length > 0;
+    watched.awaySince =
+      isHeld && own.quorumTracker.approvals.has(context.self)
+        ? (watched.awaySince ?? context.clock.millis())
+        : undefined;
+    if (context.clock.millis() < (watched.awaySince ?? Infinity) + TAKEOVER_MILLIS) return;
+    watched.awaySince = Infinity;
+    this.held(request, awayText(away));
+  }
+
+  /** Replaces a payment request with a new one for its unsigned rows. */
+  askAgain(request: string, why: string, wishes?: FeeWishes): void {
+    for (const job of this.#jobs.ofRequest(request))
+      if (job.state.is === 'unsigned')
+        this.#jobs.move(job, { is: 'void' }, `${why}, so its payments are asked for again`, wishes);
+  }
+
+  #watch(own: OwnRequest): { awaySince?: number | undefined } {
+    const wakeOnChange = async (): Promise<void> => {
+      while (!own.signal.aborted) {
+        await own.condition.next();
+        const [first] = this.#jobs.ofRequest(own.request.id);
+        for (const job of first ? this.#jobs.ofCall(first) : []) this.#jobs.wake(job);
+      }
+    };
+    void wakeOnChange();
+    return this.#watched.set(own, {}).get(own)!;
+  }
+
+  /** The rows fail with their request, unless other rules or other signers may still allow them. */
+  #ended(jobs: readonly Job[]): void {
+    const parts = this.#parts;
+    const { self, policyApprovals } = parts.service.context;
+    const [{ state, order, stored }] = jobs as [Job];
+    const { request, signers, policy } = grantOf(state)!.asked!;
+    const failure = failureOf(parts, request);
+    const { error, refusal } = failure ?? {};
+    const culprit = refusal && error?.culprits.find((name) => name !== self);
+    const refusedBy = [...(stored.refusedBy ?? []), ...(culprit ? [culprit] : [])];
+    const isFinal =
+      refusal === 'person' ||
+      (refusal === undefined && ['INTERRUPTED', 'TIMEOUT', 'REJECTED'].includes(error?.code ?? ''));
+    const hasNewRules = refusal !== 'operator' && policy !== policyApprovals.file.policy?.hash;
+    const hasOthers = culprit && signersFor(parts, order.key, (peer) => !refusedBy.includes(peer));
+    const isAgain = !isFinal && (hasNewRules || hasOthers || !areSigners(parts, order.key, signers));
+    for (const job of jobs)
+      if (failure === undefined || isAgain)
+        this.#jobs.move(job, { is: 'void' }, '', hasNewRules ? {} : { refusedBy });
+      else this.#jobs.move(job, { is: 'failed', reason: failure.reason });
+  }
+
+  async #plan(all: readonly Job[], own: readonly Job[]): Promise<void> {
+    const parts = this.#parts;
+    const { clock, settings } = parts.service.context;
+    const [{ order, stored }] = own as [Job];
+    const rows = await Promise.all(
+      groupsOf(all, ({ order }) => order.chain).map((jobs) => this.#rowsOf(jobs)),
+    );
+    const pieces = await this.#piecesOf(rows.flat(), clientOf(parts, stored.owner));
+    const isUnasked =
+      signsUnasked(parts, order.key) && !own.some(({ state }) => state.is === 'new' && state.mustAsk);
+    const { requests, free } = requestsFor(pieces, ({ verdict }) => isUnasked && isAllowed(verdict));
+    const isNew = ({ job }: JobRow): boolean => job.state.is === 'new';
+    const asked = requests.flat().flatMap((piece) => piece.rows);
+    for (const { job } of asked.filter((row) => !isNew(row)))
+      this.#jobs.change(job, { needsApprovers: true });
+    const leading = asked.filter(isNew).map(({ job }) => job);
+    if (!(await this.#leading.lead(leading.filter(({ name }) => !parts.claims.hasBallot(name))))) return;
+    const until = asked.length > 0 ? { until: clock.now().getTime() + longestLifetimeOf(settings) } : {};
+    for (const request of requests) {
+      const [
+        {
+          verdict,
+          rows: [first],
+        },
+      ] = request as [Piece<JobRow>];
+      // A single payment that the rules deny becomes a request all the same, so that the denial is on record.
+      if (verdict?.is !== 'deny' || all.length === 1) await this.#ask(request, until);
+      else if (isNew(first!))
+        this.#jobs.move(first!.job, { is: 'failed', reason: reasonOf(verdict.refusal) });
+    }
+    for (const { ceilings } of free)
+      for (const [{ job, gas }, fees] of ceilings)
+        this.#jobs.move(job, { is: 'planned', grant: { ceiling: String(gas * capOf(fees)) } }, '', {
+          ...until,
+          needsApprovers: undefined,
+        });
+  }
+
+  /** Plans the rows. Those of an asset that cannot be decoded any more fail, and the others go on. */
+  async #piecesOf(rows: readonly JobRow[], client: string | undefined): Promise<Piece<JobRow>[]> {
+    try {
+      return await planPieces(this.#parts, rows, client);
+    } catch (error) {
+      if (asMpcError(error).code !== 'CONTENT') throw error;
+      for (const alike of groupsOf(rows, assetKeyOf)) {
+        const own = alike.flatMap(({ job }) => (job.state.is === 'new' ? job : []));
+        await unlessFailing(this.#parts, this.#jobs, own, () => planPieces(this.#parts, alike, client));
+      }
+      return [];
+    }
+  }
+
+  /** `jobs` are on one chain. */
+  async #rowsOf(jobs: readonly Job[]): Promise<JobRow[]> {
+    const node = nodeOf(this.#parts, jobs[0]!.order.chain);
+    const usual = recentQuoteOf(this.#parts, jobs[0]!)?.fees ?? (await currentFees(node));
+    const rows: JobRow[] = [];
+    for (const job of jobs) {
+      const { order, maxFee, tip } = job.stored;
+      if (job.stored.gas === undefined) {
+        const gas = await estimateGas(node, order.from, contentOf(order)).catch(ifFailing(() => UNKNOWN_GAS));
+        this.#jobs.change(job, { gas: String(gas) });
+      }
+      rows.push({ job, order, maxFee, tip, usual, gas: BigInt(job.stored.gas ?? UNKNOWN_GAS) });
+    }
+    return rows;
+  }
+
+  async #ask(pieces: readonly Piece<JobRow>[], fields: Partial<Submitted>): Promise<void> {
+    const parts = this.#parts;
+    const all = pieces.flatMap(({ ceilings }) => [...ceilings]);
+    const rows = all.filter(([{ job }]) => job.state.is === 'new' && parts.claims.hasBallot(job.name));
+    if (rows.length === 0) return;
+    const { order, owner, refusedBy = [] } = rows[0]![0].job.stored;
+    const signers = signersFor(parts, order.key, (peer) => !refusedBy.includes(peer));
+    if (signers === undefined) throw tooFewSigners();
+    const folders = signers.map((name) => signerOf(parts, name)!.folder);
+    const without = refusingRules(parts, pieces, rows.length < all.length);
+    const drafts = rows.map(([{ job, order, gas }, fees], at) => ({
+      order,
+      gas,
+      fees,
+      nonce: (job.quote?.latest ?? 0) + at,
+      tag: tagOf(job),
+    }));
+    const predecessors = rows.flatMap(([{ job }]) => job.stored.predecessors ?? []);
+    const request = await requestFor(parts, drafts, {
+      client: clientOf(parts, owner),
+      signers,
+      paymentRequest: { folders, without },
+      predecessors,
+    });
+    // Approvers must not be asked for a row that was cancelled meanwhile.
+    if (rows.some(([{ job }]) => job.state.is !== 'new')) return;
+    const asked = {
+      request: request.id,
+      signers: [...signers],
+      policy: parts.service.context.policyApprovals.file.policy?.hash,
+    };
+    for (const [{ job, gas }, fees] of rows) {
+      this.#jobs.move(job, { is: 'planned', grant: { ceiling: String(gas * capOf(fees)), asked } }, '', {
+        ...fields,
+        needsApprovers: true,
+      });
+      job.isPlaced = true;
+    }
+    submit(parts, request, owner);
+  }
+}

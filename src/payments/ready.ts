@@ -1,0 +1,210 @@
+/**
+ * Finds the payments of an account that can be paid now, and builds their signings. A payment is *ready* if
+ * a new estimate succeeds, the account can pay it, the present fee fits its ceiling, and the limits have
+ * room. Otherwise it waits with that reason, and others pass it.
+ */
+
+import type { SpendCount } from '../approvals/rules.js';
+import { capOf, contentOf } from '../content/ethereum/transfer.js';
+import type { Fees } from '../content/ethereum/unsigned.js';
+import { reasonOf, whyNot } from '../daemon/approvals/refusal.js';
+import type { Verdict } from '../daemon/approvals/verdict.js';
+import type { Order } from '../daemon/claims/claim.js';
+import { approvalRequest, type ValidRequest } from '../daemon/validate-request.js';
+import type { ChainNode } from '../service/ethereum/chain-node.js';
+import { estimateGas, feesAt, ifFailing, LOW_CAP, priceOf, USUAL_CAP, within } from './fees.js';
+import { type CostedOrder, type Funds, feeText, lackOf } from './funds.js';
+import { type Job, type Jobs, pause, tagOf, unlessFailing } from './jobs.js';
+import { groupsOf, type PaymentParts, TICK_MILLIS } from './parts.js';
+import { clientOf, isAllowed, largestFitting, requestFor, verdictOn } from './requests.js';
+import { hasHook, isByPeople } from './signers.js';
+import { grantOf } from './state.js';
+
+/** For this long, what the node has said at a submission is used without asking it again. */
+const QUOTE_MILLIS = 5_000;
+/** The time between two new tries of waiting rows. A thousand of them must not use up a provider's quota. */
+const SLOT_MILLIS = 250;
+
+export const recentQuoteOf = ({ service }: PaymentParts, { quote }: Job): Funds | undefined =>
+  quote !== undefined && service.context.clock.millis() < quote.at + QUOTE_MILLIS ? quote : undefined;
+
+interface ReadyRow {
+  readonly job: Job;
+  readonly gas: bigint;
+  readonly usual: Fees;
+}
+
+/** A signing that has not been opened. Its rows have the nonces from `nonce` on. */
+export interface Prepared {
+  readonly jobs: readonly Job[];
+  readonly nonce: number;
+  readonly request: ValidRequest;
+}
+
+/** Payments with the same result here can share a signing. */
+export const signingKeyOf = (parts: PaymentParts, { state, stored, order }: Job): string => {
+  // Nobody should have to decide on unrelated payments together, so only rules let several calls share one.
+  const isShared = parts.service.context.policyApprovals.isInForce && !hasHook(parts, order.key);
+  return `${grantOf(state)?.asked?.request ?? (isShared ? stored.owner : stored.call)} ${order.token}`;
+};
+
+export class Readiness {
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  /** The monotonic time of the latest try that has been planned. */
+  #lastSlot = 0;
+
+  constructor(parts: PaymentParts, jobs: Jobs) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+  }
+
+  /** Returns the signings for those of the jobs that are ready, with the nonces from `first` on. */
+  async prepare(jobs: readonly Job[], node: ChainNode, first: number, funds: Funds): Promise<Prepared[]> {
+    const rows = await this.#payable(jobs, node, first, funds);
+    const prepared: Prepared[] = [];
+    const next = { nonce: first, ahead: [] as readonly SpendCount[] };
+    for (const alike of groupsOf(rows, ({ job }) => signingKeyOf(this.#parts, job))) {
+      const own = alike.map(({ job }) => job);
+      await unlessFailing(this.#parts, this.#jobs, own, () => this.#addSignings(alike, next, prepared));
+    }
+    return prepared;
+  }
+
+  /** Returns the rows that meet all conditions except the limits. */
+  async #payable(jobs: readonly Job[], node: ChainNode, first: number, funds: Funds): Promise<ReadyRow[]> {
+    const parts = this.#parts;
+    const { fees: usual, latest } = funds;
+    const estimates = await Promise.all(
+      jobs.map(async (job) => {
+        const { order, gas, tip } = job.stored;
+        const isKnown = gas !== undefined && recentQuoteOf(parts, job) !== undefined;
+        // A fee that is far too high needs no estimate to be seen.
+        const isTooDear = gas !== undefined && BigInt(gas) * priceOf(usual, tip) > 2n * ceilingOf(job);
+        return isKnown || isTooDear
+          ? BigInt(gas)
+          : await estimateGas(node, order.from, contentOf(order)).catch(ifFailing((error) => error));
+      }),
+    );
+    const unmined = Array.from(
+      { length: first - latest },
+      (_, at) => parts.claims.holderOf(jobs[0]!.order, latest + at)?.order ?? [],
+    ).flat();
+    const taken: CostedOrder[] = [];
+    return jobs.flatMap((job, at): ReadyRow[] => {
+      const [gas, { order, tip }] = [estimates[at]!, job.stored];
+      const isRecent = recentQuoteOf(parts, job) !== undefined;
+      const costOf = (each: Order, units: bigint): CostedOrder => ({
+        order: each,
+        maxFee: units * capOf(feesOf({ job, gas: units, usual }, USUAL_CAP)),
+      });
+      // The node's own words for a lack of funds are less clear, so that check comes first.
+      const known = typeof gas === 'bigint' ? gas : BigInt(job.stored.gas ?? 1);
+      const lack = isRecent
+        ? undefined
+        : lackOf(
+            parts,
+            funds,
+            [costOf(order, known)],
+            [...unmined.map((each) => costOf(each, known)), ...taken],
+          );
+      if (lack !== undefined) return this.#wait(job, `waits for funds: ${lack.message}`);
+      if (typeof gas !== 'bigint') return this.#wait(job, `waits, because ${gas.message}`);
+      const fee = gas * priceOf(usual, tip);
+      if (fee > ceilingOf(job)) {
+        const [now, most] = [fee, ceilingOf(job)].map((each) => feeText(parts, order.chain, each));
+        return this.#wait(
+          job,
+          `waits for lower fees: it would pay ${now}, above its ceiling of ${most}. Speed it up to ask again`,
+        );
+      }
+      taken.push(costOf(order, gas));
+      return [{ job, gas, usual }];
+    });
+  }
+
+  /** Adds signings for rows that can share one. Rows that need nobody get several if they must. */
+  async #addSignings(
+    all: readonly ReadyRow[],
+    next: { nonce: number; ahead: readonly SpendCount[] },
+    prepared: Prepared[],
+  ): Promise<void> {
+    const parts = this.#parts;
+    const [{ job: first }] = all as [ReadyRow];
+    const asked = grantOf(first.state)?.asked;
+    const fields = { client: clientOf(parts, first.stored.owner), signers: asked?.signers };
+    const draftOf = (rows: readonly ReadyRow[], percent: bigint): Promise<ValidRequest> =>
+      requestFor(
+        parts,
+        rows.map((row, at) => ({
+          order: row.job.order,
+          gas: row.gas,
+          fees: feesOf(row, percent),
+          nonce: next.nonce + at,
+          tag: tagOf(row.job, asked?.request),
+        })),
+        fields,
+      );
+    let rows = all.filter(({ job }, at) => {
+      const stored = asked && parts.service.context.rows.find(asked.request, job.order.id);
+      if (stored === undefined || stored.nonce === next.nonce + at) return true;
+      this.#jobs.move(job, { is: 'void' }, `another transaction has taken the nonce ${stored.nonce}`);
+      return false;
+    });
+    for (let [percent, size] = [USUAL_CAP, rows.length]; rows.length > 0; ) {
+      // Decoding costs more than judging, so a draft has only a few rows more than the last signing.
+      const some = rows.slice(0, size + Number(size > 0));
+      const request = await draftOf(some, percent);
+      const whole = approvalRequest(request);
+      const judge = (count: number): ReturnType<typeof verdictOn> =>
+        verdictOn(parts, { ...whole, messages: whole.messages.slice(0, count) }, next.ahead);
+      size = largestFitting(some.length, (count) => isAllowed(judge(count)), size);
+      if (size === 0 && percent === USUAL_CAP) [percent, size] = [LOW_CAP, 1];
+      else if (size === 0) {
+        this.#refused(rows[0]!.job, judge(1)!);
+        [rows, percent, size] = [rows.slice(1), USUAL_CAP, 1];
+      } else {
+        const fitting = size === some.length ? request : await draftOf(some.slice(0, size), percent);
+        prepared.push({
+          jobs: some.slice(0, size).map(({ job }) => job),
+          nonce: next.nonce,
+          request: fitting,
+        });
+        rows = asked === undefined ? rows.slice(size) : [];
+        [next.nonce, next.ahead] = [next.nonce + size, judge(size)?.after() ?? []];
+      }
+    }
+  }
+
+  /** A payment that needed nobody is judged anew. It may then ask approvers, or fail. */
+  #refused(job: Job, verdict: Verdict): void {
+    const asked = grantOf(job.state)?.asked;
+    const { clock } = this.#parts.service.context;
+    if (
+      asked === undefined ||
+      (verdict.is === 'deny' && verdict.refusal.type === 'policy' && !isByPeople(this.#parts, asked))
+    ) {
+      this.#jobs.move(job, { is: 'void' });
+      job.pausedUntil = clock.millis() + SLOT_MILLIS;
+    } else if (verdict.is !== 'deny')
+      this.#wait(job, 'waits, because the parties report different spend totals');
+    else if (verdict.refusal.type === 'nonce')
+      this.#jobs.move(job, { is: 'void' }, reasonOf(verdict.refusal));
+    else if (verdict.refusal.type !== 'policy')
+      this.#wait(job, `waits, because ${reasonOf(verdict.refusal)}`);
+    else this.#wait(job, `waits for a limit: ${whyNot(verdict.judgement)}`);
+  }
+
+  #wait(job: Job, reason: string): [] {
+    const now = this.#parts.service.context.clock.millis();
+    this.#lastSlot = Math.max(this.#lastSlot + SLOT_MILLIS, now + TICK_MILLIS);
+    // Rows wake at whole ticks, so that many share the calls to the node.
+    pause(job, reason, now + Math.floor((this.#lastSlot - now) / TICK_MILLIS) * TICK_MILLIS);
+    return [];
+  }
+}
+
+const ceilingOf = ({ state }: Job): bigint => BigInt(grantOf(state)?.ceiling ?? 0);
+
+const feesOf = ({ job, gas, usual }: ReadyRow, percent: bigint): Fees =>
+  within(feesAt(usual, percent, job.stored.tip), gas, ceilingOf(job));

@@ -1,0 +1,84 @@
+/** Chooses the signers of payments, by what the peers have said about themselves when they connected. */
+
+import { fromHex } from '../core/bytes.js';
+import { MpcError, type PartyName } from '../core/errors.js';
+import { isSatisfied } from '../crypto/access/policy.js';
+import type { Greeting } from '../daemon/approvals/exchange.js';
+import { frozenLast } from '../party/freezes/check.js';
+import { chooseQuorum } from '../party/quorum.js';
+import { newestOf } from '../party/sharings.js';
+import type { PaymentParts } from './parts.js';
+import type { Grant } from './state.js';
+
+type Signer = NonNullable<Greeting['signer']>;
+
+/** Returns undefined for a peer that is not connected. */
+export function signerOf(
+  { service: { context, daemon } }: PaymentParts,
+  party: PartyName,
+): Signer | undefined {
+  if (party === context.self) return { mode: context.policyApprovals.mode, folder: context.rows.folder };
+  return context.isUp(party) ? daemon.exchange.greetingOf(party)?.signer : undefined;
+}
+
+/** Returns a connected quorum of which `isFit` accepts every peer. Frozen and failing peers come last. */
+export function signersFor(
+  parts: PaymentParts,
+  key: string,
+  isFit: (peer: PartyName, signer: Signer) => boolean = () => true,
+): readonly PartyName[] | undefined {
+  const { context, daemon } = parts.service;
+  const { self, store } = context;
+  const stored = store.key(fromHex(key)!);
+  if (stored === undefined) return undefined;
+  const isUp = (peer: PartyName): boolean => {
+    const signer = signerOf(parts, peer);
+    return signer !== undefined && isFit(peer, signer);
+  };
+  const { sharing } = newestOf(stored);
+  if (!isSatisfied(sharing.policy, new Set(sharing.parties.filter((each) => each === self || isUp(each)))))
+    return undefined;
+  const failuresOf = frozenLast(store, stored.keyId, (peer) => daemon.initiator.failuresOf(peer));
+  return chooseQuorum(sharing, self, { isUp, failuresOf }, {}).quorum;
+}
+
+/** Whether a quorum signs what this party's rules allow without asking anybody. */
+export function signsUnasked(parts: PaymentParts, key: string): boolean {
+  const { context, daemon } = parts.service;
+  const others = daemon.exchange.peersWithOtherPolicy();
+  const isFit = (peer: PartyName, { mode }: Signer): boolean =>
+    mode === 'policy' ? context.policyApprovals.isInForce && !others.includes(peer) : mode !== 'manual';
+  return signersFor(parts, key, isFit) !== undefined;
+}
+
+/** Whether an approval hook may decide on the key's signings. Nobody can tell what it says, or when. */
+export function hasHook(parts: PaymentParts, key: string): boolean {
+  const peers = parts.claims.copies.holdersOf(key).filter((each) => each !== parts.service.context.self);
+  return peers.some((peer) => signerOf(parts, peer)?.mode === 'command');
+}
+
+/** Whether these parties are still a quorum of the key, and no larger than that. */
+export function areSigners({ service }: PaymentParts, key: string, signers: readonly PartyName[]): boolean {
+  const stored = service.context.store.key(fromHex(key)!);
+  const { parties = [], policy } = stored === undefined ? {} : newestOf(stored).sharing;
+  return (
+    policy !== undefined &&
+    signers.every((each) => parties.includes(each)) &&
+    isSatisfied(policy, new Set(signers))
+  );
+}
+
+export const awayText = (away: readonly PartyName[]): string =>
+  `waits for ${away.join(', ')}, which must sign it and is not connected: speed it up to ask again with other signers`;
+
+export const tooFewSigners = (): MpcError =>
+  new MpcError('UNREACHABLE', 'too few parties can be reached to sign', {
+    hint: 'see `ecdsa-mpc status`, and start the missing daemons',
+  });
+
+/** Whether a person has had to approve a payment request. Only then does a row wait for a used-up limit. */
+export const isByPeople = (parts: PaymentParts, { request, signers }: NonNullable<Grant['asked']>): boolean =>
+  parts.service.context.statements.decisions.approvalsOf(request).length > 0 ||
+  signers.some(
+    (name) => name !== parts.service.context.self && (signerOf(parts, name)?.mode ?? 'manual') === 'manual',
+  );

@@ -1,0 +1,337 @@
+// Tests payment requests: what people approve has no nonce, and its rows are signed when they can be paid.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import type { Approval } from '#src/daemon/approvals/approval-request.js';
+import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import { freezeAt } from '../support/approvals/freezes.js';
+import { giveFreeze } from '../support/approvals/statements.js';
+import { always, assertAgreement, DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
+import { ACME, PayingDaemons, paymentsPolicy, RESHARING_POLICY, RULES } from '../support/daemons/payments.js';
+import { replaceMachine } from '../support/daemons/recovering.js';
+import { ETHER, GWEI } from '../support/network/ledger.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+const PAYROLL = { ...RULES[1], name: 'payroll', approvals: 2, fee: '5' };
+const start = (rules = RULES): Promise<PayingDaemons> =>
+  PayingDaemons.start(shared, { policy: paymentsPolicy(rules), facts: true });
+
+const rows = (...amounts: string[]) =>
+  amounts.map((amount, at) => ({ id: `row-${at}`, amount, asset: 'USDC', to: 'Acme Ltd' }));
+
+/** Submits a file at alice, and returns its only request. */
+async function submit(cluster: PayingDaemons, payments: readonly object[]): Promise<string> {
+  const requests = new Set(
+    (await cluster.run('alice', 'pay', { payments })).payments.map(({ request }) => request),
+  );
+  assert.equal(requests.size, 1);
+  return [...requests][0]!;
+}
+
+const stateOf = async (cluster: PayingDaemons, id: string): Promise<string> =>
+  (await cluster.run('alice', 'request-state', { id })).state;
+
+async function waitsWith(cluster: PayingDaemons, id: string, reason: RegExp): Promise<void> {
+  let last: string | undefined;
+  const hasReason = async (): Promise<boolean> => {
+    last = (await cluster.get('alice', id)).reason;
+    return reason.test(last ?? '');
+  };
+  await cluster.passUntil(hasReason, () => `${reason}: ${last}`, 5_000);
+}
+
+test('an invoice that nobody decides on delays no other, and its request has neither nonce nor gas', async () => {
+  const cluster = await start();
+  const disputed = await cluster.pay('alice', 'disputed', '5');
+  const approved = [await cluster.pay('alice', 'rent', '4'), await cluster.pay('bob', 'lawyer', '3')];
+  for (const { request } of approved.toReversed()) cluster.approve(request!);
+  await cluster.pay('charlie', 'small');
+  for (const { id, request } of approved)
+    assert.equal((await cluster.reaches('charlie', id, 'paid')).request, request);
+  await cluster.reaches('charlie', 'small', 'paid');
+  assert.deepEqual(await cluster.get('alice', 'disputed'), disputed);
+  assert.equal(disputed.nonce, undefined);
+  const { messages } = await cluster.run('bob', 'request', { id: disputed.request });
+  const fields = new Map(messages[0]!.fields.map(({ name, value }) => [name, value]));
+  assert.deepEqual(
+    [fields.get('gas'), fields.has('nonce'), fields.has('price')],
+    ['at most 0.01 ETH', false, false],
+  );
+  assert.equal(await stateOf(cluster, approved[0]!.request!), 'done');
+  await assertAgreement(cluster.daemons, true);
+});
+
+test('a file of several assets is one decision, in signings of up to 64, with at most 64 unmined', async () => {
+  const cluster = await start([PAYROLL, RULES[0]!, { ...RULES[2], approvals: 1 }]);
+  const { ledger, daemons } = cluster;
+  ledger.isAutomatic = false;
+  const payments = [...rows(...Array(70).fill('1')), { id: 'coin', amount: '2', asset: 'ETH', to: ACME }];
+  const request = await submit(cluster, payments);
+  cluster.approve(request);
+  await cluster.passUntil(() => ledger.pool.length === 64, 'the first signing');
+  await waitsWith(cluster, 'coin', /^waits behind the payment "row-0"/);
+  assert.equal(ledger.pool.length, 64);
+  ledger.isAutomatic = true;
+  ledger.mine();
+  await cluster.passUntil(() => cluster.ends.length === 71, 'all ends', 5_000);
+  const signings = recordsOf(daemons, 'bob', 'signing').map((line) => JSON.parse(line));
+  assert.deepEqual(signings.map(({ digests, rule }) => `${digests.length} ${rule}`).sort(), [
+    '1 large',
+    '6 payroll',
+    '64 payroll',
+  ]);
+  for (const self of PARTIES) {
+    const { requests } = await cluster.run(self, 'history', {});
+    assert.deepEqual(
+      requests.map(({ id, state }) => [id, state]),
+      [[request, 'done']],
+    );
+  }
+  await assertAgreement(daemons, true);
+});
+
+test('an approved row that cannot be paid waits, says why, is passed, and is paid when it can', async () => {
+  const paused = new NodeRefusal(3, 'execution reverted: paused', undefined);
+  const obstacles: [RegExp, (cluster: PayingDaemons, isOn: boolean) => void][] = [
+    [
+      /would fail: execution reverted: paused/,
+      ({ ledger }, isOn) => {
+        ledger.divert = (method, [call]) => {
+          if (isOn && method === 'eth_estimateGas' && (call as { data: string }).data !== '0x') throw paused;
+          return undefined;
+        };
+      },
+    ],
+    [
+      /^waits for funds: .* has 1 USDC/,
+      ({ ledger }, isOn) => {
+        ledger.funds.token = isOn ? 1_000_000n : 9_000_000n;
+      },
+    ],
+    [
+      /^waits for lower fees: .* above its ceiling of 0.00\d+ ETH/,
+      ({ ledger }, isOn) => {
+        ledger.baseFee = (isOn ? 100n : 10n) * GWEI;
+      },
+    ],
+  ];
+  for (const [reason, set] of obstacles) {
+    const cluster = await start([{ ...PAYROLL, fee: '0.005', perMonth: '5' }, RULES[0]!]);
+    const request = await submit(cluster, rows('5'));
+    await cluster.pass(10_000);
+    set(cluster, true);
+    cluster.approve(request);
+    await waitsWith(cluster, 'row-0', reason);
+    await cluster.pay('alice', 'small', '0.1');
+    await cluster.reaches('alice', 'small', 'paid');
+    await cluster.pass(60_000);
+    assert.match(cluster.problemsAt('alice'), /"row-0" waits/);
+    set(cluster, false);
+    assert.equal((await cluster.reaches('alice', 'row-0', 'paid')).request, request);
+  }
+});
+
+test('approved rows wait for room in a limit, which counts their real fees and not their ceilings', async () => {
+  const cluster = await start([{ ...PAYROLL, perDay: '7', feesPerDay: '0.01' }]);
+  const first = await submit(cluster, rows('2', '4', '1'));
+  const second = await cluster.pay('alice', 'other', '4', { asset: 'USDC' });
+  cluster.approve(second.request!);
+  await cluster.reaches('alice', 'other', 'paid');
+  cluster.approve(first);
+  for (const id of ['row-0', 'row-2']) await cluster.reaches('alice', id, 'paid');
+  await waitsWith(cluster, 'row-1', /^waits for a limit: .*would make 11 USDC in 24 hours/);
+  await assertAgreement(cluster.daemons, true);
+});
+
+test('a request that is rejected, cancelled or expires after a row was signed is done, and its other rows fail', async () => {
+  const endings: [RegExp, (cluster: PayingDaemons, request: string) => unknown][] = [
+    [/rejected by ann/, (cluster, request) => cluster.reject(request, 'charlie')],
+    [/cancelled/, (cluster, id) => cluster.run('alice', 'cancel', { id }).catch(() => {})],
+    [
+      /expired before all its payments could be paid/,
+      ({ clock }) => clock.pass(86_400_000),
+    ],
+  ];
+  for (const [reason, end] of endings) {
+    const cluster = await start([PAYROLL]);
+    const request = await submit(cluster, rows('1', '900'));
+    await cluster.pass(10_000);
+    cluster.ledger.funds.token = 1_000_000n;
+    cluster.approve(request);
+    await cluster.reaches('alice', 'row-0', 'paid');
+    await end(cluster, request);
+    assert.match((await cluster.reaches('bob', 'row-1', 'failed')).reason!, reason);
+    const { state, error } = await cluster.run('alice', 'request-state', { id: request });
+    assert.deepEqual([state, error], ['done', undefined]);
+    assert.ok(recordsOf(cluster.daemons, 'bob', 'done').some((line) => line.includes(request)));
+    await assertAgreement(cluster.daemons, true);
+  }
+});
+
+test("cancelling a row keeps the others' approvals", async () => {
+  const cluster = await start([PAYROLL]);
+  const request = await submit(cluster, rows('1', '2', '3'));
+  cluster.ledger.baseFee *= 1_000_000n;
+  await cluster.pass(10_000);
+  cluster.approve(request);
+  await cluster.run('bob', 'cancel-payment', { id: 'row-1' });
+  cluster.ledger.baseFee /= 1_000_000n;
+  for (const id of ['row-0', 'row-2'])
+    assert.equal((await cluster.reaches('alice', id, 'paid')).request, request);
+  assert.equal(cluster.ledger.paid.length, 2);
+});
+
+test('a payment request and its approvals last a week, unless `requestTimeout` is set', async () => {
+  const cluster = await PayingDaemons.start(shared, { paymentTimeoutMillis: 7 * 86_400_000 });
+  const { request } = await cluster.pay('alice', 'large', '5');
+  cluster.clock.pass(6 * 86_400_000);
+  await cluster.pass(10_000);
+  cluster.approve(request!);
+  await cluster.reaches('alice', 'large', 'paid');
+  await cluster.pay('alice', 'late', '5');
+  cluster.clock.pass(7 * 86_400_000);
+  await cluster.reaches('alice', 'late', 'failed');
+});
+
+test('an approved payment waits for its named signer, says so once, and keeps its approvals', async () => {
+  const cluster = await start();
+  const held: string[] = [];
+  cluster.at('alice').payments.onHeld((id, reason) => held.push(`${id} ${reason}`));
+  const { request } = await cluster.pay('alice', 'large', '5');
+  await cluster.kill('bob');
+  cluster.approve(request!, 'charlie');
+  await waitsWith(cluster, 'large', /^waits for bob, which must sign it and is not connected/);
+  await cluster.pass(90_000);
+  assert.equal(held.length, 1);
+  assert.match(held[0]!, new RegExp(`^${request} waits for bob`));
+  await cluster.up('bob');
+  assert.equal((await cluster.reaches('alice', 'large', 'paid')).request, request);
+});
+
+test('a speed-up of a waiting payment asks again for all its unsigned rows, with healthy signers', async () => {
+  const cluster = await start([PAYROLL]);
+  const first = await submit(cluster, rows('1', '2'));
+  await cluster.kill('bob');
+  const { request } = (await cluster.run('alice', 'speed-up-payment', { id: 'row-1' })).payment;
+  assert.deepEqual(
+    [await stateOf(cluster, first), (await cluster.get('alice', 'row-0')).request],
+    ['cancelled', request],
+  );
+  cluster.approve(request!, 'charlie');
+  for (const id of ['row-0', 'row-1']) await cluster.reaches('alice', id, 'paid');
+});
+
+test('a payment is asked for again if a signer has lost its state folder, or its share', async () => {
+  const losses = [
+    (cluster: PayingDaemons) => replaceMachine(cluster.daemons, 'bob').then(() => cluster.up('bob')),
+    (cluster: PayingDaemons) => cluster.reshare('alice', ['alice', 'charlie']),
+  ];
+  for (const lose of losses) {
+    const cluster = await PayingDaemons.start(shared, { policy: RESHARING_POLICY });
+    const { request } = await cluster.pay('alice', 'large', '5');
+    await lose(cluster);
+    const isNew = async (): Promise<boolean> =>
+      ![request, undefined].includes((await cluster.get('alice', 'large')).request);
+    await cluster.passUntil(isNew, 'a new request', 5_000);
+    cluster.approve((await cluster.get('alice', 'large')).request!, 'charlie');
+    await cluster.reaches('alice', 'large', 'paid');
+  }
+});
+
+test('a freeze holds an approved payment, without a nonce', async () => {
+  const cluster = await start();
+  const { request } = await cluster.pay('alice', 'large', '5');
+  const bob = cluster.daemons.at('bob');
+  giveFreeze(bob, freezeAt(bob, 'ann', cluster.key));
+  await cluster.pass(5_000);
+  cluster.approve(request!);
+  await cluster.pass(60_000);
+  const { reason, nonce } = await cluster.get('alice', 'large');
+  assert.deepEqual(
+    [reason, nonce, cluster.ledger.offered],
+    ['waits, because the key is frozen at alice', undefined, []],
+  );
+});
+
+/** Lets bob store the nonce 0 for an approved payment, and then stops him before alice has his answer. */
+async function interrupted(): Promise<[PayingDaemons, string]> {
+  const cluster = await start();
+  const { request } = await cluster.pay('alice', 'large', '5');
+  cluster.drops = ({ from }) => from === 'bob' && recordsOf(cluster.daemons, 'bob', 'signing').length > 0;
+  cluster.approve(request!);
+  await cluster.passUntil(() => recordsOf(cluster.daemons, 'bob', 'signing').length > 0, 'the gate');
+  await cluster.kill('bob');
+  cluster.drops = () => false;
+  return [cluster, request!];
+}
+
+test('a signing that a crash has interrupted goes on with the same nonce and the same approvals', async () => {
+  for (const millis of [0, 120_000]) {
+    const [cluster, request] = await interrupted();
+    await cluster.pass(millis);
+    await cluster.up('bob');
+    const paid = await cluster.reaches('alice', 'large', 'paid');
+    assert.deepEqual([paid.request, paid.nonce], [request, 0]);
+    await assertAgreement(cluster.daemons, true);
+  }
+});
+
+test('other payments take a nonce that stays unsigned, and its payment then needs a new approval', async () => {
+  for (const other of ['alice', 'charlie']) {
+    const [cluster, request] = await interrupted();
+    await cluster.pay(other, 'small');
+    assert.equal((await cluster.reaches(other, 'small', 'paid')).nonce, 0);
+    await cluster.up('bob');
+    const isNew = async (): Promise<boolean> =>
+      ![request, undefined].includes((await cluster.get('alice', 'large')).request);
+    await cluster.passUntil(isNew, 'a new request', 5_000);
+    await cluster.pass(30_000);
+    assert.equal(cluster.ledger.paid.length, 1);
+    cluster.approve((await cluster.get('alice', 'large')).request!);
+    assert.equal((await cluster.reaches('alice', 'large', 'paid')).nonce, 1);
+    await assertAgreement(cluster.daemons, true);
+  }
+});
+
+test('a hook decides on the real transactions, and its refusal fails only their request', async () => {
+  const seen: string[] = [];
+  const approval: Approval = (request, signal) => {
+    const [{ facts, consumes }] = request.messages as [(typeof request.messages)[0]];
+    seen.push(`${facts.amount} ${consumes![0]!.split(' ')[2]}`);
+    return facts.amount === '2'
+      ? Promise.resolve({ decision: 'rejected', by: 'command', reason: 'no' })
+      : always(request, signal);
+  };
+  const cluster = await PayingDaemons.start(shared, { policy: undefined as never, approval });
+  await Promise.all(['2', '1'].map((amount) => cluster.pay('alice', amount, amount)));
+  assert.match((await cluster.reaches('alice', '2', 'failed')).reason!, /refused the request: no/);
+  await cluster.reaches('alice', '1', 'paid');
+  assert.deepEqual([seen, cluster.ledger.paid], [['2 0', '2 0', '1 0'], [[ACME, ETHER]]]);
+});
+
+test('an operator approves a payment once, without a nonce, and another is asked after a rejection', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: undefined as never, isManual: true });
+  const decide = async (self: string, how: 'approve' | 'reject'): Promise<void> => {
+    const { waiting } = cluster.daemons.at(self);
+    await cluster.passUntil(() => waiting.waiting.length > 0, `a request at ${self}`);
+    waiting[how](waiting.waiting.at(-1)!);
+  };
+  await cluster.pay('alice', 'undecided', '3');
+  await cluster.pay('alice', 'rent', '2');
+  await decide('bob', 'reject');
+  await decide('charlie', 'approve');
+  cluster.ledger.isAutomatic = false;
+  await cluster.reaches('alice', 'rent', 'sent');
+  cluster.ledger.baseFee *= 5n;
+  await cluster.passUntil(
+    () => (cluster.ledger.pool[0]?.maxFee ?? 0n) >= cluster.ledger.baseFee,
+    'the speed-up',
+    5_000,
+  );
+  assert.deepEqual(cluster.daemons.at('charlie').waiting.waiting, []);
+  await assertAgreement(cluster.daemons, true);
+});
