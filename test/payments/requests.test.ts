@@ -151,10 +151,7 @@ test('a request that is rejected, cancelled or expires after a row was signed is
   const endings: [RegExp, (cluster: PayingDaemons, request: string) => unknown][] = [
     [/rejected by ann/, (cluster, request) => cluster.reject(request, 'charlie')],
     [/cancelled/, (cluster, id) => cluster.run('alice', 'cancel', { id }).catch(() => {})],
-    [
-      /expired before all its payments could be paid/,
-      ({ clock }) => clock.pass(86_400_000),
-    ],
+    [/expired before all its payments could be paid/, ({ clock }) => clock.pass(86_400_000)],
   ];
   for (const [reason, end] of endings) {
     const cluster = await start([PAYROLL]);
@@ -223,6 +220,15 @@ test('a speed-up of a waiting payment asks again for all its unsigned rows, with
   );
   cluster.approve(request!, 'charlie');
   for (const id of ['row-0', 'row-1']) await cluster.reaches('alice', id, 'paid');
+});
+
+test('cancelling a request also ends the one that has replaced it', async () => {
+  const cluster = await start([PAYROLL]);
+  const first = await submit(cluster, rows('1', '2'));
+  const { request } = (await cluster.run('alice', 'speed-up-payment', { id: 'row-1' })).payment;
+  await cluster.run('alice', 'cancel', { id: first });
+  for (const id of ['row-0', 'row-1']) await cluster.reaches('alice', id, 'failed');
+  assert.equal(await stateOf(cluster, request!), 'cancelled');
 });
 
 test('a payment is asked for again if a signer has lost its state folder, or its share', async () => {

@@ -70,7 +70,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a request may need any number of signatures',
     file: 'party/signing/messages',
-    edits: [['if (count <= MAX_ITEMS)', 'if (true)']],
+    edits: [['if (count <= most)', 'if (true)']],
     test: 'party/operations',
     named: 'signing: refuses more than 64 signatures when the request is decoded',
   },

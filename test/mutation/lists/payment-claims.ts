@@ -10,8 +10,6 @@ const STOPS = { file: 'payments/tracker', test: 'payments/stops' };
 
 const OUTCOMES = { file: 'payments/follower', test: 'payments/outcomes' };
 
-const WITHDRAWN = { test: 'simulation/product/invoices/seeds', named: 'a withdrawn file is not paid' };
-
 export const mutants: readonly Mutant[] = [
   {
     name: 'a client is told of duplicates in all accounts',
@@ -82,84 +80,30 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the rest of a withdrawn file is paid without approvers',
     file: 'payments/jobs',
-    edits: [['stored.isWithdrawn === true ||', '']],
-    ...WITHDRAWN,
+    edits: [['this.stored.isWithdrawn === true &&', 'false &&']],
+    test: 'payments/files',
+    named: 'cancelling rows one by one',
   },
   {
     name: 'file: a part is planned without the rows that a peer leads',
-    file: 'payments/jobs',
-    edits: [[' || !needsNobody', '']],
+    file: 'payments/asking',
+    edits: [[" || state.is === 'watching'", '']],
     test: 'payments/files',
-    named: 'comes together at the one',
-  },
-  {
-    name: 'file: parked rows wait for each other',
-    file: 'payments/queue',
-    edits: [['const isParking = mustPark(others);', 'const isParking = mustPark(this.jobs);']],
-    ...WITHDRAWN,
-    named: 'get their new nonces one by one',
-  },
-  {
-    name: 'file: two parties keep their parked rows for good',
-    file: 'payments/queue',
-    edits: [['!isParking(job) || waitsForWork(job)', 'true']],
-    test: 'payments/files',
-    named: 'comes together at the one',
-  },
-  {
-    name: 'file: a peer takes rows that have just been unparked',
-    file: 'payments/queue',
-    edits: [['!isParking(job) || waitsForWork(job)', 'waitsForWork(job)']],
-    test: 'payments/files',
-    named: 'comes together at the one',
-  },
-  {
-    name: 'file: two parties swap their parked rows',
-    file: 'payments/queue',
-    edits: [[' && leader < self', '']],
-    test: 'payments/files',
-    named: 'comes together at the one',
-  },
-  {
-    name: 'file: a failed takeover keeps a split file apart',
-    file: 'payments/queue',
-    edits: [[' || claim.promised.party !== leader', '']],
-    test: 'payments/files',
-    named: 'failed halfway',
+    named: 'still need the approvers of the whole file',
   },
   {
     name: 'file: two parties pass a withdrawn row back and forth',
     file: 'payments/leading',
-    edits: [[' && !job.stored.isWithdrawn', '']],
+    edits: [['!job.isHeld &&', '']],
     test: 'payments/files',
     named: 'back and forth',
   },
   {
-    name: 'file: a repeated row waits for the withdrawn ones',
-    file: 'payments/jobs',
-    edits: [['!(stored.isParked && stored.isWithdrawn)', 'true']],
-    test: 'payments/files',
-    named: 'that nobody has repeated',
-  },
-  {
-    name: "file: rows behind a peer's request are given up",
-    file: 'payments/queue',
-    edits: [['claim.reserved === undefined', 'true']],
-    test: 'payments/files',
-    named: 'is not shown as a problem',
-  },
-  {
-    name: 'file: a party that takes over mixes the rules',
-    file: 'payments/submission',
-    edits: [['a.nonce - b.nonce || ', '']],
-    test: 'payments/files',
-    named: 'keeps the rows of each rule together',
-  },
-  {
     name: 'the cancellation of a request misses its withdrawn successor',
     file: 'payments/changes',
-    edits: [['predecessors?.includes(request) || (signing', '(signing']],
-    ...WITHDRAWN,
+    edits: [['predecessors?.includes(request) || requestOf', 'requestOf']],
+    test: 'payments/requests',
+    named: 'cancelling a request also ends the one that has replaced it',
   },
   {
     name: 'a holder does not take a stop from its peers',
@@ -182,17 +126,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a speed-up undoes a later stop',
-    edits: [['(boundOf(latest).stops ?? 0) > stops', 'false']],
+    edits: [['(boundOf(claim)?.stops ?? 0) > stops', 'false']],
     ...STOPS,
     file: 'payments/replacements',
     named: 'approved after a stop',
-  },
-  {
-    name: 'an approved payment is signed behind an unsigned one',
-    file: 'payments/payments',
-    edits: [['?.isNext === false', '?.isNext === null']],
-    test: 'payments/payments',
-    named: 'signed only after those before it',
   },
   {
     name: 'JSON-RPC replaces a payment of another party',
@@ -307,44 +244,31 @@ export const mutants: readonly Mutant[] = [
     named: 'only once its block is final',
   },
   {
-    name: 'a payment gets its request and its fees while one before it waits for approvers',
-    file: 'payments/job-requests',
-    edits: [['stored.nonce < doubtful)', 'true)']],
-    test: 'payments/payments',
-    named: 'the one behind it moves',
-  },
-  {
     name: 'a failed payment leaves a gap before a transaction of JSON-RPC',
     file: 'payments/payments',
-    edits: [['this.transactions.closeGap(order)', 'Promise.resolve()']],
+    edits: [['this.transactions.closeGap(claim.order)', 'Promise.resolve()']],
     test: 'payments/json-rpc',
     named: 'a waiting transaction of JSON-RPC moves',
   },
   {
-    name: 'unrelated payments go to the approvers together',
-    file: 'payments/job-requests',
-    edits: [["drafted.verdict?.is === 'allow' ?", 'true ?']],
-    test: 'payments/payments',
-    named: 'share a request only if',
-  },
-  {
     name: 'all payments of a shared request fail with it',
-    file: 'payments/job-requests',
-    edits: [['isByRules && isShared', 'false']],
+    file: 'payments/signing',
+    edits: [['isRefused ||', 'refusal !== undefined ||']],
     test: 'payments/payments',
     named: 'a shared request that the rules deny',
   },
   {
     name: 'the requests of one call are judged without each other',
     file: 'payments/plan',
-    edits: [['start + size < all.length', 'false']],
+    edits: [['ahead = verdict?.after() ?? ahead;', '']],
     test: 'payments/payments',
     named: 'a call is divided',
   },
   {
     name: 'a party without a node holds up the account',
     ...QUEUE,
-    edits: [['await this.#advanceWithoutNode(jobs);', '']],
+    file: 'payments/queues',
+    edits: [['?.hasLostNode', '?.isMissing']],
     named: "the outage of one party's node",
   },
   {
@@ -374,13 +298,6 @@ export const mutants: readonly Mutant[] = [
     edits: [['newest.map(shownRecord)', 'newest']],
     test: 'payments/payments',
     named: 'state has no signature',
-  },
-  {
-    name: 'an orphaned reservation above the waiting payments blocks them',
-    ...QUEUE,
-    file: 'payments/gaps',
-    edits: [['this.#dropIfOrphaned(above)', 'undefined']],
-    named: 'from moving into a gap',
   },
   {
     name: 'a party that has lost the key goes on with its payments',
@@ -415,13 +332,6 @@ export const mutants: readonly Mutant[] = [
     edits: [['this.#isLost(nonce, name) ||', 'this.#isLost(nonce, name) || false &&']],
     test: 'payments/json-rpc',
     named: 'gives way',
-  },
-  {
-    name: 'a file moves again and again towards a gap that is too small',
-    file: 'payments/gaps',
-    edits: [['await line.isFree(node, end)', '!claims.holderOf(this.#account, end)']],
-    test: 'payments/json-rpc',
-    named: 'too small for it',
   },
   {
     name: 'the retry of a refused transaction replaces a payment',

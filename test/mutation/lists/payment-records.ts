@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a payment may hide among other messages',
     file: 'party/operations/sign',
-    edits: [['payments.length < items.length', 'false']],
+    edits: [['tags.length < items.length', 'false']],
     test: 'daemon/limits/cluster-limits',
     named: 'a payment among other messages',
   },

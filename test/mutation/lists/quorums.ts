@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a creation time in the future extends the lifetime of a request',
     file: 'daemon/requests/open-request',
-    edits: [['Math.min(made, clock.now().getTime())', 'made']],
+    edits: [['Math.min(request.made, clock.now().getTime())', 'request.made']],
     test: 'daemon/requests/request-times',
     named: 'a creation time in the future does not extend the lifetime of a request',
   },

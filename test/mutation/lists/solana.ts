@@ -78,8 +78,8 @@ export const mutants: readonly Mutant[] = [
   ),
   ...of('content/outflows', 'the summary begins with a warning if the fee is out of proportion', [
     'a summary hides a high Solana fee',
-    'fee >= high ||',
-    '',
+    'fee >= lowestHighFee(paid, decimals)',
+    'false',
   ]),
   ...of('content/solana/decode', 'a rule for another chain', [
     'a Solana token is mistaken for Bitcoin',
