@@ -95,8 +95,6 @@ export class Job {
   behind: Payment['behind'];
   /** What the node has said about the account when the payment was submitted. */
   quote: (Funds & { readonly at: number }) | undefined;
-  /** Set while peers must leave the payment to this party. */
-  isLed = false;
   /** Set if no peer is known to work on the payment, so that this party may try to lead it. */
   isClear = false;
   /** The time before which this party does not work on the payment again. */
@@ -220,6 +218,7 @@ export class Jobs {
     if (!this.has(job)) return;
     this.#table.delete(job.name);
     this.#jobs.delete(job.name);
+    this.#parts.claims.led.delete(job.name);
     this.#byCall.remove(job.stored.call, job);
     job.isPlaced = true;
     this.#leave(job, job.state, [], why);

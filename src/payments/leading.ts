@@ -57,7 +57,8 @@ export class Leading {
         if (request && paymentRequestOf(request.content) && !job.stored.needsApprovers)
           this.#jobs.change(job, { needsApprovers: true });
         this.#jobs.move(job, { is: 'followed', leader }, `${leader} has taken the payment over`);
-        [job.followedAt, job.isLed] = [clock.millis(), false];
+        job.followedAt = clock.millis();
+        claims.led.delete(job.name);
         pause(job, undefined, clock.millis() + TICK_MILLIS);
       } else if (isRecent && isAbsent && state.is === 'watching')
         pause(job, `waits for ${claim.promised.party}, which is not connected`, clock.millis() + TICK_MILLIS);
@@ -86,15 +87,16 @@ export class Leading {
     };
     const jobs = wanted.filter((job) => this.#jobs.has(job) && !isContested(job));
     for (const job of wanted.filter(isContested)) this.#jobs.wake(job);
-    for (const job of jobs) job.isLed = true;
+    for (const { name } of jobs) if (!claims.led.has(name)) claims.led.set(name, Infinity);
     const { missing, each } = await claims.lead(
       jobs.map((job) => ({ order: job.order, reserved: nonceOf(job) })),
     );
     for (const [at, job] of jobs.entries()) {
       const leadership = each[at]!;
       if (leadership === 'leading' || leadership === 'bound') continue;
-      job.isLed = requestOf(job.state) !== undefined;
-      if (leadership === 'refused' || job.isLed) this.retry(job, missing);
+      const hasRequest = requestOf(job.state) !== undefined;
+      if (!hasRequest) claims.led.delete(job.name);
+      if (leadership === 'refused' || hasRequest) this.retry(job, missing);
       else {
         claims.abandon(job.order);
         this.disagree(job, leadership);

@@ -42,6 +42,8 @@ export interface PaymentParts {
 /** A key, or one of its derived keys. The path of the key itself is '', and `from` is the address. */
 export type Account = Pick<Order, 'key' | 'path' | 'from'>;
 
+export type ChainAccount = Account & Pick<Order, 'chain'>;
+
 export const ADD_NODE_HINT = 'add one: ecdsa-mpc nodes add URL';
 
 /** Throws `USAGE` if the chain has no node. */

@@ -8,7 +8,7 @@
  * - `queues.ts` gives them to a `queue.ts`, which takes them through the states of `state.ts` to a chosen
  *   binding. `leading.ts` settles which party does that.
  * - `asking.ts` gets their approvals, with `plan.ts` and `signers.ts`. An approval names no nonce.
- * - `signing.ts` has those signed that `ready.ts` finds payable, with the nonces of `nonce-line.ts`.
+ * - `signing.ts` has those signed that `ready.ts` finds payable.
  * - `requests.ts` builds the requests for both, with the estimates of `fees.ts`.
  * - `tracker.ts` sends and reports them. `follower.ts` follows them on the chain, with `outcome.ts`.
  * - `changes.ts` cancels them or speeds them up, with `replacements.ts`.
@@ -83,7 +83,6 @@ export class Payments {
     this.transactions = new Transactions({
       ...{ context, most, warn: log },
       nodeOf: (chain) => nodes.of(chain),
-      isReserved: (account, nonce) => claims.holderOf(account, nonce) !== undefined,
       blocked: (account, nonce) => void this.#tracker.continueAt(account, nonce).catch(warn),
       obstacleTo: (tracked) => this.#tracker.obstacleTo(tracked),
     });
@@ -104,7 +103,6 @@ export class Payments {
     this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker);
     this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
     this.#duplicates = duplicatesOf(service.daemon, service.context);
-    claims.isLeading = (name) => this.#queues.isLeading(name);
     claims.rejected = (payment, from, reason) => this.#changes.closeForPeer(nameOf(payment), from, reason);
     service.usePayments({
       run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),

@@ -13,8 +13,14 @@ import { behindText, obstacleOf, peerRequests, REST_OF_FILE_TEXT, WITHDRAWN_TEXT
 import { type Job, type Jobs, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
 import { whyPaymentsWait } from './lost-ids.js';
-import type { ChainAccount } from './nonce-line.js';
-import { groupsOf, idText, type PaymentParts, TAKEOVER_MILLIS, TICK_MILLIS } from './parts.js';
+import {
+  type ChainAccount,
+  groupsOf,
+  idText,
+  type PaymentParts,
+  TAKEOVER_MILLIS,
+  TICK_MILLIS,
+} from './parts.js';
 import { Signer } from './signing.js';
 import { grantOf, requestOf, type State } from './state.js';
 import type { Tracker } from './tracker.js';
@@ -60,11 +66,6 @@ export class Queue {
     this.#polledAt = this.#now;
   }
 
-  /** Whether the node has been down for so long that peers should not wait for this party's jobs. */
-  get hasLostNode(): boolean {
-    return this.#now >= (this.#signer.nodeDownSince ?? Infinity) + TAKEOVER_MILLIS;
-  }
-
   add(job: Job): void {
     this.#jobs.add(job);
     this.wake();
@@ -100,6 +101,10 @@ export class Queue {
         this.#isDue = false;
         parts.warn(cause);
       });
+      // Peers take over from a party whose node stays down.
+      const until = (this.#signer.nodeDownSince ?? Infinity) + TAKEOVER_MILLIS;
+      for (const { name, isHeld } of this.#open())
+        if (parts.claims.led.has(name)) parts.claims.led.set(name, isHeld ? -Infinity : until);
       jobs.news.changed();
     }
     this.#isRunning = false;

@@ -31,7 +31,8 @@ export class Queues {
     const { parts, jobs } = this.#with;
     const { service, claims } = parts;
     for (const job of jobs.all) {
-      [job.isPlaced, job.isLed] = [true, requestOf(job.state) !== undefined];
+      job.isPlaced = true;
+      if (requestOf(job.state) !== undefined) claims.led.set(job.name, Infinity);
       this.add(job);
     }
     service.daemon.durable.onEnd(({ id }) => {
@@ -40,12 +41,6 @@ export class Queues {
     claims.store.watchers.add((_, { order, promised, isChosen }) => {
       if (isChosen || promised.party !== service.context.self) this.#queues.get(queueNameOf(order))?.wake();
     });
-  }
-
-  /** Whether this party is working on the payment with this name. */
-  isLeading(name: string): boolean {
-    const job = this.#with.jobs.get(name);
-    return job?.isLed === true && !job.isHeld && !this.#queues.get(queueNameOf(job.order))?.hasLostNode;
   }
 
   /** Queues the job for a caller's order, and creates it if there is none. */

@@ -9,14 +9,14 @@ import type { Binding } from '../daemon/claims/claim.js';
 import { RESERVATION_MILLIS } from '../daemon/claims/claims.js';
 import type { ChainNode } from '../service/ethereum/chain-node.js';
 import { transactionCountOf } from '../service/ethereum/chain-queries.js';
+import type { NonceTable } from '../service/ethereum/nonce-table.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { Asking } from './asking.js';
 import { REST_OF_FILE_TEXT } from './describe.js';
 import { fundsFor } from './funds.js';
 import { type Job, type Jobs, pause } from './jobs.js';
 import type { Leading } from './leading.js';
-import { type ChainAccount, NonceLine } from './nonce-line.js';
-import { groupsOf, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
+import { type ChainAccount, groupsOf, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
 import { type Failure, failureOf, signedOf, signingsOf, submit } from './requests.js';
 import { hasHook, isByPeople } from './signers.js';
@@ -42,6 +42,7 @@ export class Signer {
   readonly #leading: Leading;
   readonly #asking: Asking;
   readonly #readiness: Readiness;
+  readonly #nonces: NonceTable;
   readonly #account: ChainAccount;
   /** The turn that has its nonces, and waits for a peer's lower ones. */
   #turn: { readonly signings: readonly Prepared[]; readonly since: number } | undefined;
@@ -60,6 +61,7 @@ export class Signer {
     this.#leading = leading;
     this.#asking = asking;
     this.#readiness = new Readiness(parts, jobs);
+    this.#nonces = parts.transactions.nonces;
     this.#account = account;
   }
 
@@ -101,18 +103,17 @@ export class Signer {
     const due = isBusy() ? [] : this.#due(jobs);
     if (jobs.length === 0 || !(isPollDue || due.length > 0 || jobs.some(({ signed }) => signed))) return;
     const node = await this.#askNode(jobs);
-    const line = new NonceLine(this.#parts, this.#account, this.#pending!);
-    await line.dropForged();
+    await this.#nonces.dropForged(this.#account, this.#pending!);
     for (const job of jobs.filter(isSigning))
-      if (!claims.store.get(job.name)?.isChosen && line.mustLeave(job.state.nonce, job.name))
+      if (!claims.store.get(job.name)?.isChosen && this.#mustLeave(job))
         this.#interrupt(job, `another transaction has taken the nonce ${job.state.nonce}`, 0);
-    const next = await this.#claimSigned(jobs, line);
+    const next = await this.#claimSigned(jobs);
     if (isBusy() || due.length === 0) return;
     const holder = claims.holderOf(this.#account, next);
-    const isFree = await line.isFree(node, next);
+    const isFree = (await this.#nonces.freeForPayments(node, this.#account, next)).first === next;
     for (const job of due) job.behind = isFree ? undefined : { nonce: next, payment: holder?.order.id };
     // A peer's signing is soon over, so a turn may queue behind it. JSON-RPC may keep a nonce for hours.
-    if (this.#turn === undefined && (isFree || holder !== undefined)) await this.#reserve(due, node, line);
+    if (this.#turn === undefined && (isFree || holder !== undefined)) await this.#reserve(due, node);
     const first = this.#turn?.signings[0]?.nonce;
     if (first === next) this.#open(this.#turn!.signings);
     else if (first !== undefined && (isFree || first < next)) {
@@ -180,25 +181,23 @@ export class Signer {
     } catch (error) {
       answers.set(accountOf(this.#account), 'down');
       this.nodeDownSince ??= service.context.clock.millis();
-      if (this.#pending !== undefined)
-        await this.#claimSigned(jobs, new NonceLine(this.#parts, this.#account, this.#pending));
+      if (this.#pending !== undefined) await this.#claimSigned(jobs);
       throw error;
     }
   }
 
   /** Claims the signed transactions that follow no gap. Returns the lowest nonce without a signed one. */
-  async #claimSigned(jobs: readonly Job[], line: NonceLine): Promise<number> {
+  async #claimSigned(jobs: readonly Job[]): Promise<number> {
     const { claims } = this.#parts;
     const signed = jobs
       .filter(isSigning)
-      .filter(
-        (job) =>
-          job.signed !== undefined &&
-          claims.hasBallot(job.name) &&
-          !line.mustLeave(job.state.nonce, job.name),
-      )
+      .filter((job) => job.signed !== undefined && claims.hasBallot(job.name) && !this.#mustLeave(job))
       .sort((a, b) => a.state.nonce - b.state.nonce);
-    const next = line.firstUnsigned(new Set(signed.map(({ state }) => state.nonce)));
+    const next = this.#nonces.firstUnsigned(
+      this.#account,
+      this.#pending!,
+      signed.map(({ state }) => state.nonce),
+    );
     const wishes = new Map<Job, Binding>();
     for (const job of signed) {
       const { nonce } = job.state;
@@ -216,11 +215,15 @@ export class Signer {
         this.#interrupt(job, `the nonce ${next} has stayed free`, 0);
     }
     await this.#leading.decide(wishes);
-    return line.firstUnsigned();
+    return this.#nonces.firstUnsigned(this.#account, this.#pending!);
+  }
+
+  #mustLeave({ state: { nonce }, name }: SigningJob): boolean {
+    return nonce < this.#pending! || this.#nonces.mustLeave(this.#account, nonce, name);
   }
 
   /** Prepares a turn for the first of the `due` jobs and others like it, and reserves its nonces. */
-  async #reserve(due: readonly Job[], node: ChainNode, line: NonceLine): Promise<void> {
+  async #reserve(due: readonly Job[], node: ChainNode): Promise<void> {
     const parts = this.#parts;
     const { clock } = parts.service.context;
     const [head] = due as [Job];
@@ -232,8 +235,9 @@ export class Signer {
       isSure(head) && !hasHook(parts, head.order.key)
         ? due.filter(isSure)
         : due.filter((job) => signingKeyOf(parts, job) === key);
-    const first = await line.firstFree(node);
-    const wanted = alike.slice(0, await line.freeFrom(node, first, Math.min(alike.length, MAX_UNMINED)));
+    const most = Math.min(alike.length, MAX_UNMINED);
+    const { first, count } = await this.#nonces.freeForPayments(node, this.#account, this.#pending!, most);
+    const wanted = alike.slice(0, count);
     const quote = wanted.every((job) => recentQuoteOf(parts, job)) ? wanted.at(-1)!.quote : undefined;
     const funds =
       quote && first + wanted.length <= quote.latest + MAX_UNMINED
@@ -260,9 +264,9 @@ export class Signer {
     if (nonces.size === 0) return;
     let isLed: Promise<boolean>;
     {
-      using _lock = await parts.transactions.lockAccount(accountOf(this.#account));
-      const isFree = (await line.freeFrom(node, first, nonces.size)) === nonces.size;
-      if (!isFree) return this.#jobs.wake(head);
+      using _lock = await this.#nonces.lock(this.#account);
+      const free = await this.#nonces.freeForPayments(node, this.#account, first, nonces.size);
+      if (free.first !== first || free.count < nonces.size) return this.#jobs.wake(head);
       isLed = this.#leading.lead([...nonces.keys()], (job) => nonces.get(job));
     }
     this.#renewedAt = clock.millis();

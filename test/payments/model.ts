@@ -377,7 +377,7 @@ export class Model {
     return this.#has('reservations') && IDS.some(isLive);
   }
 
-  /** Follows `NonceLine.firstUnsigned`. The product proposes a run at once, which holders accept in order. */
+  /** Follows `NonceTable.firstUnsigned`. The product proposes a run at once, which holders accept in order. */
   #isFilled(world: World, job: Job, nonce: number): boolean {
     const isOwn = (other: Job): boolean =>
       other !== job && other.party === job.party && other.isProposed && signingNonceOf(other) === nonce;

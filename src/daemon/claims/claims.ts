@@ -82,8 +82,8 @@ export class Claims implements Disposable {
   readonly copies: Copies;
   readonly calls: Calls;
   readonly otherNonces: OtherNonces;
-  /** Whether this party is working on the payment with this name. */
-  isLeading: (name: string) => boolean = () => false;
+  /** The payments on which this party works, each with the monotonic time until which peers heed that. */
+  readonly led = new Map<string, number>();
   /** Called when an approver has rejected a request of the peer `from` for this payment. */
   rejected: (payment: PaymentRef, from: PartyName, reason: string) => void = () => {};
   readonly #context: ClaimsContext;
@@ -111,6 +111,10 @@ export class Claims implements Disposable {
     });
   }
 
+  #isLeading(name: string): boolean {
+    return this.#context.clock.millis() < (this.led.get(name) ?? Number.NEGATIVE_INFINITY);
+  }
+
   /** Whether this party has become the payment's leader since it started, and knows of no later one. */
   hasBallot(name: string): boolean {
     return this.#unused.has(name);
@@ -130,7 +134,7 @@ export class Claims implements Disposable {
       if (!this.#reservedAt.has(claim)) this.#reservedAt.set(claim, clock.millis());
       if (clock.millis() >= this.#reservedAt.get(claim)! + RESERVATION_MILLIS) return false;
       return party === self
-        ? this.isLeading(nameOf(order))
+        ? this.#isLeading(nameOf(order))
         : this.#canGoOn(party, order.key) && !limits.ignored.includes(party);
     };
     const rivals = this.store
@@ -314,7 +318,7 @@ export class Claims implements Disposable {
     const name = nameOf(payment);
     const claim = this.store.copyOf(name);
     const seesLeader = (claim && !claim.isChosen && this.#context.isUp(claim.promised.party)) || undefined;
-    return { agrees: true, claim, isLeading: this.isLeading(name), seesLeader };
+    return { agrees: true, claim, isLeading: this.#isLeading(name), seesLeader };
   }
 
   /**
@@ -330,7 +334,7 @@ export class Claims implements Disposable {
     let hasGap = false;
     return claims.map((claim) => {
       const hasNonce = step === 'accept' && boundOf(claim) !== undefined;
-      if (hasGap && hasNonce) return { agrees: false, isLeading: this.isLeading(nameOf(claim.order)) };
+      if (hasGap && hasNonce) return { agrees: false, isLeading: this.#isLeading(nameOf(claim.order)) };
       const vote = this.#vote(step, claim, from, holders);
       hasGap ||= hasNonce && !vote.agrees;
       return vote;
@@ -339,7 +343,7 @@ export class Claims implements Disposable {
 
   #vote(step: 'promise' | 'accept', asked: Claim, from: PartyName, holders: readonly PartyName[]): Vote {
     const name = nameOf(asked.order);
-    const [stored, isLeading] = [this.store.get(name), this.isLeading(name)];
+    const [stored, isLeading] = [this.store.get(name), this.#isLeading(name)];
     const ballot = step === 'promise' ? asked.promised : asked.accepted?.ballot;
     const rival = this.#rivalOf(step, asked);
     const isAllowed =

@@ -1,59 +1,15 @@
-/**
- * Chooses and checks the transaction nonces of an Ethereum account. A new transaction gets the lowest nonce
- * that is free both at the chain's node and among the daemon's own transactions in progress.
- */
+/** Checks the nonce of a transaction of JSON-RPC. `nonce-table.ts` says which nonces are free. */
 import { anyOf } from '../../core/abort-signal.js';
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
-import { type ChainNode, isKnownTo } from './chain-node.js';
 import { holdsNonce, isOpen, type TrackedTransaction, type TransactionHead } from './transaction-store.js';
 
-/**
- * After `eth_signTransaction`, the client sends the signed transaction, and the daemon does not. Such a
- * transaction keeps its nonce reserved for this long, so that it has time to reach the node. Afterwards, the
- * nonce stays reserved only if the node knows the transaction.
- */
-const PROPAGATION_MILLIS = 10_000;
 /**
  * How long a new transaction waits at most for an earlier one to be signed or refused (see
  * {@link giveHeadStart}). That is enough for automatic approval, but is not meant to be enough for human
  * approvers.
  */
 export const HEAD_START_MILLIS = 2_000;
-
-/**
- * Returns the lowest free nonce that is at least `pending`. `pending` is the account's transaction count at
- * the node, including transactions that are not mined yet. `withNonce` returns the transactions with a given
- * nonce that the daemon tracks for the account, and `isReserved` says whether a payment has it.
- */
-export async function freeNonce(
-  node: ChainNode,
-  pending: bigint,
-  withNonce: (nonce: bigint) => readonly TrackedTransaction[],
-  isReserved: (nonce: bigint) => boolean,
-  clock: Clock,
-): Promise<bigint> {
-  const isTaken = async (nonce: bigint): Promise<boolean> => {
-    if (isReserved(nonce)) return true;
-    for (const each of withNonce(nonce)) {
-      const { head } = each;
-      if (holdsNonce(each)) return true;
-      if (head.hash === undefined || head.state === 'refused' || head.state === 'withdrawn') continue;
-      if (clock.now().getTime() < head.ended! + PROPAGATION_MILLIS || (await isKnownTo(node, head.hash)))
-        return true;
-    }
-    return false;
-  };
-  let nonce = pending;
-  while (await isTaken(nonce)) nonce += 1n;
-  return nonce;
-}
-
-/** Whether the transaction keeps other parties' payments off its nonce. A payment has a claim for that. */
-export function excludesPayments(tracked: TrackedTransaction): boolean {
-  const { sends, stopped, paymentId } = tracked.head;
-  return sends && !stopped && paymentId === undefined && holdsNonce(tracked);
-}
 
 /**
  * Throws `USAGE` if `nonce` is below `next`, the account's next nonce on the chain. Such a transaction can

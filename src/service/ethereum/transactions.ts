@@ -10,7 +10,7 @@
  *
  * - `accounts.ts` maps addresses to keys.
  * - `retries.ts` distinguishes retries from new payments.
- * - `nonces.ts` and `fill.ts` fill in the nonce, gas and fees.
+ * - `nonce-table.ts` and `fill.ts` fill in the nonce, gas and fees, and `nonces.ts` checks a given nonce.
  * - `signing.ts` waits for the signature.
  * - `outbox.ts` sends signed transactions and watches them, using `stuck.ts` and `inner-failure.ts`.
  * - `transaction-store.ts` keeps the state in the journal.
@@ -20,7 +20,6 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { transactionHash, unsignedTransaction, withNonce } from '../../content/ethereum/unsigned.js';
 import { boundsOf, pause } from '../../core/clock.js';
-import { Semaphore } from '../../core/condition.js';
 import { asMpcError, INTERNAL_ERROR_MESSAGE, MpcError } from '../../core/errors.js';
 import { behindText } from '../../core/sent-transaction.js';
 import type { KeyAccount } from '../../daemon/claims/claim.js';
@@ -33,7 +32,8 @@ import type { EthereumAccount } from './accounts.js';
 import type { ChainNode, SharedNode } from './chain-node.js';
 import { transactionCountOf } from './chain-queries.js';
 import { feesOf, gasOf, nodeFor, type TransactionParams } from './fill.js';
-import { checkReplacement, excludesPayments, freeNonce, giveHeadStart } from './nonces.js';
+import { NonceTable } from './nonce-table.js';
+import { checkReplacement, giveHeadStart } from './nonces.js';
 import { type NonceUse, TICK_MILLIS, TransactionOutbox } from './outbox.js';
 import { type PaymentIdentity, type RetryDecision, RetryDetector, wasRefused } from './retries.js';
 import { RequestError, signCallParams, signedBy, stillOpen, stillQueued } from './signing.js';
@@ -60,8 +60,6 @@ export interface TransactionsOptions {
    * might notice, because all callers may have disconnected.
    */
   readonly warn: (error: MpcError) => void;
-  /** Whether a payment has this nonce of the account, at any party. */
-  readonly isReserved: (account: KeyAccount, nonce: number) => boolean;
   /** Called while signed transactions wait for a nonce that the outbox has nothing to send for. */
   readonly blocked: (account: KeyAccount, nonce: number) => void;
   /** Called before the transaction of a payment is sent. Resolves to a reason if it must wait. */
@@ -96,6 +94,7 @@ const paymentOf = ({ to, value, data, authorizationList }: TransactionParams): s
   hashOf([to, value, data, authorizationList]);
 
 export class Transactions {
+  readonly nonces: NonceTable;
   readonly #options: TransactionsOptions;
   readonly #service: ClientsContext['service'];
   readonly #store: TransactionStore;
@@ -105,8 +104,6 @@ export class Transactions {
    * call (`name`).
    */
   readonly #beginning = new Map<string, Promise<TrackedTransaction>>();
-  /** One lock per account, so that only one transaction at a time chooses a nonce. */
-  readonly #accountLocks = new Map<string, Semaphore>();
   readonly #outboxes = new Map<string, TransactionOutbox>();
   /** For each JSON-RPC batch, the hashes of its `eth_sendTransaction` calls that have no nonce. */
   readonly #batches = new WeakMap<TransactionCaller, Set<string>>();
@@ -114,26 +111,20 @@ export class Transactions {
   constructor(options: TransactionsOptions) {
     this.#options = options;
     this.#service = options.context.service;
+    this.nonces = new NonceTable(this.#service);
     this.#store = transactionsOf(this.#service.context);
     this.#retryDetector = new RetryDetector(this.#store, this.#service.context.clock, ({ head }, node) =>
       this.#outboxOf(head).settle(BigInt(head.nonce), node),
     );
-    this.#store.nonceChanged = (head) => this.#announceNonce(head);
+    this.#store.nonceChanged = (head) => this.nonces.announce(head);
   }
 
   /** Continues the transactions that are stored in the journal. */
   resume(): void {
     for (const tracked of this.#store.all) {
-      this.#announceNonce(tracked.head);
+      this.nonces.announce(tracked.head);
       this.#resume(tracked);
     }
-  }
-
-  #announceNonce(head: TransactionHead): void {
-    const isUsed = this.#store
-      .withNonce(accountOf(head), BigInt(head.nonce))
-      .some((each) => each.head.key === head.key && excludesPayments(each));
-    this.#service.daemon.claims.otherNonces.set(head, head.nonce, isUsed);
   }
 
   #resume(tracked: TrackedTransaction): void {
@@ -209,40 +200,6 @@ export class Transactions {
   /** Records that the client of `session` has queried the transaction `hash`. */
   askedAbout(session: ClientSession, hash: string): void {
     this.#retryDetector.recordHashQuery(session.client.accessKeyId, hash);
-  }
-
-  /**
-   * Returns the nonce that a tool should use next for the account `from`. `pending` is the node's pending
-   * transaction count. Skips the nonces of the transactions that the daemon is handling.
-   *
-   * If a tool chose a nonce itself (`given`), that nonce counts as free until the transaction is signed.
-   * Suppose that somebody runs the tool again while the first run waits for approval. Both runs then get the
-   * same nonce, so at most one of them can pay.
-   */
-  nextNonce(node: ChainNode, from: string, pending: bigint, keys: readonly string[]): Promise<bigint> {
-    const account = accountOf({ chain: node.chain, from: from.toLowerCase() });
-    const counts = ({ head }: TrackedTransaction): boolean =>
-      keys.includes(head.key) && (head.nonceIs !== 'given' || head.state !== undefined);
-    const withNonce = (nonce: bigint): TrackedTransaction[] =>
-      this.#store.withNonce(account, nonce).filter(counts);
-    const isReserved = (nonce: bigint): boolean =>
-      keys.some((key) =>
-        this.#options.isReserved({ key, chain: node.chain, from: from.toLowerCase() }, Number(nonce)),
-      );
-    return freeNonce(node, pending, withNonce, isReserved, this.#service.context.clock);
-  }
-
-  /**
-   * Returns the lowest free nonce from `lowest` on. Hold the lock of {@link lockAccount} until it is taken.
-   */
-  freeNonce(node: ChainNode, account: KeyAccount, lowest: bigint): Promise<bigint> {
-    return freeNonce(
-      node,
-      lowest,
-      (nonce) => this.#store.withNonce(accountOf(account), nonce),
-      (nonce) => this.#options.isReserved(account, Number(nonce)),
-      this.#service.context.clock,
-    );
   }
 
   /**
@@ -337,7 +294,7 @@ export class Transactions {
     const { owner, chain, from, sends } = asked;
     const { nodeOf, most } = this.#options;
     const [node, account] = [nodeOf(chain), accountOf(asked)];
-    using _turn = await this.lockAccount(account);
+    using _turn = await this.nonces.lock(asked);
     const isCancellation = params.to?.toLowerCase() === from && params.value === 0n && params.data === '0x';
     const { earlier, nonce: fixed = params.nonce }: RetryDecision = sends
       ? await this.#retryDetector.evaluate(
@@ -355,7 +312,7 @@ export class Transactions {
     if (sends && fixed !== undefined && !isCancellation) {
       // For a nonce that the caller has not given, the retry detector has checked the rivals.
       const rivals = params.nonce === undefined ? [] : this.#store.withNonce(account, fixed);
-      checkReplacement(asked, fixed, rivals, this.#options.isReserved(asked, Number(fixed)));
+      checkReplacement(asked, fixed, rivals, this.nonces.paymentWith(asked, fixed) !== undefined);
     }
     if (fixed === undefined) await giveHeadStart(all, clock, signal);
     const [nonce, gas, fees] = await Promise.all([
@@ -405,7 +362,11 @@ export class Transactions {
   }
 
   async #freeNonce(node: ChainNode, account: KeyAccount): Promise<bigint> {
-    return await this.freeNonce(node, account, await transactionCountOf(node, account.from, 'pending'));
+    return await this.nonces.firstFree(
+      node,
+      account,
+      await transactionCountOf(node, account.from, 'pending'),
+    );
   }
 
   async #requestSignature(tracked: TrackedTransaction, message: Uint8Array, timeout?: number): Promise<void> {
@@ -557,7 +518,7 @@ export class Transactions {
   async closeGap(ended: KeyAccount): Promise<void> {
     const { daemon } = this.#service;
     const [node, account] = [this.#options.nodeOf(ended.chain), accountOf(ended)];
-    using _turn = await this.lockAccount(account);
+    using _turn = await this.nonces.lock(ended);
     const all = this.#store.activeOf(account);
     const isWaiting = ({ request }: TrackedTransaction): boolean =>
       daemon.durable.isOpen(request) && daemon.durable.stateOf(daemon.durable.entry(request)!) === 'waiting';
@@ -602,19 +563,6 @@ export class Transactions {
       message,
       Math.min(Math.max(1, Math.round(left)), settings.requestTimeoutMillis),
     );
-  }
-
-  /** Only the holder of this lock may choose a nonce for the account. */
-  async lockAccount(account: string): Promise<Disposable> {
-    const turn = this.#accountLocks.get(account) ?? new Semaphore(1);
-    this.#accountLocks.set(account, turn);
-    const permit = await turn.enter(this.#service.context.signal);
-    return {
-      [Symbol.dispose]: () => {
-        permit[Symbol.dispose]();
-        if (turn.isUnused) this.#accountLocks.delete(account);
-      },
-    };
   }
 
   #messageOf(tracked: TrackedTransaction): Uint8Array {

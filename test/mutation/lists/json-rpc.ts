@@ -116,8 +116,8 @@ export const mutants: readonly Mutant[] = [
   ),
   payment(
     'an open payment does not reserve its nonce',
-    `${SERVICE}/nonces`,
-    ['if (holdsNonce(each))', 'if (holdsNonce(each) && !isOpen(each))'],
+    `${SERVICE}/nonce-table`,
+    ['if (holdsNonce(each))', 'if (holdsNonce(each) && head.ended !== undefined)'],
     'concurrent payments get different nonces, in whatever order they are approved',
   ),
   payment(
@@ -188,7 +188,7 @@ export const mutants: readonly Mutant[] = [
   ),
   repeat(
     'the pending nonce skips an explicit nonce',
-    `${SERVICE}/transactions`,
+    `${SERVICE}/nonce-table`,
     ["head.nonceIs !== 'given' || head.state !== undefined", 'true'],
     'the pending nonce skips',
   ),

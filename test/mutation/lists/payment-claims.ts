@@ -267,8 +267,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a party without a node holds up the account',
     ...QUEUE,
-    file: 'payments/queues',
-    edits: [['?.hasLostNode', '?.isMissing']],
+    edits: [['this.#signer.nodeDownSince ??', '']],
     named: "the outage of one party's node",
   },
   {
@@ -321,15 +320,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'two keys of one address share their list of nonces',
-    file: 'service/ethereum/transactions',
-    edits: [['each.head.key === head.key && excludesPayments', 'excludesPayments']],
+    file: 'service/ethereum/nonce-table',
+    edits: [['key === head.key &&', '']],
     test: 'payments/json-rpc',
     named: 'another key with the same address',
   },
   {
     name: "a payment keeps a nonce that a peer's transaction has got at the same time",
-    file: 'payments/nonce-line',
-    edits: [['this.#isLost(nonce, name) ||', 'this.#isLost(nonce, name) || false &&']],
+    file: 'service/ethereum/nonce-table',
+    edits: [['name) || this.#isOfPeer(account, nonce)', 'name)']],
     test: 'payments/json-rpc',
     named: 'gives way',
   },
@@ -338,8 +337,8 @@ export const mutants: readonly Mutant[] = [
     file: 'service/ethereum/transactions',
     edits: [
       [
-        'this.#options.isReserved(asked, Number(fixed))',
-        'params.nonce !== undefined && this.#options.isReserved(asked, Number(fixed))',
+        'this.nonces.paymentWith(asked, fixed)',
+        'params.nonce !== undefined && this.nonces.paymentWith(asked, fixed)',
       ],
     ],
     test: 'payments/json-rpc',

@@ -145,7 +145,7 @@ export async function resultOf(
   // Tools use the `pending` transaction count as their next nonce. Skip the nonces that the daemon has
   // already assigned, because the node may not have seen them yet.
   const [pending, ids] = [numberFrom(node, valueIn(result), method), keys.map(({ keyId }) => printId(keyId))];
-  return JSON.stringify(hexOf(await transactions.nextNonce(node, subject, pending, ids)));
+  return JSON.stringify(hexOf(await transactions.nonces.nextForTool(node, subject, pending, ids)));
 }
 
 function nodeOf(method: string, { node, chain }: JsonRpcContext): NodeGroup {

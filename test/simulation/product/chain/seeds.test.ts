@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { NodeRateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
+import { NonceTable } from '#src/service/ethereum/nonce-table.js';
 import { RetryDetector } from '#src/service/ethereum/retries.js';
-import { Transactions } from '#src/service/ethereum/transactions.js';
 import { describeFinding, findingsOf } from '../findings.js';
 import { type History, simulate } from '../history.js';
 import type { Violation } from '../model/guarantees.js';
@@ -151,9 +151,9 @@ describe('random seeds find an injected bug:', () => {
     (step) => step.action === 'send' && step.nonce !== 'daemon',
     (mock) =>
       mock.method(
-        Transactions.prototype,
-        'nextNonce',
-        async (...[, , pending]: Parameters<Transactions['nextNonce']>) => pending,
+        NonceTable.prototype,
+        'nextForTool',
+        async (...[, , pending]: Parameters<NonceTable['nextForTool']>) => pending,
       ),
   );
   finds(
