@@ -20,13 +20,15 @@ import { clientOf, isAllowed, largestFitting, requestFor, verdictOn } from './re
 import { hasHook, isByPeople } from './signers.js';
 import { grantOf } from './state.js';
 
-/** For this long, what the node has said at a submission is used without asking it again. */
+/** For this long, a payment that needs nobody is signed by what the node has said at its submission. */
 const QUOTE_MILLIS = 5_000;
 /** The time between two new tries of waiting rows. A thousand of them must not use up a provider's quota. */
 const SLOT_MILLIS = 250;
 
-export const recentQuoteOf = ({ service }: PaymentParts, { quote }: Job): Funds | undefined =>
-  quote !== undefined && service.context.clock.millis() < quote.at + QUOTE_MILLIS ? quote : undefined;
+export const recentQuoteOf = ({ service }: PaymentParts, { quote, state }: Job): Funds | undefined =>
+  quote && !grantOf(state)?.asked && service.context.clock.millis() < quote.at + QUOTE_MILLIS
+    ? quote
+    : undefined;
 
 interface ReadyRow {
   readonly job: Job;
@@ -109,7 +111,9 @@ export class Readiness {
             [...unmined.map((each) => costOf(each, known)), ...taken],
           );
       if (lack !== undefined) return this.#wait(job, `waits for funds: ${lack.message}`);
-      if (typeof gas !== 'bigint') return this.#wait(job, `waits, because ${gas.message}`);
+      // The node's usual words would read as if a transaction had been mined, and had reverted.
+      if (typeof gas !== 'bigint')
+        return this.#wait(job, `waits, because ${gas.message.replace(/: execution reverted/i, '')}`);
       const fee = gas * priceOf(usual, tip);
       if (fee > ceilingOf(job)) {
         const [now, most] = [fee, ceilingOf(job)].map((each) => feeText(parts, order.chain, each));

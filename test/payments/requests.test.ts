@@ -98,7 +98,7 @@ test('an approved row that cannot be paid waits, says why, is passed, and is pai
   const paused = new NodeRefusal(3, 'execution reverted: paused', undefined);
   const obstacles: [RegExp, (cluster: PayingDaemons, isOn: boolean) => void][] = [
     [
-      /would fail: execution reverted: paused/,
+      /would fail: paused$/,
       ({ ledger }, isOn) => {
         ledger.divert = (method, [call]) => {
           if (isOn && method === 'eth_estimateGas' && (call as { data: string }).data !== '0x') throw paused;
@@ -122,7 +122,6 @@ test('an approved row that cannot be paid waits, says why, is passed, and is pai
   for (const [reason, set] of obstacles) {
     const cluster = await start([{ ...PAYROLL, fee: '0.005', perMonth: '5' }, RULES[0]!]);
     const request = await submit(cluster, rows('5'));
-    await cluster.pass(10_000);
     set(cluster, true);
     cluster.approve(request);
     await waitsWith(cluster, 'row-0', reason);
