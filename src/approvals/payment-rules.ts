@@ -2,11 +2,24 @@ import { memoized } from '../core/memoized.js';
 import type { Rule } from './policy.js';
 
 /**
- * A payment request is judged without limits per day or month. Those judge each signing, with its real fees.
+ * A payment request is judged without hours, and without limits per day or month. Those judge each signing,
+ * so an approved row waits for them.
  */
 export const withoutLimits = memoized(
-  (rule: Rule): Rule => ({ ...rule, perDay: undefined, perMonth: undefined, feesPerDay: undefined }),
+  (rule: Rule): Rule => ({
+    ...rule,
+    hours: undefined,
+    perDay: undefined,
+    perMonth: undefined,
+    feesPerDay: undefined,
+  }),
 );
+
+/** Among the rules that a payment request leaves out, this stands for all that need no approvals. */
+export const AUTOMATIC_RULES = '*';
+
+export const isLeftOut = ({ name, approvals }: Rule, without: readonly string[]): boolean =>
+  without.includes(name) || (approvals === 0 && without.includes(AUTOMATIC_RULES));
 
 /**
  * Returns the rule for a replacement of a transaction that `rule` has allowed. A cancellation pays nobody,

@@ -121,6 +121,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   const rows = new PaymentRows({
     ...{ self, store, clock, random, journal: parts.journal },
     approved: (id) => daemon.approved(id),
+    wasJudged: (id) => audit.unfinished().get(id)?.by !== 'rule',
     bindingOf(payment) {
       const claim = daemon.claims.store.get(nameOf(payment));
       const binding = claim?.isChosen ? boundOf(claim) : undefined;

@@ -1,5 +1,6 @@
 /** Plans the new jobs of a call, makes its payment requests, and follows those until they end. */
 
+import { AUTOMATIC_RULES } from '../approvals/payment-rules.js';
 import { longestLifetimeOf } from '../config/settings.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import { asMpcError } from '../core/errors.js';
@@ -13,7 +14,15 @@ import { groupsOf, nodeOf, type PaymentParts, TAKEOVER_MILLIS } from './parts.js
 import { assetKeyOf, type Piece, planPieces, type Row, refusingRules, requestsFor } from './plan.js';
 import { recentQuoteOf } from './ready.js';
 import { clientOf, failureOf, isAllowed, requestFor, submit } from './requests.js';
-import { areSigners, awayText, signerOf, signersFor, signsUnasked, tooFewSigners } from './signers.js';
+import {
+  areSigners,
+  awayText,
+  hasRulesOnlyAtPeers,
+  signerOf,
+  signersFor,
+  signsUnasked,
+  tooFewSigners,
+} from './signers.js';
 import { grantOf, type State } from './state.js';
 
 /** The gas of a row whose estimate fails. The row is signed only once a new estimate succeeds. */
@@ -207,6 +216,8 @@ export class Asking {
     if (signers === undefined) throw tooFewSigners();
     const folders = signers.map((name) => signerOf(parts, name)!.folder);
     const without = refusingRules(parts, pieces, rows.length < all.length);
+    const wasRefused = rows.some(([{ job }]) => job.state.is === 'new' && job.state.mustAsk);
+    if (wasRefused && hasRulesOnlyAtPeers(parts, order.key)) without.push(AUTOMATIC_RULES);
     const drafts = rows.map(([{ job, order, gas }, fees], at) => ({
       order,
       gas,

@@ -29,7 +29,7 @@ import {
 } from './fees.js';
 import { groupsOf, type PaymentParts } from './parts.js';
 import { type Draft, largestFitting, requestFor, verdictOn } from './requests.js';
-import { signerOf, signersFor, tooFewSigners } from './signers.js';
+import { hasRulesOnlyAtPeers, signerOf, signersFor, tooFewSigners } from './signers.js';
 
 /** Without a `fee` in its rule, a payment may pay this many times the present estimate. */
 const DEFAULT_CEILING = 10n;
@@ -95,6 +95,7 @@ async function planWith<R extends Row>(
   const whole = await trialFor(parts, drafts, client, []);
   // Without their tags, the rules judge the messages like any others, with all limits.
   const messages = new Map(rows.map((row, at) => [row, { ...whole.messages[at]!, payment: undefined }]));
+  const isBlind = hasRulesOnlyAtPeers(parts, rows[0]!.order.key);
   const pieces: Piece<R>[] = [];
   let ahead: readonly SpendCount[] = [];
   const judge = (some: readonly R[]): ReturnType<typeof verdictOn> =>
@@ -105,7 +106,9 @@ async function planWith<R extends Row>(
     const gas = some.reduce((sum, each) => sum + each.gas, 0n);
     const ceilings = some.map((row) => {
       const fees = feesOfRow(row);
-      return [row, verdict?.is === 'deny' ? fees : ceilingOf(row, fees, rule?.fee, gas)] as const;
+      // Rules that only the peers know may allow no more than the usual fee.
+      const isTight = verdict ? verdict.is === 'deny' : isBlind && row.maxFee === undefined;
+      return [row, isTight ? fees : ceilingOf(row, fees, rule?.fee, gas)] as const;
     });
     pieces.push({ rows: some, verdict, ahead, ceilings: new Map(ceilings) });
     ahead = verdict?.after() ?? ahead;
@@ -179,6 +182,9 @@ export function refusingRules(
   const verdicts = pieces.flatMap(({ verdict }) => verdict?.judgement.verdicts ?? []);
   const fitting = new Set(verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : rule)));
   return ((isInForce && file.policy?.rules) || [])
-    .filter((rule) => rule.operation === 'sign' && !fitting.has(rule.name) && (isPart || hasLimit(rule)))
+    .filter(
+      (rule) =>
+        rule.operation === 'sign' && !fitting.has(rule.name) && (isPart || hasLimit(rule) || rule.hours),
+    )
     .map(({ name }) => name);
 }

@@ -51,11 +51,16 @@ export function signsUnasked(parts: PaymentParts, key: string): boolean {
   return signersFor(parts, key, isFit) !== undefined;
 }
 
-/** Whether an approval hook may decide on the key's signings. Nobody can tell what it says, or when. */
-export function hasHook(parts: PaymentParts, key: string): boolean {
+function hasPeerIn(parts: PaymentParts, key: string, mode: Signer['mode']): boolean {
   const peers = parts.claims.copies.holdersOf(key).filter((each) => each !== parts.service.context.self);
-  return peers.some((peer) => signerOf(parts, peer)?.mode === 'command');
+  return peers.some((peer) => signerOf(parts, peer)?.mode === mode);
 }
+
+/** Whether an approval hook may decide on the key's signings. Nobody can tell what it says, or when. */
+export const hasHook = (parts: PaymentParts, key: string): boolean => hasPeerIn(parts, key, 'command');
+
+export const hasRulesOnlyAtPeers = (parts: PaymentParts, key: string): boolean =>
+  !parts.service.context.policyApprovals.isInForce && hasPeerIn(parts, key, 'policy');
 
 /** Whether these parties are still a quorum of the key, and no larger than that. */
 export function areSigners({ service }: PaymentParts, key: string, signers: readonly PartyName[]): boolean {

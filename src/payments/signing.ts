@@ -19,7 +19,7 @@ import type { Leading } from './leading.js';
 import { type ChainAccount, groupsOf, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
 import { type Failure, failureOf, signedOf, signingsOf, submit } from './requests.js';
-import { hasHook, isByPeople } from './signers.js';
+import { hasHook, hasRulesOnlyAtPeers, isByPeople } from './signers.js';
 import { grantOf, requestOf, type State } from './state.js';
 
 /** The maximum number of an account's payments that are signed, but not mined. */
@@ -309,7 +309,10 @@ export class Signer {
     const isRefused = refusal === 'hook' || refusal === 'operator' || refusal === 'person';
     const isDenied =
       refusal === 'policy' && asked && this.#asking.isApproved(job.state) && !isByPeople(this.#parts, asked);
-    if (
+    // Only the peers can tell whether a rule with approvers allows what their automatic rule does not.
+    if (isDenied && hasRulesOnlyAtPeers(this.#parts, job.order.key))
+      this.#jobs.move(job, { is: 'void', mustAsk: true });
+    else if (
       isRefused ||
       isDenied ||
       LASTING_ERRORS.includes(error?.code ?? 'USAGE') ||

@@ -11,7 +11,7 @@ import { PaymentRows } from '#src/daemon/approvals/payment-rows.js';
 import { boundOf, nameOf, type Order } from '#src/daemon/claims/claim.js';
 import type { ValidRequest } from '#src/daemon/validate-request.js';
 import type { PaymentParts } from '#src/payments/parts.js';
-import { type Draft, type RequestFields, requestFor } from '#src/payments/requests.js';
+import { type Draft, type RequestFields, requestFor, signedOf, signingsOf } from '#src/payments/requests.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 import { DaemonsWithKey, nobody, recordsOf } from '../support/daemons/daemons.js';
 import { PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
@@ -31,8 +31,8 @@ class Requester {
     readonly order: Order,
   ) {}
 
-  static async start(rules = RULES): Promise<Requester> {
-    const cluster = await PayingDaemons.start(shared, { policy: paymentsPolicy(rules), facts: true });
+  static async start(given?: PayingDaemons): Promise<Requester> {
+    const cluster = given ?? (await PayingDaemons.start(shared, { facts: true }));
     const { context } = cluster.daemons.at('alice');
     context.policyApprovals.isInForce = false;
     context.rows.check = () => () => {};
@@ -243,6 +243,22 @@ test('a stored row waives approvals only for its own content or a cancellation, 
   claims.replace(claim, { ...boundOf(claim)!, stops: 1 });
   await cluster.pass(5_000);
   assert.equal(await replace({ gas: 22_000n }), 'waits');
+});
+
+test('a ceiling that passed in the mode `auto` does not waive the approval of an operator', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: undefined as never });
+  const alice = await Requester.start(cluster);
+  const request = await alice.ask(false);
+  const signing = await alice.build([{ tag: { request } }]);
+  const [{ daemon }, { context }] = [cluster.daemons.at('alice'), cluster.at('alice')];
+  void daemon.run(daemon.durable.open(signing, nobody()));
+  await cluster.pass(10_000);
+  const [signed] = (await signedOf({ service: context.service } as PaymentParts, signingsOf(signing)))!;
+  await cluster.kill('bob');
+  await cluster.up('bob', { isManual: true });
+  await cluster.pass(10_000);
+  const tag = { request, replaces: fromHex(signed!.slice(2))! };
+  assert.equal(await alice.sign(undefined, { tag, gas: 100_000n }), 'waits');
 });
 
 test('`audit verify` reports a party that has signed a row twice, above its ceiling, or outside its request', async (t) => {

@@ -109,6 +109,19 @@ test('a covered cancellation needs neither approvers nor a rule for the own addr
   await assertAgreement(cluster.daemons, true);
 });
 
+test('a cancellation above the ceiling asks the approvers of its payment', async () => {
+  const cluster = await sentPayroll({ maxFee: '0.002' });
+  cluster.ledger.baseFee = 100n * GWEI;
+  const { payment } = await cluster.run('alice', 'cancel-payment', { id: 'row-1' });
+  assert.equal(payment.replacement!.state, 'waiting');
+  cluster.approve(payment.replacement!.request!);
+  await cluster.passUntil(
+    () => cluster.ledger.pool.some(({ to }) => to === payment.from.toLowerCase()),
+    'the cancellation',
+  );
+  await assertAgreement(cluster.daemons, true);
+});
+
 test('the operator speeds up and cancels a payment that the rules allow only for its client', async () => {
   const cluster = await PayingDaemons.start(shared, {
     policy: paymentsPolicy([{ ...RULES[1], from: 'alice', client: 'shop' }]),

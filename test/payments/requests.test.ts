@@ -247,6 +247,48 @@ test('a payment is asked for again if a signer has lost its state folder, or its
   }
 });
 
+test('a suspension makes a payment request wait, also if it leaves a rule out', async () => {
+  const cluster = await start([
+    { ...RULES[0], perDay: '2' },
+    { ...RULES[2], of: ['ann', 'bea'] },
+  ]);
+  const { request } = await cluster.pay('alice', 'large', '5');
+  await cluster.pass(5_000);
+  const { prohibitions } = cluster.daemons.at('bob').context.statements;
+  prohibitions.suspend('bea', true);
+  await cluster.pass(5_000);
+  assert.equal(await stateOf(cluster, request!), 'waiting');
+  assert.deepEqual(cluster.daemons.at('bob').faults, []);
+});
+
+test("an approved row waits for its rule's hours, outside which a new payment is denied", async () => {
+  // In this zone it is past 12:00, whenever the test runs.
+  const offset = new Date().getUTCHours() - 12;
+  const hours = { from: '11:00', to: '15:00', zone: `Etc/GMT${offset < 0 ? '' : '+'}${offset}` };
+  const policy = paymentsPolicy([{ ...RULES[2], hours }]);
+  const cluster = await PayingDaemons.start(shared, { policy, paymentTimeoutMillis: 7 * 86_400_000 });
+  const { request } = await cluster.pay('alice', 'large', '5');
+  cluster.clock.pass(6 * 3_600_000);
+  await cluster.pay('alice', 'late', '5');
+  assert.match((await cluster.reaches('alice', 'late', 'failed')).reason!, /11:00 to 15:00/);
+  cluster.approve(request!);
+  await waitsWith(cluster, 'large', /11:00 to 15:00/);
+  cluster.clock.pass(18 * 3_600_000);
+  assert.equal((await cluster.reaches('alice', 'large', 'paid')).request, request);
+});
+
+test('a requester without rules meets the `fee` of its peers, and their approvers when a limit is used up', async () => {
+  const cluster = await start([{ ...RULES[0], fee: '0.001', perDay: '1' }, RULES[2]!]);
+  cluster.daemons.at('alice').context.policyApprovals.isInForce = false;
+  await cluster.pay('alice', 'first', '1');
+  await cluster.reaches('alice', 'first', 'paid');
+  await cluster.pay('alice', 'second', '1');
+  const { policyApprovals } = cluster.daemons.at('bob').context;
+  await cluster.passUntil(() => policyApprovals.waiting.length > 0, 'a request for approvers');
+  cluster.approve((await cluster.get('alice', 'second')).request!, 'bob', 'bob');
+  await cluster.reaches('alice', 'second', 'paid');
+});
+
 test('a freeze holds an approved payment, without a nonce', async () => {
   const cluster = await start();
   const { request } = await cluster.pay('alice', 'large', '5');

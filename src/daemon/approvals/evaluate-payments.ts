@@ -1,7 +1,7 @@
 /** Evaluates the requests of payments against the approval policy. `payment-rows.ts` explains their kinds. */
 
 import type { KeyNames } from '../../approvals/key-names.js';
-import { assetNameOf, forReplacement, withoutLimits } from '../../approvals/payment-rules.js';
+import { assetNameOf, forReplacement, isLeftOut, withoutLimits } from '../../approvals/payment-rules.js';
 import type { ApprovalPolicy, Rule } from '../../approvals/policy.js';
 import {
   type EvaluationInputs,
@@ -41,7 +41,7 @@ export function evaluatePayments(
       { ...of, messages },
       { ...inputs, replaced: undefined },
     ];
-    const rules = policy.rules.filter(({ name }) => !of.paymentRequest!.without.includes(name));
+    const rules = policy.rules.filter((rule) => !isLeftOut(rule, of.paymentRequest!.without));
     const judged = evaluatePolicy({ ...policy, rules: rules.map(withoutLimits) }, asked, given, plain);
     // The whole policy gives the true reason for a denial, and may have changed since the submission.
     return judged.decision === 'rejected' ? evaluatePolicy(policy, asked, given, plain) : judged;
@@ -59,7 +59,10 @@ export function evaluatePayments(
     case 'covered': {
       const rules = policy.rules.filter(({ name }) => name === basis.rule);
       const covered = judge(rules.map((rule) => forReplacement(rule, basis)));
-      return covered.decision === 'approved' ? covered : judge(policy.rules);
+      if (covered.decision === 'approved') return covered;
+      const other = judge(policy.rules);
+      if (covered.decision === 'rejected' || other.decision === 'approved') return other;
+      return { ...covered, people: [...new Set([...covered.people, ...other.people])] };
     }
     case 'automatic':
       return withoutWaiting(judge(policy.rules, []));

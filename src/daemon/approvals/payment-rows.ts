@@ -30,7 +30,7 @@ export const storedRowSchema = z.strictObject({
   /** The chain, the account and the nonce, as in `DecodedMessage.consumes`. */
   consumes: z.string(),
   content: z.string(),
-  /** The most that its transactions may pay in fees, in wei. Missing if it has had no payment request. */
+  /** The most that its transactions may pay in fees, in wei. Missing if nobody has approved that here. */
   ceiling: z.string().optional(),
   signers: z.array(z.string()),
   /** The rule that has allowed it. */
@@ -71,6 +71,8 @@ export interface RowsContext {
   readonly random: Random;
   /** Returns the open request `id`, if this party approves it at the moment. */
   readonly approved: (id: string) => ApprovalRequest | undefined;
+  /** Whether the rules or the operator have approved the open request `id`, and so its ceilings. */
+  readonly wasJudged: (id: string) => boolean;
   readonly bindingOf: (payment: { key: string; path: string; id: string }) => KnownBinding;
 }
 
@@ -150,11 +152,12 @@ export class PaymentRows {
       if (basis.is === 'refused') throw refused(reasonOf(basis.refusal));
       if (basis.is === 'request') throw refused('a payment request signs nothing');
       const of = basis.is === 'rows' ? basis.of : undefined;
+      const judged = of && this.#context.wasJudged(of.id) ? of : undefined;
       for (const { payment, consumes } of request.messages) {
         const { id, terms } = payment!;
         const key = rowKeyOf((of ?? request).id, id);
         if (rows.has(key)) throw refused(`the session has the payment ${quoted(id, 128)} twice`);
-        const ceiling = of && rowsById(of.messages).get(id)!.payment!.terms!.fee;
+        const ceiling = judged && rowsById(judged.messages).get(id)!.payment!.terms!.fee;
         rows.set(key, {
           at,
           of: of?.id,

@@ -99,8 +99,11 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
       const people = unsuspended.people.filter((person) => !suspended.has(person));
       // If a rule refuses only because approvers are suspended, change its state to `waits`. Keep its
       // reasons, because they name the suspended approvers.
-      const verdicts = judgement.verdicts.map((each, i) =>
-        unsuspended.verdicts[i]!.state === 'refuses' ? each : { ...each, state: 'waits' as const },
+      const open = new Set(
+        unsuspended.verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : rule)),
+      );
+      const verdicts = judgement.verdicts.map((each) =>
+        open.has(each.rule) ? { ...each, state: 'waits' as const } : each,
       );
       return {
         is: 'wait',

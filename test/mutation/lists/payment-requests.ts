@@ -86,6 +86,12 @@ export const mutants: readonly Mutant[] = [
     named: 'waives approvals only',
   },
   {
+    name: 'a ceiling that nobody has seen covers a replacement',
+    edits: [['this.#context.wasJudged(of.id)', 'true']],
+    ...ROWS,
+    named: 'passed in the mode `auto`',
+  },
+  {
     name: 'a replacement with other content is covered',
     edits: [['terms.content === row.content && message.signedFee !== undefined &&', '']],
     ...ROWS,
