@@ -17,6 +17,17 @@ export function paymentRequestIdOf({ payments }: Request): string | undefined {
   return replaces === undefined ? request : undefined;
 }
 
+/** Whether a request only carries out a payment that people know by another request. */
+export const isRoutine = ({
+  request,
+  replaces,
+  isAutomatic,
+}: {
+  readonly request?: unknown;
+  readonly replaces?: unknown;
+  readonly isAutomatic?: unknown;
+} = {}): boolean => isAutomatic !== undefined || (request !== undefined && replaces === undefined);
+
 export class RecordedRows {
   /** The signed rows of payment requests, by the id of the request and of the payment. */
   readonly #signed = new Map<string, Required<PaymentTerms>>();
@@ -92,7 +103,7 @@ export function unmetByRows(
   const unmet = (some: RecordedRequest): (readonly string[])[] =>
     rules.map((rule) => unmetConditions([withoutLimits(rule)], policy, some, time));
   if (read === undefined || read.omitted !== undefined) return unmet({ ...whole, read: undefined }).flat();
-  const assets = read.facts.map(assetNameOf);
+  const assets = (request.items ?? []).map((_, at) => assetNameOf(read.facts[at] ?? {}));
   const wanted = signing === undefined ? assets : (signing.read?.facts.map(assetNameOf) ?? []);
   return [...new Set(wanted)].flatMap((asset) => {
     const own = <T>(all: readonly T[] = []): T[] => all.filter((_, at) => assets[at] === asset);
