@@ -36,3 +36,9 @@ export const sumOf = (amounts: readonly string[]): string =>
   );
 
 export const larger = (a: bigint, b: bigint): bigint => (a > b ? a : b);
+
+/** Rounds up to three digits, for display. A fee ceiling is a multiple of the gas, and so is never round. */
+export function roundedUp(units: bigint): bigint {
+  const step = 10n ** BigInt(Math.max(0, String(units).length - 3));
+  return ((units + step - 1n) / step) * step;
+}

@@ -104,13 +104,14 @@ export function paymentTagsOf(content: OperationRequest): RecordedPaymentTag[] |
   if (content.operation !== 'sign' || content.items[0]?.payment === undefined) return undefined;
   return content.items
     .flatMap(({ payment }) => payment ?? [])
-    .map(({ id, by, note, replaces, request, terms }) => ({
+    .map(({ id, by, note, replaces, request, terms, isAutomatic }) => ({
       id,
       by,
       noteHash: note ? hashOfContent(note) : undefined,
       replaces: replaces && hashOfContent(replaces),
       request,
       terms,
+      isAutomatic,
     }));
 }
 

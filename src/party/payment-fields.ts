@@ -34,6 +34,8 @@ export const paymentTagSchema = z.strictObject({
     .string()
     .regex(/^[0-9a-f]{64}$/)
     .exactOptional(),
+  /** Set for a speed-up that nobody has asked for. People are not told of it, so it may change only fees. */
+  isAutomatic: z.literal(true).exactOptional(),
   /** Missing in a request of version 0.5. */
   terms: paymentTermsField.exactOptional(),
 });

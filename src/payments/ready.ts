@@ -5,6 +5,7 @@
  */
 
 import type { SpendCount } from '../approvals/rules.js';
+import { roundedUp } from '../content/amount.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { reasonOf, whyNot } from '../daemon/approvals/refusal.js';
@@ -116,7 +117,7 @@ export class Readiness {
         return this.#wait(job, `waits, because ${gas.message.replace(/: execution reverted/i, '')}`);
       const fee = gas * priceOf(usual, tip);
       if (fee > ceilingOf(job)) {
-        const [now, most] = [fee, ceilingOf(job)].map((each) => feeText(parts, order.chain, each));
+        const [now, most] = [fee, ceilingOf(job)].map((each) => feeText(parts, order.chain, roundedUp(each)));
         return this.#wait(
           job,
           `waits for lower fees: it would pay ${now}, above its ceiling of ${most}. Speed it up to ask again`,

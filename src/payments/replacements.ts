@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { larger } from '../content/amount.js';
+import { larger, roundedUp } from '../content/amount.js';
 import { cancellationOf, capOf, contentOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';
 import { fromHex } from '../core/bytes.js';
@@ -397,7 +397,7 @@ export class Replacements {
       if (fee > BigInt(progress.ceiling!))
         parts.remarks.set(
           nameOf(order),
-          `the fees have risen above its ceiling of ${feeText(parts, order.chain, progress.ceiling!)}: wait, or speed it up`,
+          `the fees have risen above its ceiling of ${feeText(parts, order.chain, roundedUp(BigInt(progress.ceiling!)))}: wait, or speed it up`,
         );
       else if (lack !== undefined)
         parts.remarks.set(nameOf(order), `its fees are too low, and cannot be raised: ${lack.message}`);
@@ -432,7 +432,7 @@ export class Replacements {
     for (let size = all.length; size > 0; size >>= 1) {
       const some = all.slice(0, size);
       const judged = await this.#judge(
-        some.map(({ draft }) => draft),
+        some.map(({ draft }) => ({ ...draft, tag: { ...draft.tag, isAutomatic: true } })),
         clientOf(parts, owner),
       );
       if (judged.needsNobody)

@@ -35,7 +35,7 @@ export interface Draft {
   readonly nonce: number;
   readonly gas: bigint;
   readonly fees: Fees;
-  readonly tag: { readonly [K in 'by' | 'request' | 'replaces']?: PaymentTag[K] | undefined };
+  readonly tag: { readonly [K in 'by' | 'request' | 'replaces' | 'isAutomatic']?: PaymentTag[K] | undefined };
 }
 
 export interface RequestFields {

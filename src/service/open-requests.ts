@@ -4,6 +4,7 @@
  * of its peers.
  */
 
+import { joined } from '../approvals/wording.js';
 import { fromHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
@@ -13,6 +14,7 @@ import type { Hold } from '../daemon/requests/chooser.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
 import type { ReceivedRequest, ValidRequest } from '../daemon/validate-request.js';
+import { paymentRequestOf } from '../daemon/validate-request.js';
 import type { CommitState } from '../storage/audit/commit-state.js';
 import { describeFrozen } from './describe-frozen.js';
 import type { RequestDescription } from './schemas.js';
@@ -92,15 +94,26 @@ export const awaitsApprovers = (
   (policyApprovals.waitsForPeople(request) ||
     (approvalsWantedBy.length > 0 && policyApprovals.decides(request.operation.name)));
 
+/** Returns the named signers that are not connected, if a payment request needs no more approvals here. */
+export function absentSignersOf(context: PublicContext, listed: ListedRequest): PartyName[] {
+  const { self, isUp } = context;
+  const { request, waitingFor } = listed;
+  if (!paymentRequestOf(request.content) || waitingFor.includes(self) || awaitsApprovers(context, listed))
+    return [];
+  return request.facts.quorum!.filter((name) => name !== self && !isUp(name));
+}
+
 /** Says why a request waits, if approvers can do nothing about it. */
-export const waitReasonOf = (
-  context: PublicContext,
-  { request, state, hold }: ListedRequest,
-): string | undefined => {
+export const waitReasonOf = (context: PublicContext, listed: ListedRequest): string | undefined => {
+  const { request, state, hold } = listed;
+  const away = absentSignersOf(context, listed);
   const isApprovedForPeer = state === 'approved' && request.from !== context.self;
-  if (hold === 'rows') return 'its payments are signed as soon as they can be paid';
-  if (hold === 'freeze' || (isApprovedForPeer && wouldWaitForUnfreeze(context, request)))
+  if (hold === 'freeze' || ((isApprovedForPeer || hold === 'rows') && wouldWaitForUnfreeze(context, request)))
     return 'the key is frozen';
+  if (away.length > 0)
+    return `${joined(away)} must sign its payments, and ${away.length === 1 ? 'is' : 'are'} not connected`;
+  if (state === 'approved' && paymentRequestOf(request.content) !== undefined)
+    return 'its payments are approved, and are signed only when they can be paid';
   return context.policyApprovals.waitsForFigures(request)
     ? 'the parties report different spend totals for a limit'
     : undefined;

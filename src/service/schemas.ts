@@ -88,7 +88,7 @@ const requestDescription = z.strictObject({
   earlierRejections,
   paymentWarnings,
   /**
-   * The ids of earlier requests for the same Ethereum payment with other nonces, according to the party
+   * The ids of earlier requests for the same Ethereum transaction or payments, according to the party
    * `from`. If one of them is rejected, this request is rejected too.
    */
   predecessors: z.array(z.string()).optional(),

@@ -49,6 +49,7 @@ function program(name: string, mode = 0o700): string {
 const DEFAULTS = {
   approval: { by: 'manual' },
   requestTimeoutMillis: 86_400_000,
+  paymentTimeoutMillis: 604_800_000,
   keepResultsMillis: 604_800_000,
   keepMessagesMillis: Number.POSITIVE_INFINITY,
   approveAlso: [],
@@ -99,6 +100,7 @@ test('every field is read, and paths are relative to the file', () => {
       timeoutMillis: 90_000,
     },
     requestTimeoutMillis: 5_400_000,
+    paymentTimeoutMillis: 5_400_000,
     audit: { facts: true },
     keepResultsMillis: 2_592_000_000,
     keepMessagesMillis: 0,

@@ -8,6 +8,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { describeRequest, identityOf, paymentTagsOf } from '#src/daemon/validate-request.js';
 import type { SignRequest } from '#src/party/operations/sign.js';
 import type { PaymentTag } from '#src/party/payment-fields.js';
+import { termsOf } from '#src/party/payment-fields.js';
 import { type DecodingKey, decodeItem } from '#src/party/signing/messages.js';
 import type { AuditEventOf, AuditRecord } from '#src/storage/audit/record.js';
 import { RequestIdChecker } from '#src/storage/audit/recorded-ids.js';
@@ -53,6 +54,8 @@ test('the id, note and requester of a payment are shown as text, and rules see t
     note,
     payee: 'Acme Ltd',
     replaces: undefined,
+    request: undefined,
+    terms: undefined,
   });
 });
 
@@ -115,6 +118,39 @@ test('a replacement is refused unless this key has signed the replaced transacti
     });
 });
 
+test('a replacement that nobody is told of may change only the fees', async () => {
+  const tag = { id: 'a', isAutomatic: true } as const;
+  const replaces = await signed(INVOICE);
+  assert.equal((await decode({ ...INVOICE, ...FASTER }, { ...tag, replaces })).signedFee, '0.0001');
+  for (const [fields, payment] of [
+    [INVOICE, tag],
+    [
+      { ...FEES, ...FASTER, to: STRANGER, value: 1n },
+      { ...tag, replaces },
+    ],
+    [
+      { ...FEES, ...FASTER, to: OWN },
+      { ...tag, replaces },
+    ],
+  ] as const)
+    await assert.rejects(decode(fields, payment), { code: 'CONTENT', message: /may change only the fees/ });
+});
+
+test('a row shows its fee ceiling rounded up, and neither nonce nor price', async () => {
+  const row = { ...INVOICE, gas: 21_000n, maxFeePerGas: 4_761_904_761_904n };
+  const terms = termsOf(
+    { chain: 1, from: OWN },
+    { to: USDC.toLowerCase(), value: 0n, data: row.data },
+    row.gas * row.maxFeePerGas,
+  );
+  const { fields, facts } = await decode(row, { id: 'a', terms });
+  assert.equal(facts.fee, '0.099999999999984');
+  assert.deepEqual(
+    fields.filter(({ name }) => /gas|price|nonce/.test(name)),
+    [{ name: 'gas', value: 'at most 0.1 ETH' }],
+  );
+});
+
 const PREDECESSOR = 'ab'.repeat(32);
 
 const requestOf = (payment?: PaymentTag, more: Partial<SignRequest> = {}) =>
@@ -126,11 +162,27 @@ const requestOf = (payment?: PaymentTag, more: Partial<SignRequest> = {}) =>
   });
 
 test('the id of a request covers every field of its payments, and is unchanged without them', () => {
-  const tags = [{}, { id: 'b' }, { by: 'ann' }, { note: 'ann' }, { replaces: Uint8Array.of(1) }];
+  const terms = [{ fee: '1' }, { fee: '2' }, { fee: '1', nonce: 0 }, { fee: '1', content: PREDECESSOR }];
+  const tags = [
+    {},
+    { id: 'b' },
+    { by: 'ann' },
+    { note: 'ann' },
+    { replaces: Uint8Array.of(1) },
+    { request: PREDECESSOR },
+    { isAutomatic: true } as const,
+    ...terms.map((each) => ({ terms: each })),
+  ];
+  const paymentRequests = [
+    { folders: ['01'.repeat(8)], without: [] },
+    { folders: ['02'.repeat(8)], without: [] },
+    { folders: ['01'.repeat(8)], without: ['a'] },
+  ];
   const requests = [
     requestOf(),
     ...tags.map((tag) => requestOf({ id: 'a', ...tag })),
     requestOf({ id: 'a' }, { predecessors: [PREDECESSOR] }),
+    ...paymentRequests.map((paymentRequest) => requestOf({ id: 'a' }, { paymentRequest })),
   ];
   assert.equal(new Set(requests.map(({ id }) => id)).size, requests.length);
   assert.equal(identityOf(requestOf(undefined, { idempotencyKey: 'a' })).details, undefined);

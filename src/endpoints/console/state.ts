@@ -5,15 +5,22 @@
 
 import { createHash } from 'node:crypto';
 import { limitsOf } from '../../approvals/limits.js';
+import { isRoutine } from '../../approvals/recorded-rows.js';
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
 import { riskFlagWords } from '../../content/risk-flag-words.js';
 import { asMpcError } from '../../core/errors.js';
 import { legible, legibleLines } from '../../core/untrusted.js';
+import type { PublicContext } from '../../daemon/context.js';
 import { operationOf } from '../../party/operations/table.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
 import { describeForApprovers } from '../../service/describe.js';
-import { type ListedRequest, listRequests } from '../../service/open-requests.js';
+import {
+  absentSignersOf,
+  awaitsApprovers,
+  type ListedRequest,
+  listRequests,
+} from '../../service/open-requests.js';
 import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
 import { voidedByChange } from '../../service/voided-by-change.js';
@@ -126,7 +133,7 @@ export class ConsoleSnapshot {
     const { context, daemon } = service;
     this.#service = service;
     this.#awaited = awaited;
-    this.#requests = listRequests(daemon, context.self);
+    this.#requests = listRequests(daemon, context.self).flatMap((listed) => forApprovers(context, listed));
     const { text: _, ...approvals } = describeApprovalPolicy(service);
     const common: Omit<ConsoleState, keyof WindowFields | 'requests'> = {
       // Omit the round-trip times to the peers. They change constantly, so every snapshot would look like a
@@ -176,6 +183,18 @@ export class ConsoleSnapshot {
     this.#shown.set(listed, piece);
     return piece;
   }
+}
+
+/** Leaves out the daemons' own work for a payment, and does not call a request undecided for lack of a signer. */
+function forApprovers(context: PublicContext, listed: ListedRequest): ListedRequest | [] {
+  const { content } = listed.request;
+  if (
+    content.operation === 'sign' &&
+    isRoutine(content.items[0]!.payment) &&
+    !awaitsApprovers(context, listed)
+  )
+    return [];
+  return absentSignersOf(context, listed).length > 0 ? { ...listed, state: 'approved' } : listed;
 }
 
 function show(service: Service, listed: ListedRequest): ShownRequest {

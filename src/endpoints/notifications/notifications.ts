@@ -12,6 +12,7 @@ import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
 import { EVENTS, type NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';
+import { longestLifetimeOf } from '../../config/settings.js';
 import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
@@ -25,7 +26,6 @@ import type { JournalTable } from '../../storage/journal/journal.js';
 import type { PostResult } from '../webhooks/post.js';
 import { endIdOf } from '../webhooks/start-webhooks.js';
 import {
-  aboutRequest,
   eventOf,
   frozenEvent,
   type NotificationDetails,
@@ -169,7 +169,7 @@ export class Notifications implements Disposable {
       const mark = `${context.policyApprovals.waitsForPeople(request) ? 'policy' : 'user'} ${request.id}`;
       if (this.#hasReceiver) this.#requests.waits(request, !this.#stored.has(mark));
       if (!this.#isPosted('waiting') || this.#stored.has(mark)) return;
-      const [id, until] = [randomUUID(), at + settings.requestTimeoutMillis];
+      const [id, until] = [randomUUID(), at + longestLifetimeOf(settings)];
       const done = (): void =>
         this.#runAndLogErrors(() => over.signal.aborted || this.#stored.put(mark, null, until));
       const about = { event: 'waiting', id: request.id } as const;
@@ -225,7 +225,7 @@ export class Notifications implements Disposable {
 
   /** Posts that an approved payment request waits for a signer. Its approvers would take it for paid. */
   onHeld(id: string, reason: string): void {
-    this.#runAndLogErrors(() => this.#announce({ ...aboutRequest(this.#source, id), event: 'held', reason }));
+    this.#runAndLogErrors(() => this.#hasReceiver && this.#requests.held(id, reason));
   }
 
   [Symbol.dispose](): void {

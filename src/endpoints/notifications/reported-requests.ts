@@ -7,8 +7,9 @@
  * for the initiator's report. It asks for the report whenever the initiator connects.
  */
 import { z } from 'zod';
-import { paymentRequestIdOf } from '../../approvals/recorded-rows.js';
+import { isRoutine } from '../../approvals/recorded-rows.js';
 import { EVENTS, type NotificationEvent } from '../../config/notification-settings.js';
+import { longestLifetimeOf } from '../../config/settings.js';
 import type { PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
@@ -181,10 +182,14 @@ export class ReportedRequests {
   #approved(id: string): void {
     const { context, daemon } = this.#source;
     const open = this.#initiators.has(id) ? findRequest(daemon, context.self, id) : undefined;
-    if (open === undefined || !wouldWaitForUnfreeze(context, open.request)) return;
+    if (open !== undefined && wouldWaitForUnfreeze(context, open.request)) this.held(id);
+  }
+
+  /** Posts once that an approved request waits: for a freeze, or else for `reason`. */
+  held(id: string, reason?: string): void {
     const entry = this.#entryOf(id);
     if (entry?.events.at(-1) === 'held') return;
-    const details = { ...this.#about(id, entry), event: 'held' } as const;
+    const details = { ...this.#about(id, entry), event: 'held', reason } as const;
     this.#remember(details);
     this.#options.announce(details);
   }
@@ -209,10 +214,8 @@ export class ReportedRequests {
 
   /** Handles the end of a request at this party. With `isNews`, it is posted even as the first message. */
   #endedHere(id: string, { state, ...what }: Outcome, isNews: boolean): void {
-    const { self, audit, isUp } = this.#source.context;
-    const logged = audit.unfinished().get(id)?.request;
-    const from =
-      this.#initiators.get(id) ?? (isNews && logged && !paymentRequestIdOf(logged) ? logged.from : undefined);
+    const { self, isUp } = this.#source.context;
+    const from = this.#initiatorOf(id, isNews);
     if (from === undefined || this.#ended.has(id)) return;
     if (from === self || state === 'done') {
       this.#end(id, { state, ...what });
@@ -228,9 +231,7 @@ export class ReportedRequests {
 
   #reported(from: PartyName, id: string, { state, code, reason }: ControlBody<'end'>): void {
     const { audit } = this.#source.context;
-    const logged = state === 'rejected' ? audit.unfinished().get(id)?.request : undefined;
-    // People know a signing of rows only by its payment request.
-    if ((this.#initiators.get(id) ?? logged?.from) !== from || (logged && paymentRequestIdOf(logged))) return;
+    if (this.#initiatorOf(id, state === 'rejected') !== from) return;
     const why = legible(reason, MAX_REASON) || undefined;
     // The initiator's word cannot take back a partial signature.
     if (state !== 'done' && audit.begun(from).endOf(id) === 'signing')
@@ -264,6 +265,12 @@ export class ReportedRequests {
       );
   }
 
+  /** Returns undefined if people are not told of the request's end. */
+  #initiatorOf(id: string, isNews: boolean): PartyName | undefined {
+    const logged = isNews ? this.#source.context.audit.unfinished().get(id)?.request : undefined;
+    return this.#initiators.get(id) ?? (isRoutine(logged?.payments?.[0]) ? undefined : logged?.from);
+  }
+
   #entryOf(id: string): ReportedRequest | undefined {
     return this.#initiators.has(id) ? this.#options.table.getIfIntact(id) : undefined;
   }
@@ -291,7 +298,7 @@ export class ReportedRequests {
       keyName,
     };
     const events = [...(entry?.events ?? []).filter((each) => each !== event), event];
-    const until = context.clock.now().getTime() + settings.requestTimeoutMillis + KEEP_MILLIS;
+    const until = context.clock.now().getTime() + longestLifetimeOf(settings) + KEEP_MILLIS;
     table.put(id, { isRejected: false, voided: [], ...entry, about, events, ...change }, until);
     if (this.#initiators.set(id, from).size <= MAX_REMEMBERED) return;
     const [oldest] = this.#initiators.keys();

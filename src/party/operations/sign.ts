@@ -217,7 +217,8 @@ function checkPaymentTags({ items, paymentRequest, quorum, receiver }: SignReque
   if (first === undefined || tags.length < items.length)
     throw refused('a request with payments has a message that is not the transaction of a payment');
   const isReplacement = first.replaces !== undefined;
-  const fits = ({ replaces, request, terms }: PaymentTag): boolean => {
+  const fits = ({ replaces, request, terms, isAutomatic }: PaymentTag): boolean => {
+    if (isAutomatic !== first.isAutomatic) return false;
     if ((replaces !== undefined) !== isReplacement || request !== first.request) return false;
     if (terms === undefined) return first.terms === undefined && (request ?? paymentRequest) === undefined;
     const isRow = terms.nonce === undefined;

@@ -3,6 +3,7 @@
  * the display fields, so that every display of a request shows it. Rules do not see it.
  */
 import { normalizedAddress } from '../../content/addresses.js';
+import { roundedUp } from '../../content/amount.js';
 import { decodeMessage } from '../../content/content.js';
 import { coins } from '../../content/ethereum/assets.js';
 import { parseSignedTransaction, type SignedTransaction } from '../../content/ethereum/signed-transaction.js';
@@ -57,20 +58,16 @@ export async function checkTerms(message: Uint8Array, from: string, terms: Payme
     throw refusal('the transaction is not that of its payment', 'make payments with `ecdsa-mpc pay`');
 }
 
-/** Rounds a fee up to three digits. A ceiling is a multiple of the gas, and so is never a round number. */
-function roundedUp(wei: bigint): bigint {
-  const step = 10n ** BigInt(Math.max(0, String(wei).length - 3));
-  return ((wei + step - 1n) / step) * step;
-}
-
 /** `isSpeedUp` says that `read` differs from `replaced` only in its fees. */
 export function asPayment(
   read: DecodedMessage,
-  { id, by, note, request, terms }: PaymentTag,
+  { id, by, note, request, terms, isAutomatic }: PaymentTag,
   replaced: ReplacedTransaction | undefined,
   isSpeedUp: boolean,
   context: DecoderContext,
 ): DecodedMessage & Pick<DecodedItem, 'payment'> {
+  if (isAutomatic && !(replaced && isSpeedUp))
+    throw refusal('an automatic replacement may change only the fees', 'make payments with `ecdsa-mpc pay`');
   const isRow = terms !== undefined && terms.nonce === undefined;
   const fields = read.fields.flatMap(({ name, value }, at) => {
     if (isRow && name === 'gas')

@@ -176,6 +176,7 @@ const paymentTag = z.strictObject({
   replaces: digest.optional(),
   request: digest.optional(),
   terms: paymentTermsField.optional(),
+  isAutomatic: z.literal(true).optional(),
 });
 export type RecordedPaymentTag = z.output<typeof paymentTag>;
 

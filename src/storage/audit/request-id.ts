@@ -56,10 +56,11 @@ export function signingDetailsOf(
   paymentRequest?: PaymentRequestField,
 ): string | undefined {
   if (predecessors === undefined && payments === undefined && paymentRequest === undefined) return undefined;
-  const lines = (payments ?? []).map(({ id, by = '', noteHash = '', replaces = '', request, terms }) => {
+  const lines = (payments ?? []).map(({ id, by = '', noteHash = '', replaces = '', ...tag }) => {
+    const { request, terms, isAutomatic } = tag;
     // A payment of version 0.5 has neither field, and keeps its id.
     const more = (request ?? terms) ? [request, terms?.content, terms?.fee, terms?.nonce] : [];
-    return JSON.stringify([id, by, noteHash, replaces, ...more]);
+    return JSON.stringify([id, by, noteHash, replaces, ...more, ...(isAutomatic ? [true] : [])]);
   });
   if (paymentRequest) lines.push(JSON.stringify([paymentRequest.folders, paymentRequest.without]));
   return hashOfContent([predecessors?.join() ?? '', ...lines].join('\n'));

@@ -25,6 +25,7 @@ type RequestOutcome = Pick<StoredHistoryEntry, 'state' | 'code' | 'reason' | 'un
 type EntryDraft = Omit<StoredHistoryEntry, keyof RequestOutcome | 'time'> &
   Pick<HistoryLine, 'hasAllPayees'> & {
     readonly newName: string | undefined;
+    readonly isAutomatic: boolean | undefined;
     passkeySignatures?: Set<string>;
   };
 
@@ -138,7 +139,9 @@ export class HistoryLineBuilder {
       draft.keyName ??= record.key && (this.#newKeys.get(record.key) ?? this.#nameOf(record.key));
     }
     const end = endOf(record, draft);
-    return end && this.#end(draft, end, record);
+    const line = end && this.#end(draft, end, record);
+    // The payment's own line has the hash and the fee of an automatic speed-up.
+    return draft.isAutomatic && draft.people === undefined ? undefined : line;
   }
 
   #draftOf(asked: RequestRecord): EntryDraft {
@@ -158,6 +161,7 @@ export class HistoryLineBuilder {
       key,
       keyName: asked.nonce === undefined && key !== undefined ? this.#nameOf(key) : asked.keyName,
       newName: asked.newName,
+      isAutomatic: asked.payments?.[0]?.isAutomatic,
       lot: asked.lot,
       people: asked.lot === undefined ? undefined : this.#open.get(asked.lot)?.people,
       quorum,

@@ -1,7 +1,7 @@
 /**
  * Adds the outcomes of payments to the history entries of their requests.
  *
- * A payment has several requests if it is sped up, cancelled, moved to another nonce, or taken over by
+ * A payment has several requests if it is sped up, cancelled, asked for again, or taken over by
  * another party. It must still count once. So only one request gets its outcome: the one that the payment's
  * latest record names. In all others, its state is `elsewhere`. A payment that fails without a transaction
  * has nothing to count, so if no record names a request, all its requests get that outcome.

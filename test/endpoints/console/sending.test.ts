@@ -265,7 +265,8 @@ test('the list has no payments of derived accounts, and labels a listed address 
 test('a payment offers Speed up and Cancel only while they can change it', async () => {
   const { chain, call } = await start();
   const cases: [object, string][] = [
-    [{ state: 'waiting' }, 'cancel'],
+    [{ state: 'waiting', party: 'alice' }, 'speed-up,cancel'],
+    [{ state: 'waiting', party: 'bob' }, 'cancel'],
     [{ state: 'sent' }, 'speed-up,cancel'],
     [{ state: 'sent', replacement: { kind: 'speed-up', state: 'sent' } }, 'speed-up,cancel'],
     [{ state: 'sent', replacement: { kind: 'cancel', state: 'failed' } }, 'speed-up,cancel'],

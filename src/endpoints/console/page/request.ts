@@ -56,9 +56,9 @@ export function content(request: ConsoleRequest, messages: RequestMessages | und
     request.predecessors?.map((id) =>
       notice(
         'plain',
-        `${request.from} has moved this payment to another nonce, from `,
+        `${request.from} asks for this in place of `,
         element('a', { href: addressOf(`history/${id}`) }, `the request ${id.slice(0, 8)}`),
-        '.',
+        ', whose approvals do not count for it.',
       ),
     ),
     totalLine(request),

@@ -271,7 +271,7 @@ export function askToSend(account: AccountView, balances: Balances, pageContext:
   });
 }
 
-const REPLACEMENT = 'The rules decide on the replacement as on any request, so it may need approvals.';
+const REPLACEMENT = 'Above the payment’s fee ceiling, the replacement may need approvals.';
 
 export function askToReplace(
   kind: 'speed-up' | 'cancel',
@@ -281,7 +281,9 @@ export function askToReplace(
   const { key, id, state } = payment;
   const effect =
     kind === 'speed-up'
-      ? `The transaction is replaced with one that offers a higher fee. Only one of the two can be mined. ${REPLACEMENT}`
+      ? state === 'sent'
+        ? `The transaction is replaced with one that offers a higher fee. Only one of the two can be mined. ${REPLACEMENT}`
+        : 'The unsigned payments of its request are asked for again, with the present fees and the parties that are connected. Their approvals so far are lost.'
       : state === 'sent'
         ? `The parties stop sending the transaction, and replace it with one that pays only a fee. The payment can still be mined first. ${REPLACEMENT}`
         : 'The payment ends, unless it is signed first. Its id cannot be used again.';

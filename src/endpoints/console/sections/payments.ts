@@ -85,10 +85,11 @@ function whyNoSend(call: ConsoleCall, key: string, kind?: Change): Problem | und
 }
 
 /** Returns what can still change a payment. One that has a block stays `sent` only until that is final. */
-function actionsFor({ state, block, replacement }: Payment): Change[] {
+function actionsFor({ state, block, replacement, party }: Payment, self: string): Change[] {
   if (hasEnded(state) || block !== undefined) return [];
   const isCancelling = replacement?.kind === 'cancel' && replacement.state !== 'failed';
-  return state === 'sent' && !isCancelling ? ['speed-up', 'cancel'] : ['cancel'];
+  // A waiting payment is asked for again by the party at which it was submitted.
+  return (state === 'sent' || party === self) && !isCancelling ? ['speed-up', 'cancel'] : ['cancel'];
 }
 
 const BY_NAME = new Intl.Collator('en', { numeric: true });
@@ -112,7 +113,7 @@ const cacheOf = memoized(
 
 async function describeAccount(call: ConsoleCall, listed: ListedKey, after?: string): Promise<AccountView> {
   const { service, user } = call;
-  const { store, policyApprovals } = service.context;
+  const { self, store, policyApprovals } = service.context;
   const { policy } = policyApprovals.file;
   const [key, name] = [printId(listed.keyId), nameOf(listed)];
   const address = hasAccount(listed) ? (await addressesIn(store, listed)).ethereum : undefined;
@@ -140,7 +141,7 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, after?: str
     payments: payments.map((payment) => ({
       ...withLabel(payment, policy),
       chainName: chainName(payment.chain, policy),
-      actions: actionsFor(payment),
+      actions: actionsFor(payment, self),
     })),
     next,
     problem,

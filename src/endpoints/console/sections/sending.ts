@@ -9,6 +9,7 @@ import { z } from 'zod';
 import { checkAssertion, InvalidAssertion } from '../../../approvals/assertion.js';
 import { labelsAt } from '../../../approvals/holds.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
+import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../content/amount.js';
 import { MpcError } from '../../../core/errors.js';
 import type { Payment } from '../../../core/payment.js';
 import { hash } from '../../../core/transcript.js';
@@ -143,7 +144,10 @@ export async function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-
     { ...call.user, by: person },
   );
   const requests = result.requests.map(({ payments, verdict }) => ({
-    payments: payments.map((payment) => withLabel(payment, policy)),
+    payments: payments.map((payment) => ({
+      ...withLabel(payment, policy),
+      maxFee: decimal(roundedUp(unitsOf(payment.maxFee)), MAX_DECIMALS),
+    })),
     verdict,
   }));
   return { ...result, requests };
