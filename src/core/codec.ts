@@ -17,7 +17,7 @@ export { type PlainData, UndecodableError };
 /**
  * The maximum number of values in a message. Each list, map and map key counts as a value too. A limit on
  * bytes would not be enough, because a value that is encoded in one byte can take hundreds of bytes of
- * memory. No message from an honest party has more than 6,000 values.
+ * memory. No message from an honest party has more than 6,000 values, except a payment request.
  */
 const MAX_VALUES = 16_384;
 
@@ -37,7 +37,7 @@ export function encode(value: PlainData): Uint8Array {
 /**
  * Decodes `bytes` into plain data. Throws {@link UndecodableError} if the input is longer than `maxBytes`,
  * has more than `maxValues` values, or is not a canonical encoding. A higher `maxValues` than the default is
- * needed only for a party's own encrypted files.
+ * needed only for payment requests, and for a party's own encrypted files.
  */
 export function decode(bytes: Uint8Array, maxBytes: number, maxValues = MAX_VALUES): PlainData {
   if (bytes.length > maxBytes)

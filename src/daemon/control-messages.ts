@@ -39,6 +39,7 @@ import { confirmationSchema } from '../protocol/share-proof.js';
 import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
 import { FINAL_ENDS } from '../storage/audit/begun-requests.js';
+import { MAX_ROWS } from '../storage/audit/fields.js';
 import { attributesSchema } from '../storage/keystore/attributes.js';
 import { refusalSchema } from './approvals/refusal.js';
 import { SURVEY_SCHEMAS } from './batch-operations/survey-messages.js';
@@ -56,6 +57,8 @@ import { STATEMENT_SCHEMAS } from './statements/statement.js';
  * it.
  */
 export const MAX_REQUEST_BYTES = 1024 * 1024 + 8 * 1024;
+/** A row of a payment request has up to 31 values, so the usual limit of the codec is too low. */
+export const MAX_REQUEST_VALUES = 40 * MAX_ROWS;
 const MAX_CONTROL_BYTES = MAX_REQUEST_BYTES + 1024;
 
 /**
@@ -425,6 +428,7 @@ export function decodeControl(subject: string, bytes: Uint8Array): ControlMessag
     compiled(CONTROL_SCHEMAS[subject as ControlSubject]),
     bytes,
     MAX_CONTROL_BYTES,
+    subject === 'request' ? MAX_REQUEST_VALUES : undefined,
   );
   return { subject, body } as ControlMessage;
 }

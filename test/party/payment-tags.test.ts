@@ -5,11 +5,15 @@ import { type Hex, hexToBytes, keccak256, pad, parseEther, parseGwei } from 'vie
 import { privateKeyToAccount } from 'viem/accounts';
 import { normalizedAddress } from '#src/content/addresses.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { MAX_PATH_LENGTH } from '#src/crypto/curve/derivation.js';
+import { decodeControl, encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
+import { contentOf } from '#src/daemon/requests/durable/store.js';
 import { describeRequest, identityOf, paymentTagsOf } from '#src/daemon/validate-request.js';
 import type { SignRequest } from '#src/party/operations/sign.js';
 import type { PaymentTag } from '#src/party/payment-fields.js';
-import { termsOf } from '#src/party/payment-fields.js';
+import { MAX_NOTES_LENGTH, termsOf } from '#src/party/payment-fields.js';
 import { type DecodingKey, decodeItem } from '#src/party/signing/messages.js';
+import { MAX_ROWS } from '#src/storage/audit/fields.js';
 import type { AuditEventOf, AuditRecord } from '#src/storage/audit/record.js';
 import { RequestIdChecker } from '#src/storage/audit/recorded-ids.js';
 import { hashOfContent } from '#src/storage/audit/request-id.js';
@@ -191,6 +195,25 @@ test('the id of a request covers every field of its payments, and is unchanged w
     identityOf(requestOf(undefined, { predecessors })).details,
     hashOfContent(predecessors.join()),
   );
+});
+
+test('a peer, and the requester after a restart, can read the largest payment request', () => {
+  const items = Array.from({ length: MAX_ROWS }, (_, at) => ({
+    kind: 'ethereum' as const,
+    path: Array<number>(MAX_PATH_LENGTH).fill(2 ** 31 - 1),
+    message: new Uint8Array(150),
+    payment: {
+      id: String(at).padEnd(128, 'x'),
+      by: 'ann',
+      note: 'x'.repeat(MAX_NOTES_LENGTH / MAX_ROWS),
+      terms: { content: PREDECESSOR, fee: '9'.repeat(20) },
+    },
+  }));
+  const without = Array.from({ length: 1_000 }, (_, at) => `rule ${at}`);
+  const { content } = requestOf(undefined, { items, paymentRequest: { folders: ['01'.repeat(8)], without } });
+  const body = { content, lasts: true, toAll: true };
+  assert.deepEqual(decodeControl('request', encodeControl('request', body)).body, body);
+  assert.deepEqual(contentOf(encodeRequest(content)), content);
 });
 
 test("a log with other payments or notes than those in the request's id is invalid", () => {

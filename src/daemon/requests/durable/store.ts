@@ -12,6 +12,7 @@ import { backupField } from '../../../party/backups/backup-field.js';
 import { type OperationRequest, requestSchema } from '../../../party/operations/table.js';
 import type { JournalTable } from '../../../storage/journal/journal.js';
 import type { DaemonContext } from '../../context.js';
+import { MAX_REQUEST_VALUES } from '../../control-messages.js';
 import type { RequestState } from '../states.js';
 import {
   type CatalogueEntry,
@@ -111,7 +112,7 @@ export const nameOf = (owner: string | undefined, repetition: RepetitionKey): st
 };
 
 export const contentOf = (encoded: Uint8Array): OperationRequest =>
-  decodeAs(requestSchema, encoded, encoded.length);
+  decodeAs(requestSchema, encoded, encoded.length, MAX_REQUEST_VALUES);
 
 export const errorOf = ({ error }: StoredEnd): MpcError | undefined =>
   error && new MpcError(error.code, error.message, error);
