@@ -134,25 +134,32 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await refusal(/already submitted/);
   await tap('Cancel');
   const payment = page.getByRole('listitem').filter({ has: page.getByText('invoice-2041', { exact: true }) });
-  const approve = async (link: string, step: string): Promise<void> => {
-    await payment.getByRole('link', { name: link, exact: true }).click();
-    await tap('Approve…');
-    await page.getByRole('dialog').getByText('"ann" (unverified)').waitFor();
-    await look(page, step);
-    await tap('Approve with passkey');
-    await page.getByRole('dialog').waitFor({ state: 'detached' });
-    await ann.goTo('Payments');
-  };
   await payment.getByText('ann at alice').waitFor();
   await payment.getByText('waiting', { exact: true }).waitFor();
   await look(page, 'waiting');
-  await approve('Open the request', 'approve');
+  await tap('Speed up invoice-2041');
+  await page.getByText('are asked for again').waitFor();
+  await tap('Speed up with passkey');
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  await ann.goTo('Requests');
+  await page.getByText('alice asks for this in place of the request').waitFor();
+  await tap('Approve…');
+  const approval = page.getByRole('dialog');
+  await approval.getByText('"ann" (unverified)').waitFor();
+  const shown = await approval.innerText();
+  assert.match(shown, /at most 0\.0*\d{1,3} ETH/);
+  assert.doesNotMatch(shown, /nonce|price/i);
+  await look(page, 'approve');
+  await tap('Approve with passkey');
+  await approval.waitFor({ state: 'detached' });
+  await ann.goTo('Payments');
 
+  // Below the ceiling, the speed-up of a sent payment needs no approval.
+  await payment.getByText('sent', { exact: true }).waitFor();
   await tap('Speed up invoice-2041');
   const firstHash = await payment.locator('code').textContent();
   await look(page, 'speed-up');
   await tap('Speed up with passkey');
-  await approve('Open its request', 'approve-speed-up');
   await payment.getByText('The speed-up has been sent').waitFor();
 
   await openForm('20');
