@@ -236,9 +236,13 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
 /**
  * Removes the long policy text from an audit record, because the policy in force is shown on another page.
  * Also removes signatures. With one of them, a reader could send a payment that has since been cancelled.
+ * The rows of a payment request can take a megabyte, which every window would load at each change.
  */
 function shownRecord(record: AuditRecord): AuditRecord {
   if (record.event === 'done' && record.signatures !== undefined) return { ...record, signatures: [] };
+  if (record.event === 'facts') return { ...record, facts: [], readings: undefined, payments: undefined };
+  if (record.event === 'requested' || record.event === 'carried')
+    return { ...record, items: undefined, payments: undefined };
   return record.event === 'approval-policy'
     ? { ...record, text: '', approvals: undefined, gateRecords: undefined }
     : record;

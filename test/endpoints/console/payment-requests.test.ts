@@ -134,6 +134,21 @@ test('an approval at a console lasts a week at all parties, and a restart does n
   await assertAgreement(cluster.daemons, true);
 });
 
+test('the polled state does not grow with the rows of a request', async () => {
+  const { consoles, cluster } = await start();
+  const payments = Array.from({ length: 9 }, (_, at) => ({
+    id: `row-${at}`,
+    amount: `0.5${at}`,
+    asset: 'ETH',
+    to: 'Acme Ltd',
+  }));
+  await cluster.run('alice', 'pay', { payments });
+  await cluster.pass(5_000);
+  const state = JSON.stringify(await consoles.stateAt('bob'));
+  assert.match(state, /row-2/);
+  assert.doesNotMatch(state, /row-8|0\.58/);
+});
+
 test('with `requestTimeout`, an approval of a payment request lasts only that long', async () => {
   const { consoles, cluster } = await start({ paymentTimeoutMillis: DAY });
   const { request: id = '' } = await cluster.pay('alice', 'rent', '5');
