@@ -67,13 +67,15 @@ export class Signer {
 
   /** Takes the results of the signings that have ended, and gives up those that do not get on. */
   async readResults(jobs: readonly Job[]): Promise<void> {
-    const { daemon } = this.#parts.service;
+    const { claims, service } = this.#parts;
     const open = jobs.filter(isSigning).filter(({ signed }) => signed === undefined);
     for (const alike of groupsOf(open, ({ state }) => state.signing.request)) {
       const states = alike.map(({ state }) => state);
       const { request } = states[0]!.signing;
-      if (daemon.durable.isOpen(request)) {
-        if (this.#hasStalled(states[0]!, this.#getsOn(request)))
+      if (service.daemon.durable.isOpen(request)) {
+        // A signing of 0.5 would lose its approvals, so it waits while too few holders are upgraded.
+        const isKept = states[0]!.grant.ceiling === undefined && !claims.hasBallot(alike[0]!.name);
+        if (this.#hasStalled(states[0]!, isKept || this.#getsOn(request)))
           for (const job of alike) this.#interrupt(job, 'its signers have not signed it in time');
         continue;
       }

@@ -111,7 +111,7 @@ export async function insideOf(state: string, party: string): Promise<object> {
 
 /**
  * Approves the request `id` as `person`, at the console of `self`. If a `reason` is given, rejects the
- * request instead.
+ * request instead. Returns what `self` then decides on the request.
  */
 export async function decide(
   daemons: DaemonProcesses,
@@ -119,7 +119,7 @@ export async function decide(
   id: string,
   [person, authenticator]: readonly [string, Authenticator],
   reason?: string,
-): Promise<void> {
+): Promise<string> {
   const { hash } = await daemons.call(self, 'approval-policy', {});
   const decision = reason === undefined ? 'approved' : 'rejected';
   const decided = {
@@ -133,8 +133,9 @@ export async function decide(
   const isTaken = () =>
     daemons.call(self, 'give-approval', { id, approval }).catch((error) => {
       if (error.message !== 'there is no open request of that id') throw error;
+      return undefined;
     });
-  await until(isTaken, `${self} takes the decision of ${person}`);
+  return (await until(isTaken, `${self} takes the decision of ${person}`)).decision;
 }
 
 /** Requests a durable signing by `self` and bob, and returns the request's id. */
