@@ -41,6 +41,8 @@ if (IS_RECORDING) releases.add(present);
 for (const release of releases)
   describe(release, () => {
     const folder = join(FIXTURES, release);
+    // Approvers of 0.5 have signed a nonce, so a waiting payment gives that up and gets a new request.
+    const asksAgain = release === 'payments-0.5.0';
     let node: StandInNode;
     let daemons: DaemonProcesses;
     let known: KnownPayments;
@@ -66,7 +68,9 @@ for (const release of releases)
     });
 
     test('shows each payment as the release did, and no party takes its id for a new one', async () => {
-      for (const [id, { reason, ...shown }] of Object.entries(known.payments)) {
+      for (const [id, { reason, ...recorded }] of Object.entries(known.payments)) {
+        const { request, nonce, ...lasting } = recorded;
+        const shown = asksAgain && id === 'waiting' ? lasting : recorded;
         assert.deepEqual(fieldsOf(shown, await reached(daemons, id as PaymentId, () => true)), shown);
         await assert.rejects(pay(daemons, 'charlie', id as PaymentId, '0.5'), { code: 'DISAGREEMENT' });
       }
@@ -74,7 +78,7 @@ for (const release of releases)
       assert.equal((await pay(daemons, 'charlie', 'rejected')).state, 'failed');
     });
 
-    test('sends a payment again, and keeps the approvals of its speed-up and of a waiting payment', async () => {
+    test('sends a payment again, and keeps all approvals except those of an unsigned payment of 0.5', async () => {
       const { ledger } = node;
       const { sent, waiting } = known.payments;
       const bea = ['bea', Authenticator.restore(known.bea)] as const;
@@ -83,11 +87,15 @@ for (const release of releases)
       await until(() => ledger.pool[0]?.hash !== sent.hash, 'its replacement');
       ledger.isAutomatic = true;
       ledger.mine();
-      await decide(daemons, 'bob', waiting.request!, bea);
-      await reached(daemons, 'waiting', ({ state }) => state === 'paid');
+      const { request } = await reached(daemons, 'waiting', (each) => each.request);
+      assert.equal(request !== waiting.request, asksAgain);
+      assert.equal(await decide(daemons, 'alice', request!, bea), asksAgain ? 'waiting' : 'approved');
+      // The fixture lacks ann's passkey. upgraded-payments.test.ts has such payments approved again.
+      if (asksAgain) await daemons.call('alice', 'cancel-payment', { id: 'waiting' });
+      await reached(daemons, 'waiting', ({ state }) => state === (asksAgain ? 'failed' : 'paid'));
       assert.deepEqual(
         ledger.paid.map(([, wei]) => wei),
-        [ETHER / 10n, 3n * ETHER, 4n * ETHER],
+        [ETHER / 10n, 3n * ETHER, ...(asksAgain ? [] : [4n * ETHER])],
       );
       await daemons.atRest();
       await daemons.stopAll();

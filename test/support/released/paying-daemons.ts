@@ -53,7 +53,8 @@ export async function pay(
   amount: string = AMOUNTS[id],
 ): Promise<Payment> {
   const { payments } = await daemons.call(self, 'pay', {
-    payments: [{ id, amount, asset: 'ETH', to: PAYEE }],
+    // The ceiling is low, so that a speed-up can need approvers.
+    payments: [{ id, amount, asset: 'ETH', to: PAYEE, maxFee: '0.001' }],
   });
   return payments[0]!;
 }
@@ -93,7 +94,7 @@ export async function recordPayments(
   await decide(daemons, 'alice', request, ann);
   await decide(daemons, 'bob', request, ['bea', PEOPLE.bea]);
   await until(() => ledger.pool.length > 0, 'the transaction');
-  const { payment: sent } = await daemons.call('alice', 'speed-up-payment', { id: 'sent' });
+  const { payment: sent } = await daemons.call('alice', 'speed-up-payment', { id: 'sent', tip: '100' });
   await decide(daemons, 'alice', sent.replacement!.request!, ann);
   await decide(daemons, 'alice', await requestOf('waiting'), ann);
   const waiting = await reached(daemons, 'waiting', () => true);
