@@ -462,7 +462,10 @@ export class Key {
     return this.#account.list(filter);
   }
 
-  /** Asks to replace a sent payment's transaction with one that has higher fees. Does not wait for that. */
+  /**
+   * Asks to replace a sent payment's transaction with one that has higher fees. Does not wait for that. A
+   * waiting payment is asked for again, with the other unsigned payments of its request.
+   */
   speedUpPayment(id: string, fees: PaymentFees = {}): Promise<Payment> {
     return this.#account.run('speed-up-payment', id, undefined, fees);
   }

@@ -49,12 +49,12 @@ export interface PaymentFilter {
   readonly limit?: number | undefined;
 }
 
-/** A transaction that a payment would have. */
+/** A transaction that a payment would have. Its nonce, gas and fees are chosen again at the signing. */
 export interface PlannedPayment
   extends Pick<Payment, 'id' | 'from' | 'chain' | 'asset' | 'amount' | 'to' | 'payee' | 'duplicateOf'> {
   readonly nonce: number;
   readonly gas: number;
-  /** The fee at the present prices, and the most that the transaction could cost, in `feeAsset`. */
+  /** The fee at the present prices, and the fee ceiling, in `feeAsset`. */
   readonly fee: string;
   readonly maxFee: string;
   readonly feeAsset: string;
@@ -65,7 +65,7 @@ export interface PlannedPayment
 export interface PaymentDryRun {
   /** The payments whose ids are known. They would not be made again. */
   readonly known: readonly Payment[];
-  /** The signing requests that would be created, each with the verdict of the rules. */
+  /** The requests that would be created, each with the verdict of the rules. */
   readonly requests: readonly {
     readonly payments: readonly PlannedPayment[];
     readonly verdict: {

@@ -185,7 +185,7 @@ const requestLines = (request: RequestDescription, options: SharedOptions): stri
   ...summaryLines(request, options),
   `  ${stateText(request)}, since ${request.since}`,
   ...earlierRequestLines(request, '  '),
-  ...(request.predecessors ?? []).map((id) => `  moved to another nonce from the request ${id}`),
+  ...(request.predecessors ?? []).map((id) => `  replaces the request ${id}`),
   ...contentLines(request),
 ];
 

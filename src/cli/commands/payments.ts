@@ -132,10 +132,12 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
     )
     .addCommand(
       withFees(replacementCommand('speed-up', 'speedUp', context))
-        .summary('send a payment again with higher fees')
+        .summary('raise the fees of a payment, or ask again for one that waits')
         .description(
-          'Replace the transaction of a sent payment with one that has the same nonce and higher fees. The ' +
-            'rules decide on it like on any transaction. The chain takes at most one of the two.',
+          'Replace the transaction of a sent payment now, with one that has the same nonce and higher fees. Up to ' +
+            'the fee ceiling this needs no new approval, and the daemon also does it by itself. The chain takes at ' +
+            'most one of the two. For a waiting payment, cancel its request, and ask again for all its unsigned ' +
+            'payments, with the present fees and signers that are connected.',
         ),
     )
     .addCommand(
@@ -143,8 +145,8 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
         .summary('cancel a payment, unless the chain makes it first')
         .description(
           'End a waiting payment. For a sent payment, keep all parties from sending its transaction, which also ' +
-            'works while the key is frozen. Then replace the transaction with one that pays nothing, ' +
-            'which the rules must allow. The payment is cancelled only once it has failed. With --wait, the ' +
+            'works while the key is frozen. Then replace the transaction with one that pays nothing. ' +
+            'Up to the fee ceiling this needs no new approval. The payment is cancelled only once it has failed. With --wait, the ' +
             'exit status is 0 only then.',
         ),
     )
