@@ -94,6 +94,8 @@ interface LoggedRequest {
   signed?: LoggedAttempt | undefined;
   /** Whether some holder was told that the request was signed without its help. */
   isSignedByOthers?: boolean;
+  /** A payment request is done without any signature of its own. */
+  isPaymentRequest?: boolean;
 }
 
 /** Collects the records of all logs, and finds contradictions and gaps between the logs. */
@@ -137,6 +139,7 @@ export class LogComparison {
     if (time > logged.time) logged.time = time;
     const part = progressAfter(record, logged.parts.get(party));
     logged.parts.set(party, part);
+    if ('paymentRequest' in record && record.paymentRequest) logged.isPaymentRequest = true;
     if (record.event === 'done' && record.unneeded && logged.facts.operation === 'sign')
       logged.isSignedByOthers = true;
     const isDone = hasReleasedPartial(part) && (record.event === 'done' || record.event === 'signed');
@@ -406,7 +409,7 @@ function lacksRecords(logged: LoggedRequest, party: PartyName): boolean {
   const isInitiator = logged.facts.from === party;
   if (logged.done !== undefined && signersOf(logged).includes(party))
     return part === undefined || part === 'open';
-  if (logged.isSignedByOthers && isInitiator) return !hasReleasedPartial(part);
+  if (logged.isSignedByOthers && isInitiator && !logged.isPaymentRequest) return !hasReleasedPartial(part);
   if (part !== undefined) return false;
   const isSigner = attemptsOf(logged).some(({ quorum }) => namesIn(quorum).includes(party));
   return isInitiator || (isSigner && hasAnyPartyReleased(logged));
