@@ -89,7 +89,7 @@ for (const release of releases)
       ledger.mine();
       const { request } = await reached(daemons, 'waiting', (each) => each.request);
       assert.equal(request !== waiting.request, asksAgain);
-      assert.equal(await decide(daemons, 'alice', request!, bea), asksAgain ? 'waiting' : 'approved');
+      assert.equal(await decide(daemons, 'bob', request!, bea), asksAgain ? 'waiting' : 'approved');
       // The fixture lacks ann's passkey. upgraded-payments.test.ts has such payments approved again.
       if (asksAgain) await daemons.call('alice', 'cancel-payment', { id: 'waiting' });
       await reached(daemons, 'waiting', ({ state }) => state === (asksAgain ? 'failed' : 'paid'));

@@ -263,7 +263,9 @@ function showDryRun(run: PaymentRun, dryRun: DryRun): void {
           `  fee about ${fee} ${feeAsset}, at most ${maxFee} ${feeAsset}`,
         ]);
         if (!isSingle && !run.options.verbose) continue;
-        run.say([`  from ${from}, nonce ${nonce}, gas ${gas}; nonce and gas are chosen again at the signing`]);
+        run.say([
+          `  from ${from}, nonce ${nonce}, gas ${gas}; nonce and gas are chosen again at the signing`,
+        ]);
         printLine(`  unsigned transaction ${transaction}`);
       }
       run.say([...dryRunLines({ ...verdict, messages: [] })]);
