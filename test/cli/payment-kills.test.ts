@@ -1,5 +1,6 @@
 // Pays in the coin and in a token through real daemons and anvil, while daemons are killed and one machine is
-// lost. Each id is submitted at two parties. The long form makes 300 payments.
+// lost. Each id is submitted at two parties, and every third needs two approvers, who approve whatever they
+// are asked. The long form makes 300 payments.
 import '../support/shortcuts.js';
 import '../support/backups/short-proofs.js';
 import assert from 'node:assert/strict';
@@ -8,9 +9,10 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Address } from 'viem';
+import { type Address, parseUnits } from 'viem';
 import { asMpcError } from '#src/core/errors.js';
 import { hasEnded, type Payment } from '#src/core/payment.js';
+import { CONSOLES, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { standIn } from '../support/chain/artifacts.js';
 import { Chain, call, newAddress } from '../support/chain/chain.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
@@ -21,8 +23,10 @@ import { either } from '../support/torture.js';
 
 reuseProcesses();
 
-const NAMES = ['alice', 'bob', 'charlie'];
+const NAMES = ['alice', 'bob', 'charlie'] as const;
 const [ROUNDS, PER_ROUND] = either([3, 4], [15, 20]);
+/** A crash holds payments up for about a minute. A new setup can take as long on a busy machine. */
+const STANDSTILL_SECONDS = 300;
 
 const chain = await Chain.start(1);
 after(() => chain.node.stop());
@@ -36,11 +40,20 @@ writeFileSync(join(cwd, 'safe.key'), safe.privateKey.export({ type: 'pkcs8', for
 });
 writeFileSync(join(cwd, 'safe.pem'), safe.publicKey.export({ type: 'spki', format: 'pem' }));
 const SETTINGS = {
-  approval: 'auto',
+  approval: 'policy',
   backup: { to: join(cwd, 'safe.pem') },
   nodes: [{ chain: 1, url: chain.node.url }],
 };
 const daemons = await DaemonProcesses.prepare(cwd, NAMES, () => SETTINGS);
+
+const transfers = ['ETH', 'USDC'].flatMap((asset) =>
+  [
+    { name: `small in ${asset}`, amount: '20', approvals: 0 },
+    { name: `large in ${asset}`, amount: '50', approvals: 2 },
+  ].map((rule) => ({ ...rule, operation: 'sign', chain: 1, asset, function: 'transfer', fee: '0.1' })),
+);
+const rules = [...transfers, { name: 'keygen', operation: 'keygen', approvals: 0 }];
+const POLICY = { text: JSON.stringify({ ...policyFile(), tokens, rules }) };
 
 interface Order {
   readonly id: string;
@@ -49,19 +62,41 @@ interface Order {
   readonly to: Address;
 }
 
+function rethrowBugs(cause: unknown): void {
+  if (['BUG', 'DISAGREEMENT'].includes(asMpcError(cause).code)) throw cause;
+}
+
 /** Repeats a payment at random parties until it has ended. A daemon that is killed gives no answer. */
-async function payUntilEnded(order: Order): Promise<Payment> {
-  for (;;) {
+async function payUntilEnded(order: Order, signal: AbortSignal): Promise<Payment | undefined> {
+  while (!signal.aborted) {
     const self = NAMES[randomInt(NAMES.length)]!;
     try {
       await daemons.call(self, 'pay', { payments: [order] });
       const { payment } = await daemons.call(self, 'payment', { id: order.id, wait: 5_000 });
       if (hasEnded(payment.state)) return payment;
     } catch (cause) {
-      if (['BUG', 'DISAGREEMENT'].includes(asMpcError(cause).code)) throw cause;
+      rethrowBugs(cause);
       await sleep(500);
     }
   }
+  return undefined;
+}
+
+/** The approvals that consoles have taken since the latest kill. */
+const given = new Set<string>();
+
+/** Approves all that waits for people at `self`, and returns the ids of those requests. */
+async function approveAt(self: (typeof NAMES)[number]): Promise<string[]> {
+  const { hash } = await daemons.call(self, 'approval-policy', {});
+  const ids = (await daemons.requests(self)).flatMap(({ id, waitsForPeople }) => (waitsForPeople ? id : []));
+  const person = ({ alice: 'ann', bob: 'bea', charlie: 'cleo' } as const)[self];
+  for (const id of ids.filter((each) => !given.has(`${each} ${self}`))) {
+    const decision = { person, decision: 'approved', until: Date.now() + 3_600_000, policy: hash! } as const;
+    const approval = PEOPLE[person].approve(id, decision, { origin: CONSOLES[self] });
+    await daemons.call(self, 'give-approval', { id, approval });
+    given.add(`${id} ${self}`);
+  }
+  return ids;
 }
 
 async function run(self: string, ...args: readonly string[]): Promise<void> {
@@ -76,49 +111,77 @@ async function replaceMachine(self: string): Promise<void> {
   await run(self, 'backup', 'recover', 'share.backup', '--recovery-key=safe.key');
 }
 
-test('each id is paid once, although it is repeated at other parties, daemons are killed, and a machine is lost', async () => {
+test('each id is paid once, although it is repeated at other parties, daemons are killed, and a machine is lost', async (t) => {
   await daemons.startAll();
+  for (const self of NAMES) await daemons.call(self, 'install-approvals', POLICY);
   await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
   await run('bob', 'backup', 'create', '--to=safe.pem', '--out=share.backup');
-  const account = (await daemons.call('alice', 'public-key', {})).ethereum!;
-  await chain.node.fund(account, 10n ** 21n);
+  const account = (await daemons.call('alice', 'public-key', {})).ethereum as Address;
+  await chain.node.fund(account, 10n ** 22n);
   await chain.send(call(usdc, 'mint', [account, 10n ** 12n]));
 
-  const calls = new Map<Order, Promise<Payment[]>>();
+  const approved = new Set<string>();
+  let isOver = false;
+  let [count, longest, since] = [0, 0, process.uptime()];
+  async function approveAndWatch(): Promise<void> {
+    for (; !isOver && !t.signal.aborted; await sleep(1_000)) {
+      for (const self of NAMES)
+        for (const id of (await approveAt(self).catch(rethrowBugs)) ?? []) approved.add(id);
+      const now = await chain.client.getTransactionCount({ address: account });
+      longest = Math.max(longest, process.uptime() - since);
+      if (longest > STANDSTILL_SECONDS) {
+        const { payments } = await daemons.call('alice', 'payments', {});
+        const open = payments.flatMap(({ id, state, reason }) => (hasEnded(state) ? [] : `${id} ${reason}`));
+        assert.fail(`the account stands still at the nonce ${count}:\n${open.join('\n')}`);
+      }
+      if (now > count) [count, since] = [now, Math.max(since, process.uptime())];
+    }
+  }
+  const watching = approveAndWatch();
+
+  const calls = new Map<Order, Promise<(Payment | undefined)[]>>();
   for (let round = 0; round < ROUNDS; round += 1) {
     for (let at = 0; at < PER_ROUND; at += 1) {
       const order: Order = {
         id: `invoice-${round}-${at}`,
         asset: at % 2 ? 'ETH' : 'USDC',
-        amount: '1',
+        amount: (round + at) % 3 ? '1' : '50',
         to: newAddress(),
       };
-      calls.set(order, Promise.all([payUntilEnded(order), payUntilEnded(order)]));
+      calls.set(order, Promise.all([payUntilEnded(order, t.signal), payUntilEnded(order, t.signal)]));
       await sleep(randomInt(200));
     }
+    // On a busy machine, kills at fixed times would leave the daemons no time to sign.
+    while (count <= round * PER_ROUND) await Promise.race([sleep(100), watching]);
     await sleep(randomInt(1_000));
     const victim = NAMES[round % NAMES.length]!;
+    // Approved payments may wait for a signer that is away.
+    since = Number.POSITIVE_INFINITY;
     await daemons.kill(victim);
+    given.clear();
     if (round === 1) await replaceMachine(victim);
     await daemons.start(victim);
+    if (round === 1) await daemons.call(victim, 'install-approvals', POLICY);
+    since = process.uptime();
   }
 
-  // A payment that loses a contest for its nonce fails only in a final block, so the chain must keep growing.
-  const mining = setInterval(
-    () => void chain.node.call('anvil_mine', '0x42').catch(() => {}),
-    20_000,
-  ).unref();
-  let paid = 0;
-  for (const [{ id, asset, to }, ended] of calls) {
+  await Promise.race([Promise.all(calls.values()), watching]);
+  isOver = true;
+  await watching;
+  for (const [{ id, asset, amount, to }, ended] of calls) {
     const [first, second] = await ended;
-    const state = first!.reason === 'another transaction has used its nonce' ? 'failed' : 'paid';
-    assert.deepEqual([first!.state, second!.state, first!.hash], [state, state, second!.hash], first!.reason);
-    const units = state === 'failed' ? 0n : asset === 'USDC' ? 10n ** 6n : 10n ** 18n;
-    assert.equal(await chain.balance(to, asset === 'USDC' ? usdc : undefined), units, id);
-    if (state === 'paid') paid += 1;
+    assert.deepEqual(
+      [first!.state, second!.state, first!.hash],
+      ['paid', 'paid', second!.hash],
+      `${id}: ${first!.reason}`,
+    );
+    const [token, decimals] = asset === 'USDC' ? [usdc, 6] : [undefined, 18];
+    assert.equal(await chain.balance(to, token), parseUnits(amount, decimals), id);
   }
-  clearInterval(mining);
   await daemons.stopAll();
-  assert.ok(paid >= calls.size - 3, `only ${paid} are paid`);
-  assert.equal(await chain.client.getTransactionCount({ address: account as Address }), paid);
+  assert.equal(await chain.client.getTransactionCount({ address: account }), calls.size);
+  assert.ok(approved.size >= calls.size / 3);
+  t.diagnostic(
+    `${calls.size} paid, ${approved.size} requests approved for ${calls.size / 3} payments, at most ${Math.ceil(longest)} s without a transaction`,
+  );
 });

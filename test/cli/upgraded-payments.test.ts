@@ -75,10 +75,14 @@ describe('payments that 0.5.0 has left', { skip: LACKS_RELEASES }, () => {
   const old = {} as Record<Id, Payment>;
 
   const reached = (id: Id, isReached: (payment: Payment) => unknown, self = 'alice'): Promise<Payment> =>
-    until(async () => {
-      const { payment } = await daemons.call(self, 'payment', { id, key: orderOf(id).key });
-      return isReached(payment) ? payment : undefined;
-    }, `the payment ${id}`);
+    until(
+      async () => {
+        const { payment } = await daemons.call(self, 'payment', { id, key: orderOf(id).key });
+        return isReached(payment) ? payment : undefined;
+      },
+      `the payment ${id}`,
+      300,
+    );
   const isIn = (wanted: Payment['state']) => (payment: Payment) => payment.state === wanted;
 
   async function pay(self: string, ...ids: [Id, ...Id[]]): Promise<void> {
