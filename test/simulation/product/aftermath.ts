@@ -49,6 +49,7 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await alignPolicies(cluster);
   await overruleFalseTotals(cluster);
   await payTheRest(cluster);
+  if (cluster.plan.paysInvoices) await cluster.invoices.passUndecided();
   await approveShown(cluster, 0);
   await world.sleep(MINUTE);
   const ignored = await overruleLiars(cluster);

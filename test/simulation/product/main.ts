@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { describeFinding, explain, type Finding, findingsOf } from './findings.js';
 import { simulate } from './history.js';
+import { INVOICE_DRAWS } from './invoices/draws.js';
 import { KNOWN_VIOLATIONS } from './known-violations.js';
 import { overlapReport } from './overlaps.js';
 import { ACTIONS, describePlan, planOf } from './plan.js';
@@ -66,8 +67,9 @@ function numberOf(option: Numeric, otherwise: number): number {
  */
 function chooseSeeds(from: number, count: number): number[] {
   const groups = values.with?.split(',').map((group) => group.split('+')) ?? [[]];
-  const unknown = groups.flat().find((name) => !ACTIONS.some((action) => action === name));
-  if (unknown !== undefined) refuse(`--with: "${unknown}" is none of ${ACTIONS.join(', ')}`);
+  const known = [...ACTIONS, ...Object.keys(INVOICE_DRAWS)];
+  const unknown = groups.flat().find((name) => !known.includes(name));
+  if (unknown !== undefined) refuse(`--with: "${unknown}" is none of ${known.join(', ')}`);
   const seeds: number[] = [];
   for (let seed = from; seeds.length < count; seed += 1) {
     if (seed - (seeds.at(-1) ?? from) > 100_000) refuse(`--with: 100,000 seeds in a row lack these actions`);

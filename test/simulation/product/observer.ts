@@ -198,7 +198,17 @@ export class Observer {
       .findLast(({ id }) => trace.last('requested', { id, key }))?.id;
   }
 
-  #requested({ id, from, operation, key, lot: batchOperation, items }: AuditEventOf<'requested'>): void {
+  #requested(event: AuditEventOf<'requested'>): void {
+    const {
+      id,
+      from,
+      operation,
+      key,
+      lot: batchOperation,
+      items,
+      paymentRequest,
+      payments: [tag] = [],
+    } = event;
     const cluster = this.#cluster;
     const message = joined(items?.flatMap((item) => cluster.messages.get(item.split(' ')[1]!) ?? []) ?? []);
     if (cluster.trace.last('requested', { id }) === undefined)
@@ -209,6 +219,8 @@ export class Observer {
         operation,
         key: key && cluster.nameOf(key),
         batch: batchOperation,
+        role: tag && (paymentRequest ? 'payment request' : tag.replaces ? 'replacement' : 'signing'),
+        of: tag?.request,
         message,
       });
   }
@@ -244,6 +256,7 @@ export class Observer {
     const party = this.#machine.self;
     if (id && !this.#cluster.trace.last('effect', { party, id }))
       this.#cluster.note({ type: 'effect', party, id });
+    if (id) this.#effect(this.#cluster.trace.last('requested', { id, role: 'signing' })?.of);
   }
 
   #heard(name: string | undefined): void {

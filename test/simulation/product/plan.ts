@@ -329,7 +329,7 @@ export const FAULTS = ACTIONS.slice(ACTIONS.indexOf('kill'));
 const PROCEDURES = ACTIONS.slice(ACTIONS.indexOf('install-policy'), ACTIONS.indexOf('lose-and-restore'));
 /** The actions that the seed's own dice choose. {@link pruningOf} adds the remaining one. */
 const DRAWN = ACTIONS.filter((action) => action !== 'prune-backups');
-const DISHONEST: readonly Action[] = ['lie', 'withhold', 'garble', 'misreport'];
+const DISHONEST: readonly Action[] = ['lie', 'withhold', 'garble', 'misreport', 'reuse-approval'];
 
 /** Groups of related actions. A seed takes most of its actions from one group, and a few from all actions. */
 const AREAS: Readonly<Record<string, readonly Action[]>> = {

@@ -17,6 +17,11 @@ const duration = (dice: Dice): { millis: number } => ({
 /** Draws an index into the invoices that exist when the step runs. Index 0 is the newest. */
 const choice = (dice: Dice): { choice: number } => ({ choice: dice.pick([0, 0, 0, 1, 2]) });
 
+const TRICKS = [
+  ...(['another nonce', 'another nonce', 'other signers', 'another amount', 'a higher fee'] as const),
+  ...(['a dear replacement', 'a replacement by other signers'] as const),
+];
+
 export const INVOICE_DRAWS = {
   /** One call with `count` new ids. The caller repeats it at other parties, without waiting for an answer. */
   invoice: (dice: Dice, { parties }: Setup) => ({
@@ -48,8 +53,23 @@ export const INVOICE_DRAWS = {
   'remove-client': (dice: Dice) => ({ millis: dice.pick([0, 300, 2_000, 2_000]) }),
   /** No node counts unmined transactions, as on a chain without a public pool. */
   'hide-pool': duration,
-  /** The base fee is too high for the transactions that were signed before. */
-  'raise-fees': duration,
+  /**
+   * The base fee is too high for the transactions that were signed before. A rise of 200 gwei exceeds the
+   * ceilings of a file's rows, and one of 600 exceeds all ceilings.
+   */
+  'raise-fees': (dice: Dice) => ({ ...duration(dice), gwei: dice.pick([30, 30, 200, 600]) }),
+  /**
+   * A dishonest party has a payment approved and signed, and then tries to get more from that approval. Its
+   * last try comes so late that a lost signer may have been recovered.
+   */
+  'reuse-approval': (dice: Dice) => ({
+    tries: [dice.pick([0, 0, 100]), dice.pick([3_000, 20_000]), dice.pick([60_000, 200_000])].map(
+      (after) => ({
+        after,
+        trick: dice.pick(TRICKS),
+      }),
+    ),
+  }),
   /** The blocks that are not final are undone. With `isLost`, the node forgets all unmined transactions. */
   'undo-blocks': (dice: Dice) => ({ isLost: dice.oneIn(2) }),
   /** The node forgets all unmined transactions. */
@@ -82,4 +102,7 @@ export const INVOICE_AREAS = [
   ['transact', 'hide-pool', 'kill', 'partition', 'cut-node', 'reject'],
   ['remove-client', 'raise-fees', 'forget-pool', 'repeat-invoice'],
   ['prune-node', 'kill', 'lose-and-restore', 'speed-up-invoice', 'cancel-invoice', 'undo-blocks'],
+  ['raise-fees', 'raise-fees', 'speed-up-invoice', 'repeat-invoice', 'prune-node'],
+  ['reuse-approval', 'reuse-approval', 'lose-and-restore', 'lose-and-restore', 'raise-fees'],
+  ['reuse-approval', 'reuse-approval', 'kill-at-gate', 'crash', 'fail-disk', 'reject', 'change-policy'],
 ] as const;

@@ -20,12 +20,13 @@ import { OWN } from '../model/payment-trace.js';
 import { holdersOf, payeesAt, sharingOf } from '../model/state.js';
 import { MINUTE, type Step } from '../plan.js';
 import type { Running, Site } from '../site.js';
+import { dropRowChecks, reuseApproval } from './dishonest-requester.js';
 import type { INVOICE_DRAWS } from './draws.js';
 import { Network } from './network.js';
 
 /** What a caller wants paid. The value in wei is unique, so it identifies the order on the chain. */
 interface Order {
-  /** It is empty for a transaction through JSON-RPC. */
+  /** It is empty for a transaction through JSON-RPC, and for one of a dishonest requester. */
   readonly id: string;
   readonly wei: bigint;
   readonly amount: number;
@@ -52,6 +53,7 @@ export class Invoices {
   started(party: string, running: Running): void {
     const { daemon, end } = running;
     const [validate, resume] = [daemon.validate.bind(daemon), daemon.durable.resume.bind(daemon.durable)];
+    if (!this.#cluster.trace.isHonest(party) && !this.#cluster.isRepaired) dropRowChecks(running);
     daemon.validate = (content) => {
       for (const { kind, message } of content.operation === 'sign' ? content.items : [])
         if (kind === 'ethereum') this.#register(message);
@@ -136,10 +138,12 @@ export class Invoices {
         ledger.showsPool = true;
       },
       'raise-fees': async (step) => {
-        ledger.baseFee += 30n * GWEI;
+        network.changeBaseFee(step.gwei);
         await during(step);
-        ledger.baseFee -= 30n * GWEI;
+        network.changeBaseFee(-step.gwei);
       },
+      'reuse-approval': (step, site) =>
+        reuseApproval(this.#cluster, site, step, during, () => this.#add('', 30, 500).wei),
       'undo-blocks': async ({ isLost }) => {
         ledger.reorganise();
         if (isLost) ledger.pool = [];
@@ -165,9 +169,43 @@ export class Invoices {
   }
 
   /**
+   * Before approvers decide on what is left, a new payment must get past the undecided ones. Then the
+   * payments that still wait are added to the trace.
+   */
+  async passUndecided(): Promise<void> {
+    const cluster = this.#cluster;
+    const { trace, world } = cluster;
+    const holders = holdersOf(sharingOf(trace, 'treasury')!.policy).map((name) => cluster.at(name));
+    const waiting = async (): Promise<(Payment & { readonly at: string })[]> => {
+      const lists = holders.map(async (site) => {
+        const { payments = [] } = await site.command('payments', {}).catch(() => ({ payments: undefined }));
+        return payments.flatMap((each) => (each.state === 'waiting' ? { ...each, at: site.name } : []));
+      });
+      return (await Promise.all(lists)).flat();
+    };
+    if ((await waiting()).length === 0) return;
+    const site = world.dice.pick(holders);
+    // The policy may have lost the payee of the earlier payments.
+    const [to] = payeesAt(trace.last('policy', { party: site.name })!.file, world.time);
+    await this.#pay(site, [this.#add(`invoice-${this.#orders.length}`, 0, undefined)], to);
+    await world.sleep(MINUTE);
+    const all = await waiting();
+    for (const { id, at: party, reason = '' } of all) {
+      // A holder that has got no call for the payment only repeats what the others have told it.
+      const { time, sum } = trace.last('told', { party, id })
+        ? (trace.last('invoiced', { party, id }) ?? {})
+        : {};
+      if (sum === undefined) continue;
+      const call = trace.all('invoiced', { party, sum }).filter((each) => each.time === time);
+      const requests = all.flatMap((each) => (call.some((row) => row.id === each.id) && each.request) || []);
+      cluster.note({ type: 'still waiting', party, id, reason, requests });
+    }
+  }
+
+  /**
    * The final phase. The parties first get some minutes by themselves. Then, as the manual says, callers
-   * repeat each payment that has not ended, at any holder, and cancel a stopped one again. If one waits for a
-   * free nonce, they make another payment. At last, every holder gives its list, and is asked about every id.
+   * repeat each payment that has not ended, at any holder, and cancel a stopped one again. At last, every
+   * holder gives its list, and is asked about every id.
    */
   async settle(finishRequests: () => Promise<void>): Promise<void> {
     const cluster = this.#cluster;
@@ -206,7 +244,6 @@ export class Invoices {
         return [id];
       });
       open = (await Promise.all(answers)).flat();
-      if (round > 0) await this.#fillGaps(holders, open);
       await world.sleep(MINUTE);
       await finishRequests();
       await world.sleep(2 * MINUTE);
@@ -231,20 +268,6 @@ export class Invoices {
     }
   }
 
-  async #fillGaps(holders: readonly Site[], ids: readonly string[]): Promise<void> {
-    const asked = holders.flatMap((site) => ids.map((id) => this.#ask(site, 'payment', id)));
-    const gaps = (await Promise.all(asked)).flatMap((payment) =>
-      payment?.behind !== undefined && payment.behind.payment === undefined
-        ? payment.nonce! - payment.behind.nonce
-        : [],
-    );
-    const { trace, world } = this.#cluster;
-    // The policy may have lost the payee of the earlier payments.
-    const [to] = payeesAt(trace.last('policy', { party: holders[0]!.name })!.file, world.time);
-    for (let left = Math.max(0, ...gaps); left > 0; left -= 1)
-      await this.#pay(holders[0]!, [this.#add(`filler-${this.#orders.length}`, 0, 500)], to);
-  }
-
   #add(id: string, amount: number, approveAfter: number | undefined): Order {
     // Each amount is a little below its round figure. That leaves room in the limits for tiny payments.
     const number = BigInt(this.#orders.length + 1);
@@ -265,7 +288,17 @@ export class Invoices {
       to,
     }));
     const sum = orders.reduce((all, { amount }) => all + amount, 0);
-    for (const { id, wei } of orders) cluster.note({ type: 'invoiced', party, id, wei: String(wei), sum });
+    for (const order of orders) {
+      const { id, wei } = order;
+      cluster.note({
+        type: 'invoiced',
+        party,
+        id,
+        wei: String(wei),
+        payment: this.#orders.indexOf(order),
+        sum,
+      });
+    }
     const call = site.command('pay', { key: cluster.idOf('treasury'), payments }, client).then(
       (answer) => answer.payments.map((each) => this.#told(party, each)),
       (cause: unknown) => {

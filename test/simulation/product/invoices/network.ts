@@ -3,7 +3,7 @@ import { addr, Transaction } from 'micro-eth-signer';
 import { bytesToBigint } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
-import { ETHER, Ledger } from '../../../support/network/ledger.js';
+import { ETHER, GWEI, Ledger } from '../../../support/network/ledger.js';
 import { FINAL_DEPTH } from '../chain/chain.js';
 import type { Reply, Server } from '../chain/http.js';
 import type { Cluster } from '../cluster.js';
@@ -49,6 +49,11 @@ export class Network {
         world.log('node', () => `${party} ${method} ${JSON.stringify([params, given]).slice(0, 200)}`);
         travel(() => reply(given));
       });
+  }
+
+  changeBaseFee(gwei: number): void {
+    this.ledger.baseFee += BigInt(gwei) * GWEI;
+    this.#cluster.note({ type: 'base fee', party: '', gwei: Number(this.ledger.baseFee / GWEI) });
   }
 
   /** Adds the chain's changes to the trace, and mines blocks until all transactions are final. */

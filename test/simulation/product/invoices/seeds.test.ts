@@ -1,16 +1,19 @@
 // Runs seeds with payments that have ids, and checks that the simulation finds a bug that is injected.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
+import { PaymentRows } from '#src/daemon/approvals/payment-rows.js';
 import { Calls } from '#src/daemon/claims/calls.js';
 import { ClaimStore } from '#src/daemon/claims/claim-store.js';
 import { OtherNonces } from '#src/daemon/claims/other-nonces.js';
+import { Signer } from '#src/payments/signing.js';
 import { Tracker } from '#src/payments/tracker.js';
 import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
 import { assertNothingNew } from '../findings.js';
 import { simulate } from '../history.js';
 import { paymentsIn } from '../model/invoice-guarantees.js';
 import { at, TWO_OF_THREE } from '../pinned-plans.js';
-import type { Plan } from '../plan.js';
+import type { Plan, Step } from '../plan.js';
 import { FIRST_INVOICE_SEED } from './draws.js';
 import { FIRST_MOVE_SEED } from './moves.js';
 
@@ -72,8 +75,10 @@ const invoice = (amount: number, approveAfter?: number) => ({
   repeats: [],
 });
 
-/** The fees rise just after alice has had a payment signed, so that it stays in the node's pool. */
-const STUCK = [at(0, 'alice', invoice(1)), at(1, 'alice', { action: 'raise-fees', millis: 40_000 })];
+const RAISE = { action: 'raise-fees', millis: 40_000, gwei: 600 } as const;
+
+/** The fees rise above its ceiling just after alice has had a payment signed, so that it stays in the node's pool. */
+const STUCK = [at(0, 'alice', invoice(1)), at(1, 'alice', RAISE)];
 
 async function checksFailedBy(steps: Plan['steps']): Promise<string[]> {
   const { violations } = await simulate({ ...AT_ONCE, latency: 10, steps });
@@ -100,7 +105,7 @@ test("finds that a payment takes the nonce of a peer's transaction that its node
   const steps = [
     at(0, 'bob', { action: 'hide-pool', millis: 150_000 }),
     at(1, 'alice', transact),
-    at(2, 'alice', { action: 'raise-fees', millis: 40_000 }),
+    at(2, 'alice', { ...RAISE, gwei: 30 }),
     at(3, 'bob', invoice(1)),
     at(100, 'alice', transact),
     at(100, 'carol', invoice(1)),
@@ -118,7 +123,7 @@ test("a tool that chooses its nonce does not replace a peer's payment", async ()
 test("no peer sends a removed client's payment", async () => {
   const steps = [
     at(0, 'alice', { action: 'remove-client', millis: 2_000 }),
-    at(1, 'alice', { action: 'raise-fees', millis: 40_000 }),
+    at(1, 'alice', RAISE),
     at(9, 'bob', { action: 'forget-pool' }),
   ];
   assert.deepEqual(await checksFailedBy(steps), []);
@@ -154,6 +159,95 @@ test('a withdrawn file is not paid, neither by a party that follows nor by a req
     at(25, 'alice', { action: 'cancel-invoice-request', choice: 0 }),
   ];
   assert.deepEqual(await checksFailedBy(moved), []);
+});
+
+const reuse = (trick: Step<'reuse-approval'>['tries'][number]['trick'], after = 3_000) =>
+  at(0, 'carol', { action: 'reuse-approval', tries: [{ trick, after }] });
+
+async function textsWithLiar(steps: Plan['steps']): Promise<string> {
+  const { violations, trace } = await simulate({ ...AT_ONCE, latency: 10, dishonest: ['carol'], steps });
+  assert.ok(trace.honest('signing').length > 0);
+  return violations.map(({ check, text }) => `${check}: ${text}`).join('\n');
+}
+
+for (const [trick, finding] of [
+  ['another nonce', /G3 one approval pays once: alice,carol .* nonce 1001, after 1000/],
+  ['other signers', /G3 one approval pays once: bob,carol .* nonce 1001, after 1000/],
+  ['another amount', /G3 one approval pays once: .* no row/],
+  ['a higher fee', /G3 one approval pays once: .* above its fee ceiling/],
+] as const)
+  test(`finds that an approval is used again with ${trick} if signers do not compare rows`, async ({
+    mock,
+  }) => {
+    assert.equal(await textsWithLiar([reuse(trick)]), '');
+    const { basisOf } = PaymentRows.prototype;
+    let of: ApprovalRequest | undefined;
+    mock.method(PaymentRows.prototype, 'basisOf', function (this: PaymentRows, request: ApprovalRequest) {
+      if (request.paymentRequest !== undefined) of = request;
+      const basis = basisOf.call(this, request);
+      return basis?.is === 'refused' && of ? { is: 'rows', of } : basis;
+    });
+    assert.match(await textsWithLiar([reuse(trick)]), finding);
+  });
+
+test('finds that a recovered signer signs a row again if its state folder keeps its id', async ({ mock }) => {
+  const loss = at(10, 'alice', { action: 'lose-and-restore', millis: 1_000, hasNewCa: false });
+  const steps = [reuse('another nonce', 200_000), loss];
+  assert.equal(await textsWithLiar(steps), '');
+  mock.getter(PaymentRows.prototype, 'folder', () => '0'.repeat(16));
+  assert.match(await textsWithLiar(steps), /G3 one approval pays once/);
+});
+
+test('finds that a replacement above the ceiling is signed without approvers', async ({ mock }) => {
+  const { basisOf } = PaymentRows.prototype;
+  mock.method(PaymentRows.prototype, 'basisOf', function (this: PaymentRows, request: ApprovalRequest) {
+    const basis = basisOf.call(this, request);
+    return basis?.is === 'covered' ? { ...basis, isApproved: true } : basis;
+  });
+  assert.match(await textsWithLiar([reuse('a dear replacement')]), /G3 rules/);
+});
+
+test('finds that an undecided payment holds up the others', async ({ mock }) => {
+  const steps = [at(0, 'alice', invoice(30)), at(2, 'alice', invoice(30, 500)), at(4, 'alice', invoice(1))];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  const { advance } = Signer.prototype;
+  mock.method(
+    Signer.prototype,
+    'advance',
+    function (this: Signer, ...[jobs, isDue]: Parameters<Signer['advance']>) {
+      return advance.call(this, jobs.slice(0, 1), isDue);
+    },
+  );
+  assert.deepEqual(await checksFailedBy(steps), ['G8 prompt invoice', 'G8 account moves on']);
+});
+
+test('finds that a stuck payment is not replaced within its ceiling', async ({ mock }) => {
+  const steps = [at(0, 'alice', invoice(30, 500)), at(2, 'alice', { ...RAISE, gwei: 30, millis: 150_000 })];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  const { setProgress } = ClaimStore.prototype;
+  mock.method(
+    ClaimStore.prototype,
+    'setProgress',
+    function (this: ClaimStore, name: string, progress: object) {
+      setProgress.call(this, name, { ...progress, ceiling: undefined });
+    },
+  );
+  assert.deepEqual(await checksFailedBy(steps), ['G8 prompt invoice']);
+});
+
+test('a payment that waits for lower fees is asked for again by a speed-up, and paid once', async () => {
+  const { violations, trace } = await simulate({
+    ...AT_ONCE,
+    steps: [
+      at(0, 'alice', { ...invoice(4, 4_000), count: 3 }),
+      at(2, 'alice', { ...RAISE, gwei: 200, millis: 150_000 }),
+      at(20, 'alice', { action: 'look-up-invoice', choice: 0 }),
+      at(21, 'alice', { action: 'speed-up-invoice', choice: 0 }),
+    ],
+  });
+  assert.ok(trace.all('told').some(({ reason }) => reason?.startsWith('waits for lower fees')));
+  assert.ok(trace.all('requested', { role: 'payment request' }).length > 1);
+  assert.deepEqual([violations, trace.all('transferred').length], [[], 3]);
 });
 
 const FILE = { ...invoice(4), count: 3 };

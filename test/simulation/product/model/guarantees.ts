@@ -20,6 +20,7 @@ import {
   knows,
   liftingOf,
   type Moment,
+  paymentRequestOf,
   prohibitionsAt,
   rulesAt,
   rulesFor,
@@ -358,6 +359,7 @@ export const CHECKS = {
         if (
           subject === request.id ||
           subject === request.batch ||
+          subject === paymentRequestOf(trace, request)?.id ||
           (subject === request.key && fact.type === 'signing')
         )
           yield [fact, `${fact.party} takes part in ${titleOf(request)} after a ${what} by ${by}`];

@@ -11,7 +11,7 @@ const make =
     ({ type, party: 'alice', ...defaults, ...fields }) as Observation;
 
 const order = { id: 'one', wei: '1' };
-const invoiced = make('invoiced', { ...order, sum: 1 });
+const invoiced = make('invoiced', { ...order, payment: 0, sum: 1 });
 const transferred = make('transferred', { hash: 'first', wei: '1' });
 const told = make('told', { ...order, state: 'failed', reason: 'denied by the approval policy' });
 
@@ -21,6 +21,23 @@ const row = (payment: number) => ({
   amount: 6,
   transaction: { payment, nonce: 0 },
 });
+
+const ROW = { ...row(7), fee: 100 };
+const ASKED = make('requested', { id: 'asked', operation: 'sign', role: 'payment request', message: ROW })();
+
+/** Returns a signing of the row of `ASKED`, and the gates of those signers that release their parts. */
+const signed = (
+  id: string,
+  { nonce = 5, payment = 7, fee = 100 },
+  parties = ['alice', 'bob'],
+): Observation[] => [
+  make('requested', { id, operation: 'sign', role: 'signing', of: 'asked' })({
+    message: { ...ROW, fee, transaction: { payment, nonce } },
+  }),
+  ...parties.map((party) =>
+    make('signing', { id, quorum: ['alice', 'bob'], rule: 'large', approvers: ['ann'] })({ party }),
+  ),
+];
 
 const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observation | false)[]> = {
   'G6 one payment for an id': (wrong) => [
@@ -41,13 +58,10 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     !wrong && make('invoice sped up', { id: 'one' })(),
     make('offered', { wei: '1', nonce: 0 })(),
   ],
-  'G3 signed in order': (wrong) => [
-    make('requested', {
-      ...{ id: 'request', operation: 'sign' },
-      message: { number: 0, kind: 'ethereum', amount: 30, transaction: { payment: 0, nonce: 1 } },
-    })(),
-    !wrong && transferred({ wei: '0' }),
-    make('signing', { id: 'request', quorum: [], rule: undefined, approvers: [] })(),
+  'G3 one approval pays once': (wrong) => [
+    ASKED,
+    ...signed('first', { nonce: 5 }),
+    ...signed('second', { nonce: wrong ? 6 : 5 }),
   ],
   'G4 withdrawn payment': (wrong) => [make('invoice withdrawn', { wei: wrong ? '1' : '2' })(), transferred()],
   'G3 rest of a file': (wrong) => [
@@ -62,6 +76,14 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     !wrong && invoiced({ party: 'bob', id: 'invoice-1' }),
     make('requested', { id: 'part', operation: 'sign', message: row(1) })(),
     make('signing', { id: 'part', quorum: [], rule: undefined, approvers: [] })(),
+  ],
+  'G8 prompt invoice': (wrong) => [
+    make('base fee', { gwei: wrong ? 40 : 610 })(),
+    make('step', { action: 'invoice' })(),
+  ],
+  'G8 account moves on': (wrong) => [
+    make('still waiting', { id: 'one', reason: 'waits', requests: ['asked'] })(),
+    make('shown', { id: wrong ? 'other' : 'asked' })(),
   ],
   'G8 sent payment is mined': (wrong) => [
     make('left alone', { id: 'one', state: 'sent', isMined: !wrong })(),
@@ -81,13 +103,33 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
   ],
 };
 
-function failedChecks(entries: readonly (Observation | false)[]): string[] {
+function failedChecks(entries: readonly (Observation | false)[], pause = 11_000): string[] {
   const trace = new Trace({ parties: ['alice', 'bob'], dishonest: [], approval: 'policy' });
-  for (const [at, entry] of [invoiced(), ...entries].entries()) if (entry) trace.add(entry, 60_000 * at);
+  for (const [at, entry] of [invoiced(), ...entries].entries()) if (entry) trace.add(entry, pause * at);
   return Object.entries(INVOICE_CHECKS).flatMap(([check, find]) => [...find(trace)].map(() => check));
 }
 
 for (const [check, entries] of Object.entries(EXAMPLES))
   test(check, () => {
-    assert.deepEqual([failedChecks(entries(true)), failedChecks(entries(false))], [[check], []]);
+    const pause = check === 'G8 prompt invoice' ? 60_000 : undefined;
+    assert.deepEqual(
+      [failedChecks(entries(true), pause), failedChecks(entries(false), pause)],
+      [[check], []],
+    );
   });
+
+test('an approval gives no other content and no higher fee, and only complete signatures count', () => {
+  const second = (...between: Observation[]) => [
+    ...signed('first', {}),
+    ...between,
+    ...signed('second', { nonce: 6 }),
+  ];
+  const cases = [
+    [signed('other', { payment: 8 }), 1],
+    [signed('dear', { fee: 101 }), 1],
+    [[...signed('half', {}, ['bob']), ...signed('second', { nonce: 6 })], 0],
+    [second(make('lost', { hasBackups: true, isCurrent: true })()), 1],
+    [second(make('restored', { problems: [] })()), 0],
+  ] as const;
+  for (const [entries, count] of cases) assert.equal(failedChecks([ASKED, ...entries], 0).length, count);
+});

@@ -1,11 +1,10 @@
 /**
- * Checks that an id pays at most once and its state is true (G6), that a payment can be stopped (G3, G5), and
- * that payments end (G8).
+ * Checks that an id pays at most once and its state is true (G6), that an approval pays once (G3), that a
+ * payment can be stopped (G3, G5), and that payments end without waiting for each other (G8).
  */
 import type { Check } from './guarantees.js';
-import { OWN } from './payment-trace.js';
-import { tenths } from './state.js';
-import type { Fact, Message, Trace } from './trace.js';
+import { allowingAt, paymentRequestOf, rowOf, tenths } from './state.js';
+import { type Fact, partsOf, type Trace } from './trace.js';
 
 const IN_FLIGHT_MILLIS = 10_000;
 
@@ -26,17 +25,17 @@ const idOf = (trace: Trace, { wei }: Fact<'transferred'>): string | undefined =>
 
 /** Returns the numbers of the orders that a request pays. */
 export const paymentsIn = ({ message }: Pick<Fact<'requested'>, 'message'>): number[] =>
-  (message?.parts ?? [message]).flatMap((each) => each?.transaction?.payment ?? []);
+  partsOf(message).flatMap((each) => each.transaction?.payment ?? []);
 
 /**
- * Returns the signings without approvers, except for the rows of a file whose other rows approvers have
- * allowed before. The manual lets those go on.
+ * Returns the signings without approvers, except for replacements, and for the rows of a file whose other
+ * rows approvers have allowed before. The manual lets those go on.
  */
 const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
-  trace.all('signing').filter(({ id, approvers, n }) => {
+  trace.honest('signing').filter(({ id, approvers, n }) => {
     const idsIn = (id: string): string[] =>
       paymentsIn(trace.last('requested', { id }) ?? {}).map((payment) => `invoice-${payment}`);
-    if (approvers.length > 0) return false;
+    if (approvers.length > 0 || trace.last('requested', { id, role: 'replacement' })) return false;
     const rows = trace
       .all('invoiced', { id: idsIn(id)[0] ?? '' }, n)
       .flatMap(({ party, time, sum }) =>
@@ -52,8 +51,31 @@ const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
 const HARMLESS = [
   ...['invoice', 'repeat-invoice', 'look-up-invoice', 'speed-up-invoice', 'raise-fees', 'undo-blocks'],
   ...['forget-pool', 'cut-node', 'kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay', 'refresh'],
-  'prune-node',
+  ...['prune-node', 'reuse-approval'],
 ];
+
+/** The actions that give no reason for a payment to be late, while the base fee is at most `BEARABLE_GWEI`. */
+const CALM = ['invoice', 'repeat-invoice', 'look-up-invoice', 'prune-node', 'reuse-approval', 'raise-fees'];
+/** Every ceiling is at least ten times the usual price of 11 gwei, and a replacement offers twice the base fee. */
+const BEARABLE_GWEI = 50;
+const PROMPT_MILLIS = 90_000;
+
+/** Returns the moment from which an order needs nobody any more, or undefined if it stays undecided. */
+function dueAt(trace: Trace, invoiced: Fact<'invoiced'>): Fact | undefined {
+  const asked = trace
+    .all('requested', { role: 'payment request' })
+    .findLast((each) => paymentsIn(each).includes(invoiced.payment));
+  if (asked === undefined) return invoiced;
+  // The rules without approvers are left out, because their limits may be used up.
+  return trace
+    .honest('approved', { id: asked.id })
+    .find((each) =>
+      allowingAt(trace, { ...each, n: each.n + 1 }, asked).some(({ approvals }) => approvals > 0),
+    );
+}
+
+/** The reasons for which a payment may wait until an operator or its caller acts. */
+const NEEDS_OPERATOR = /frozen|spend totals|repeat it to pay it|no connected party works on it/;
 
 /** The actions during which every party hears of the others' nonces and stops. */
 const CONNECTED = [
@@ -111,25 +133,32 @@ export const INVOICE_CHECKS = {
   },
 
   /**
-   * Once it is signed, a payment escapes rejections and new rules. So it must not wait for another one then.
+   * A requester that has the partial signatures of all honest signers has the transaction, whatever it says.
+   * A signer that runs on an old copy of its state folder may have forgotten a row.
    */
-  *'G3 signed in order'(trace) {
-    const transactionsOf = ({ id }: Fact<'signing'>): readonly Message[] => {
-      const message = trace.last('requested', { id })?.message;
-      return (message?.parts ?? [message]).filter((each): each is Message => each?.transaction !== undefined);
-    };
-    for (const signing of trace.cast.approval === 'policy' && trace.last('invoiced')
-      ? trace.all('signing')
-      : []) {
-      const all = transactionsOf(signing);
-      const isPayment = ({ payee, transaction }: Message): boolean =>
-        payee !== OWN && !trace.last('transacted', { payment: transaction!.payment });
-      if (all.length === 0 || !all.every(isPayment)) continue;
-      const before = Math.min(...all.map(({ transaction }) => transaction!.nonce)) - 1;
-      const signed = trace.all('signing', {}, signing.n).flatMap(transactionsOf);
-      const isUsed = before < trace.all('transferred', {}, signing.n).length;
-      if (!isUsed && !signed.some(({ transaction }) => transaction!.nonce === before))
-        yield [signing, `a payment is signed while the nonce ${before} has no transaction`];
+  *'G3 one approval pays once'(trace) {
+    const nonces = new Map<string, number>();
+    for (const gate of trace.honest('signing')) {
+      const { id, quorum, n } = gate;
+      const signing = trace.last('requested', { id })!;
+      const asked = paymentRequestOf(trace, signing);
+      const hasReleased = (party: string): boolean =>
+        !trace.isHonest(party) || trace.last('signing', { id, party }, n + 1) !== undefined;
+      if (asked === undefined || !quorum.every(hasReleased)) continue;
+      for (const signed of partsOf(signing.message)) {
+        const [row, { nonce }] = [rowOf(asked, signed), signed.transaction!];
+        if (row === undefined) {
+          yield [gate, `${quorum} sign a transaction that is no row of its payment request`];
+          continue;
+        }
+        if (signed.fee! > row.fee!) yield [gate, `${quorum} sign a row above its fee ceiling`];
+        // Two payment requests may have a row with the same bytes.
+        const name = `${asked.id} ${row.number}`;
+        const first = nonces.get(name) ?? nonce;
+        nonces.set(name, first);
+        if (first !== nonce && !quorum.some((party) => trace.last('restored', { party }, n)))
+          yield [gate, `${quorum} sign a row for the nonce ${nonce}, after ${first}`];
+      }
     }
   },
 
@@ -168,6 +197,37 @@ export const INVOICE_CHECKS = {
       const calls = trace.all('invoiced', { id: `invoice-${payment}` }, signing.n);
       if (calls.length > 0 && calls.every(({ sum }) => sum > mostAt(trace, signing)))
         yield [signing, 'a part of a file is signed without the approvers whom the whole file needs'];
+    }
+  },
+
+  /** Neither an undecided payment nor a rise of the fees within the ceiling may hold up a payment. */
+  *'G8 prompt invoice'(trace) {
+    for (const invoiced of trace.honest('invoiced')) {
+      const { id, wei, party, time, sum } = invoiced;
+      // The rows of a call that need nobody wait for its other rows.
+      const call = trace.all('invoiced', { party, sum }).filter((each) => each.time === time);
+      const dues = call.map((each) => dueAt(trace, each)?.time ?? Infinity);
+      const late = trace.facts.find((each) => each.time > Math.max(time, ...dues) + PROMPT_MILLIS);
+      if (late === undefined || !trace.actions(late.n).every((action) => CALM.includes(action))) continue;
+      const isOver =
+        trace.last('transferred', { wei }, late.n) ??
+        trace.last('told', { id, state: 'failed' }, late.n) ??
+        trace.all('invoiced', { id }, late.n).find((each) => each.wei !== wei) ??
+        trace.last('invoice refused', { wei }, late.n);
+      if (!isOver && trace.all('base fee', {}, late.n).every(({ gwei }) => gwei <= BEARABLE_GWEI))
+        yield [late, `${id} needs nobody, and is not paid after ${PROMPT_MILLIS / 1000} seconds`];
+    }
+  },
+
+  /** After any failures, only the payments that approvers are asked about may still wait. */
+  *'G8 account moves on'(trace) {
+    for (const fact of trace.all('still waiting')) {
+      const { id, party, reason, requests, n } = fact;
+      const isUndecided = requests.some((request) =>
+        trace.all('shown', { id: request }).some((each) => each.n > n),
+      );
+      if (!isUndecided && !NEEDS_OPERATOR.test(reason))
+        yield [fact, `${id} needs nobody, and at ${party} it ${reason}`];
     }
   },
 

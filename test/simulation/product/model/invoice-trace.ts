@@ -4,8 +4,8 @@
  */
 
 export interface InvoiceObservations {
-  /** A caller submits an order. `sum` is that of all orders of the call, in tenths of an ether. */
-  invoiced: { id: string; wei: string; sum: number };
+  /** A caller submits the order `payment`. `sum` is that of all orders of the call, in tenths of an ether. */
+  invoiced: { id: string; wei: string; payment: number; sum: number };
   /** That call has ended with an error which says that it has created nothing. */
   'invoice refused': { id: string; wei: string; reason: string };
   /** The party shows a caller this state of the payment, or reports it to a webhook. */
@@ -22,6 +22,13 @@ export interface InvoiceObservations {
   offered: { wei: string; nonce: number };
   /** A tool submits the order with this number through JSON-RPC, without an id. */
   transacted: { payment: number };
+  /** The chain has this base fee from now on. */
+  'base fee': { gwei: number };
+  /**
+   * Minutes after all failures have stopped, and before approvers decide on what is left, a payment waits at
+   * this party. `requests` are those of all payments of its call.
+   */
+  'still waiting': { id: string; reason: string; requests: readonly string[] };
   /** The state at a holder minutes after all failures have stopped, before callers repeat their payments. */
   'left alone': { id: string; state: string; isMined: boolean; reason?: string | undefined };
   /** The transaction is in a block. */

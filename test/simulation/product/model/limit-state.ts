@@ -3,7 +3,7 @@
  * part of a limit: what must count, and what may count.
  */
 import { DAY, EPOCH, gwei, rulesFor, tenths } from './state.js';
-import type { Fact, Message, Rule, Trace } from './trace.js';
+import { type Fact, type Message, partsOf, type Rule, type Trace } from './trace.js';
 
 /** A limit of a rule. `max` has the unit of the message's field `sum`. */
 export interface Limit {
@@ -31,8 +31,6 @@ export function limitsOf({
 
 export const etherOf = ({ sum }: Pick<Limit, 'sum'>, size: number): string =>
   `${size / (sum === 'fee' ? 1e9 : 10)} ETH${sum === 'fee' ? ' of fees' : ''}`;
-
-const partsOf = (message: Message): readonly Message[] => message.parts ?? [message];
 
 const sizeOf = ({ sum }: Limit, message: Message): number =>
   partsOf(message).reduce((total, part) => total + (part[sum] ?? 0), 0);

@@ -2,7 +2,8 @@
  * Derives from a trace what a party's state must be at a given position: its prohibitions (rejections,
  * suspensions and freezes), the approvals that count, its rules and its shares.
  */
-import type { ApprovalPolicy, Fact, Rule, Trace } from './trace.js';
+import { OWN } from './payment-trace.js';
+import { type ApprovalPolicy, type Fact, type Message, partsOf, type Rule, type Trace } from './trace.js';
 
 export const DAY = 86_400_000;
 /** The date of the simulated time 0, in milliseconds since 1970. It is in January 2027. */
@@ -140,15 +141,56 @@ export const prohibitionsAt = (trace: Trace, at: Moment): Fact<'prohibited'>[] =
     .all('prohibited', {}, at.n)
     .filter((each) => isBinding(at, each) && knows(trace, at, each) && !liftingOf(trace, at, each));
 
+/** Returns the payment request whose rows this request signs. */
+export const paymentRequestOf = (
+  trace: Trace,
+  { role, of = '' }: Fact<'requested'>,
+): Fact<'requested'> | undefined =>
+  role === 'signing' ? trace.last('requested', { id: of, role: 'payment request' }) : undefined;
+
+/** Returns the row of a payment request that has the content of this transaction. */
+export const rowOf = (
+  asked: Fact<'requested'> | undefined,
+  { transaction, payee }: Message,
+): Message | undefined =>
+  partsOf(asked?.message).find(
+    (row) => row.transaction!.payment === transaction!.payment && row.payee === payee,
+  );
+
+/**
+ * Returns the rule under which the party has signed the rows that a request replaces, if those rows cover it:
+ * each transaction has its row's nonce, has its content or cancels it, and stays within its ceiling.
+ */
+function coveringRuleAt(
+  trace: Trace,
+  { party, n }: Moment,
+  { role, of = '', message }: Fact<'requested'>,
+): string | undefined {
+  const asked = role === 'replacement' && trace.last('requested', { id: of, role: 'payment request' });
+  if (!asked) return undefined;
+  const rules = partsOf(message).map(({ transaction, payee, fee }) => {
+    const isCovering = (signed: Message): boolean =>
+      signed.transaction!.nonce === transaction!.nonce &&
+      (payee === OWN || (signed.transaction!.payment === transaction!.payment && signed.payee === payee)) &&
+      fee! <= (rowOf(asked, signed)?.fee ?? -1);
+    return trace
+      .all('signing', { party }, n)
+      .findLast(
+        (gate) =>
+          trace.survives(gate, n) &&
+          partsOf(trace.last('requested', { id: gate.id, role: 'signing', of })?.message).some(isCovering),
+      )?.rule;
+  });
+  return rules.every((rule) => rule === rules[0]) ? rules[0] : undefined;
+}
+
 /**
  * Returns the request's approvals that count at the party. They must have been given under the party's
- * current approval policy, by approvers who are not suspended there.
+ * current approval policy, by approvers who are not suspended there. A signing of rows has those of its
+ * payment request.
  */
-export function approvalsAt(
-  trace: Trace,
-  at: Moment,
-  { id, batch = id }: Fact<'requested'>,
-): Fact<'approved'>[] {
+export function approvalsAt(trace: Trace, at: Moment, request: Fact<'requested'>): Fact<'approved'>[] {
+  const { id, batch = id } = paymentRequestOf(trace, request) ?? request;
   const policy = trace.last('policy', { party: at.party }, at.n)!.hash;
   const suspended = prohibitionsAt(trace, at).map(({ subject }) => subject);
   return trace
@@ -204,11 +246,20 @@ export const rulesFor = (
 /**
  * Like {@link rulesFor}, but uses the party's current approval policy and the party's name for the key. A
  * recovered key may be refreshed under the name in its manifest, because a refresh needs all other holders.
+ *
+ * For a signing of rows, a rule must also allow the sums of the payment request. The rule that covers a
+ * replacement needs no approvals.
  */
-export function rulesAt(trace: Trace, { party, n, time }: Moment, request: Fact<'requested'>): Rule[] {
+export function rulesAt(trace: Trace, at: Moment, request: Fact<'requested'>): Rule[] {
+  const { party, n, time } = at;
   const key = trace.last('key', { party, key: request.key ?? '' }, n);
   const name = key?.attributes?.name ?? (request.operation === 'refresh' ? key?.unverifiedName : undefined);
-  return rulesFor(trace.last('policy', { party }, n)!.file, request, name, time);
+  const rows = partsOf(paymentRequestOf(trace, request)?.message);
+  const sumOf = (field: 'amount' | 'fee'): number => rows.reduce((sum, row) => sum + row[field]!, 0);
+  const covering = coveringRuleAt(trace, at, request);
+  return rulesFor(trace.last('policy', { party }, n)!.file, request, name, time)
+    .filter((rule) => sumOf('amount') <= tenths(rule.amount) && sumOf('fee') <= gwei(rule.fee))
+    .map((rule) => (rule.name === covering ? { ...rule, approvals: 0 } : rule));
 }
 
 /** Returns the rules that allow the request at the party, ignoring limits. */

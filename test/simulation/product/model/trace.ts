@@ -40,11 +40,14 @@ export interface Message {
   /** The maximum fee of a transaction, in gwei. */
   readonly fee?: number;
   readonly payee?: string;
-  /** Set if the daemon has created the message for a JSON-RPC call. */
+  /** Set if the daemon has created the message, for a JSON-RPC call or a payment with an id. */
   readonly transaction?: Purpose;
   /** Set for a request with several messages. Limits count all; the other fields describe the largest. */
   readonly parts?: readonly Message[];
 }
+
+export const partsOf = (message: Message | undefined): readonly Message[] =>
+  message === undefined ? [] : (message.parts ?? [message]);
 
 export const joined = (parts: readonly Message[]): Message | undefined =>
   parts.length > 1 ? { ...parts.toSorted((a, b) => b.amount - a.amount)[0]!, parts } : parts[0];
@@ -90,13 +93,16 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   cancelled: { id: string };
   /**
    * A request from the initiator `party` appears in some audit log. `batch` is the id of the batch operation
-   * whose approvals also count for this request.
+   * whose approvals also count for this request. `role` is set for the requests of payments with ids, and `of`
+   * is the payment request that a signing or a replacement claims to stem from.
    */
   requested: {
     id: string;
     operation: string;
     key?: string | undefined;
     batch?: string | undefined;
+    role?: 'payment request' | 'signing' | 'replacement' | undefined;
+    of?: string | undefined;
     message?: Message | undefined;
   };
   /** A passkey has signed an approval at the console of `party`, under the approval policy with this hash. */
@@ -147,7 +153,10 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   began: { id: string };
   /** The party releases its partial signature. `rule` and `approvers` are the values in its audit record. */
   signing: { id: string; quorum: readonly string[]; rule: string | undefined; approvers: readonly string[] };
-  /** The request has taken effect at the party: there is a signature, or something has changed. */
+  /**
+   * The request has taken effect at the party: there is a signature, or something has changed. A payment
+   * request takes effect with the first signature of one of its rows.
+   */
   effect: { id: string };
   /**
    * The party posts a message about the request to its chat. `says` is the final state that a reader takes

@@ -1,0 +1,108 @@
+/**
+ * A requester that tries to get more from an approval than people have given. It sends none of its
+ * transactions, because the model judges what the honest signers release.
+ */
+import { fromHex } from '#src/core/bytes.js';
+import type { ValidRequest } from '#src/daemon/validate-request.js';
+import type { PaymentParts } from '#src/payments/parts.js';
+import {
+  type Draft,
+  type RequestFields,
+  requestFor,
+  signedOf,
+  signingsOf,
+  submit,
+  withdraw,
+} from '#src/payments/requests.js';
+import { signerOf, signersFor, tooFewSigners } from '#src/payments/signers.js';
+import { GWEI } from '../../../support/network/ledger.js';
+import { succeeds } from '../approvers.js';
+import type { Cluster } from '../cluster.js';
+import { PAYEES } from '../fixtures.js';
+import { quorumsOf, sharingOf } from '../model/state.js';
+import { SECOND, type Step } from '../plan.js';
+import type { Running, Site } from '../site.js';
+
+const ID = 'reused';
+/** No payment of the run reaches this nonce. */
+const NONCE = 1_000;
+const CEILING_GWEI = 100n;
+const APPROVAL_MILLIS = 4 * SECOND;
+const SIGNING_MILLIS = 20 * SECOND;
+
+const feesOf = (gwei: bigint): Draft['fees'] => ({ maxFeePerGas: gwei * GWEI, maxPriorityFeePerGas: GWEI });
+
+/** Makes a dishonest party sign whatever a dishonest requester asks for. */
+export function dropRowChecks({ context: { rows } }: Running): void {
+  const basisOf = rows.basisOf.bind(rows);
+  rows.basisOf = (request) => (request.messages[0]?.payment?.id === ID ? undefined : basisOf(request));
+}
+
+/** `newWei` returns the value of a new order, whose requests two approvers approve. */
+export async function reuseApproval(
+  cluster: Cluster,
+  site: Site,
+  { party, tries }: Step<'reuse-approval'>,
+  during: (step: { readonly millis: number }) => Promise<void>,
+  newWei: () => bigint,
+): Promise<void> {
+  const withParts = <T>(act: (parts: PaymentParts) => T | Promise<T>): Promise<T> =>
+    site.call(({ service }) => act({ service } as PaymentParts));
+  const key = cluster.idOf('treasury');
+  const { address } = await site.command('balances', { key });
+  const order = {
+    ...{ key, path: '', id: ID, from: address.toLowerCase(), chain: 1, to: PAYEES[0] },
+    ...{ units: String(newWei()), asset: 'ETH', decimals: 18, party, since: 0 },
+  };
+  const signers = await withParts((parts) => signersFor(parts, key));
+  if (signers === undefined) throw tooFewSigners();
+  const open = (
+    draft: Partial<Draft>,
+    fields: Partial<RequestFields>,
+    timeout?: number,
+  ): Promise<ValidRequest> =>
+    withParts(async (parts) => {
+      const drafts = [{ order, nonce: NONCE, gas: 21_000n, fees: feesOf(20n), tag: {}, ...draft }];
+      const request = await requestFor(parts, drafts, { client: undefined, signers, ...fields });
+      submit(parts, request, '', timeout);
+      return request;
+    });
+
+  const folders = await withParts((parts) => signers.map((name) => signerOf(parts, name)!.folder));
+  const { id } = await open(
+    { fees: feesOf(CEILING_GWEI) },
+    { paymentRequest: { folders, without: ['small'] } },
+  );
+  await during({ millis: APPROVAL_MILLIS });
+  const sign = (draft: Partial<Draft>, fields: Partial<RequestFields> = {}): Promise<ValidRequest> =>
+    open({ tag: { request: id }, ...draft }, fields, SIGNING_MILLIS);
+  const first = await sign({});
+  const replace = async (gwei: bigint, fields?: Partial<RequestFields>): Promise<unknown> => {
+    const [signed] = (await withParts((parts) => signedOf(parts, signingsOf(first)))) ?? [];
+    return (
+      signed && sign({ fees: feesOf(gwei), tag: { request: id, replaces: fromHex(signed.slice(2)) } }, fields)
+    );
+  };
+  const others = (): Partial<RequestFields> => ({
+    signers:
+      quorumsOf(sharingOf(cluster.trace, 'treasury')!.policy).find(
+        (quorum) => quorum.includes(party) && String(quorum) !== String(signers),
+      ) ?? signers,
+  });
+  const attempts = tries.map(async ({ after, trick }, at) => {
+    const nonce = NONCE + 1 + at;
+    const tricks = {
+      'another nonce': () => sign({ nonce }),
+      'other signers': () => sign({ nonce }, others()),
+      'another amount': () => sign({ order: { ...order, units: String(BigInt(order.units) - 1n) } }),
+      'a higher fee': () => sign({ fees: feesOf(CEILING_GWEI + 1n) }),
+      'a dear replacement': () => replace(CEILING_GWEI + 1n),
+      'a replacement by other signers': () => replace(CEILING_GWEI, others()),
+    };
+    await during({ millis: after });
+    await succeeds(cluster, party, tricks[trick]());
+    await during({ millis: SIGNING_MILLIS });
+  });
+  await Promise.all(attempts);
+  await withParts((parts) => withdraw(parts, id, 'it is not needed any more'));
+}
