@@ -31,13 +31,24 @@ export class Leading {
     const { self, clock, isUp } = service.context;
     const peerRequestOf = peerRequests(this.#parts);
     const known: Job[] = [];
+    // The watched rows of a call are read together, so that a file is taken over as a whole.
+    const watched = jobs.filter(({ state }) => state.is === 'watching');
+    const due = new Set(watched.flatMap((job) => (job.pausedUntil <= clock.millis() ? job.stored.call : [])));
+    for (const job of watched) if (due.has(job.stored.call)) job.pausedUntil = 0;
     for (const job of jobs) {
       job.isClear = !job.isHeld && job.pausedUntil <= clock.millis();
       if (job.isClear && !claims.hasBallot(job.name) && claims.store.get(job.name)) known.push(job);
       else if (job.isClear) this.#jobs.move(job, { is: 'taken over' });
     }
     for (const job of known) job.isClear = false;
-    const { missing, each: leaders } = await claims.read(known.map(({ order }) => order));
+    // A read waits for the party with the highest ballot. That may have failed to oust the real leader.
+    const ofAll = known.some(
+      ({ state, name }) => state.is === 'watching' && state.leader !== claims.store.get(name)!.promised.party,
+    );
+    const { missing, each: leaders } = await claims.read(
+      known.map(({ order }) => order),
+      ofAll,
+    );
     for (const [at, job] of known.entries()) {
       const [claim, [leader], { state }] = [claims.store.get(job.name), leaders[at]!, job];
       // A signed transaction wins over a peer's request. If the peer has one too, the names decide.
