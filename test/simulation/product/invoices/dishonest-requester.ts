@@ -3,6 +3,7 @@
  * transactions, because the model judges what the honest signers release.
  */
 import { fromHex } from '#src/core/bytes.js';
+import type { ControlBody } from '#src/daemon/control-messages.js';
 import type { ValidRequest } from '#src/daemon/validate-request.js';
 import type { PaymentParts } from '#src/payments/parts.js';
 import {
@@ -28,12 +29,31 @@ const ID = 'reused';
 const NONCE = 1_000;
 const CEILING_GWEI = 100n;
 const APPROVAL_MILLIS = 4 * SECOND;
+const RECOVERY_MILLIS = 15 * SECOND;
 const SIGNING_MILLIS = 20 * SECOND;
 
 const feesOf = (gwei: bigint): Draft['fees'] => ({ maxFeePerGas: gwei * GWEI, maxPriorityFeePerGas: GWEI });
 
-/** Makes a dishonest party sign whatever a dishonest requester asks for. */
-export function dropRowChecks({ context: { rows } }: Running): void {
+/**
+ * Makes a dishonest party sign whatever a dishonest requester asks for. It shows its payment request to a
+ * replaced machine only after the recovery, during which that would refuse the request for good.
+ */
+export function corrupt({ trace }: Cluster, { context }: Running): void {
+  const { rows, post, clock } = context;
+  const postLate: typeof post = (peer, subject, body) => {
+    const { content, statements } = body as Partial<ControlBody<'request'> & ControlBody<'statements'>>;
+    const isOwn =
+      content?.operation === 'sign' && content.paymentRequest && content.items[0]!.payment?.id === ID;
+    const isReplaced = trace.last('lost', { party: peer }) !== undefined;
+    if (isOwn && isReplaced) clock.after(RECOVERY_MILLIS, () => post(peer, subject, body));
+    else post(peer, subject, body);
+    // A party drops the approvals of a request that it does not know.
+    if (isReplaced && statements?.some(({ type }) => type === 'approval'))
+      clock.after(RECOVERY_MILLIS + SECOND, () =>
+        post(peer, 'statements', { statements, first: false, last: false }),
+      );
+  };
+  Object.assign(context, { post: postLate });
   const basisOf = rows.basisOf.bind(rows);
   rows.basisOf = (request) => (request.messages[0]?.payment?.id === ID ? undefined : basisOf(request));
 }

@@ -20,7 +20,7 @@ import { OWN } from '../model/payment-trace.js';
 import { holdersOf, payeesAt, sharingOf } from '../model/state.js';
 import { MINUTE, type Step } from '../plan.js';
 import type { Running, Site } from '../site.js';
-import { dropRowChecks, reuseApproval } from './dishonest-requester.js';
+import { corrupt, reuseApproval } from './dishonest-requester.js';
 import type { INVOICE_DRAWS } from './draws.js';
 import { Network } from './network.js';
 
@@ -53,7 +53,7 @@ export class Invoices {
   started(party: string, running: Running): void {
     const { daemon, end } = running;
     const [validate, resume] = [daemon.validate.bind(daemon), daemon.durable.resume.bind(daemon.durable)];
-    if (!this.#cluster.trace.isHonest(party) && !this.#cluster.isRepaired) dropRowChecks(running);
+    if (!this.#cluster.trace.isHonest(party) && !this.#cluster.isRepaired) corrupt(this.#cluster, running);
     daemon.validate = (content) => {
       for (const { kind, message } of content.operation === 'sign' ? content.items : [])
         if (kind === 'ethereum') this.#register(message);

@@ -204,7 +204,7 @@ test('finds that a replacement above the ceiling is signed without approvers', a
     const basis = basisOf.call(this, request);
     return basis?.is === 'covered' ? { ...basis, isApproved: true } : basis;
   });
-  assert.match(await textsWithLiar([reuse('a dear replacement')]), /G3 rules/);
+  assert.match(await textsWithLiar([reuse('a dear replacement')]), /G3 record/);
 });
 
 test('finds that an undecided payment holds up the others', async ({ mock }) => {
@@ -239,7 +239,7 @@ test('a payment that waits for lower fees is asked for again by a speed-up, and 
   const { violations, trace } = await simulate({
     ...AT_ONCE,
     steps: [
-      at(0, 'alice', { ...invoice(4, 4_000), count: 3 }),
+      at(0, 'alice', { ...invoice(4, 8_000), count: 3 }),
       at(2, 'alice', { ...RAISE, gwei: 200, millis: 150_000 }),
       at(20, 'alice', { action: 'look-up-invoice', choice: 0 }),
       at(21, 'alice', { action: 'speed-up-invoice', choice: 0 }),
@@ -252,16 +252,21 @@ test('a payment that waits for lower fees is asked for again by a speed-up, and 
 
 const FILE = { ...invoice(4), count: 3 };
 
-/** Checks that the first three invoices are paid, and that approvers have decided on all three together. */
+/** Checks that the plan's file is asked for once, and that its three rows are signed together. */
 async function assertPaidTogether(plan: Plan): Promise<void> {
   const { violations, trace } = await simulate(plan);
   assert.deepEqual(violations, []);
   const signed = new Set(trace.all('signing').map(({ id }) => id));
   const sizes = [...signed].map((id) => paymentsIn(trace.last('requested', { id })!).length);
-  assert.deepEqual(sizes, [1, 3]);
+  assert.deepEqual(
+    sizes.filter((size) => size > 1),
+    [3],
+  );
+  const asked = trace.all('requested', { role: 'payment request' }).map(paymentsIn);
+  assert.deepEqual(asked.filter((rows) => rows.length > 1).length, 1);
 }
 
-test('a file is asked for as a whole, although its rows get their new nonces one by one', () =>
+test('a file is asked for as a whole, although its party restarts while others pay', () =>
   assertPaidTogether({
     ...AT_ONCE,
     ...{ seed: 1_402_113, including: 'bea', presignatures: 2, latency: 5, hasSlowDisks: true },
@@ -276,7 +281,7 @@ test('a file is asked for as a whole, although its rows get their new nonces one
     ],
   }));
 
-test('a file is asked for as a whole after a peer has taken over one of its rows', () => {
+test('a file stays with its leader, although a peer has a higher ballot for one of its rows', () => {
   const repeats = [
     { party: 'alice', after: 300 },
     { party: 'bob', after: 30 },

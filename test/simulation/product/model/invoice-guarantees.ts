@@ -3,7 +3,7 @@
  * payment can be stopped (G3, G5), and that payments end without waiting for each other (G8).
  */
 import type { Check } from './guarantees.js';
-import { allowingAt, paymentRequestOf, rowOf, tenths } from './state.js';
+import { allowingAt, type Moment, paymentRequestOf, rowOf, tenths } from './state.js';
 import { type Fact, partsOf, type Trace } from './trace.js';
 
 const IN_FLIGHT_MILLIS = 10_000;
@@ -27,12 +27,17 @@ const idOf = (trace: Trace, { wei }: Fact<'transferred'>): string | undefined =>
 export const paymentsIn = ({ message }: Pick<Fact<'requested'>, 'message'>): number[] =>
   partsOf(message).flatMap((each) => each.transaction?.payment ?? []);
 
+/** The rules without approvers are left out, because their limits may be used up. */
+const isApproved = (trace: Trace, at: Moment, asked: Fact<'requested'>): boolean =>
+  allowingAt(trace, at, asked).some(({ approvals }) => approvals > 0);
+
 /**
  * Returns the signings without approvers, except for replacements, and for the rows of a file whose other
  * rows approvers have allowed before. The manual lets those go on.
  */
 const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
-  trace.honest('signing').filter(({ id, approvers, n }) => {
+  trace.honest('signing').filter((signing) => {
+    const { id, approvers, n } = signing;
     const idsIn = (id: string): string[] =>
       paymentsIn(trace.last('requested', { id }) ?? {}).map((payment) => `invoice-${payment}`);
     if (approvers.length > 0 || trace.last('requested', { id, role: 'replacement' })) return false;
@@ -42,9 +47,13 @@ const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
         trace.all('invoiced', { party, sum }).filter((row) => row.time === time),
       )
       .map((row) => row.id);
-    return !trace
-      .all('signing', {}, n)
-      .some((each) => each.approvers.length > 0 && idsIn(each.id).some((row) => rows.includes(row)));
+    const approvedBefore = [
+      ...trace.all('signing', {}, n).filter((each) => each.approvers.length > 0),
+      ...trace
+        .all('requested', { role: 'payment request' }, n)
+        .filter((each) => isApproved(trace, signing, each)),
+    ];
+    return !approvedBefore.some((each) => idsIn(each.id).some((row) => rows.includes(row)));
   });
 
 /** The actions that give no reason for a payment to fail. */
@@ -66,12 +75,9 @@ function dueAt(trace: Trace, invoiced: Fact<'invoiced'>): Fact | undefined {
     .all('requested', { role: 'payment request' })
     .findLast((each) => paymentsIn(each).includes(invoiced.payment));
   if (asked === undefined) return invoiced;
-  // The rules without approvers are left out, because their limits may be used up.
   return trace
     .honest('approved', { id: asked.id })
-    .find((each) =>
-      allowingAt(trace, { ...each, n: each.n + 1 }, asked).some(({ approvals }) => approvals > 0),
-    );
+    .find((each) => isApproved(trace, { ...each, n: each.n + 1 }, asked));
 }
 
 /** The reasons for which a payment may wait until an operator or its caller acts. */

@@ -8,7 +8,7 @@ import type { INVOICE_CHECKS } from './invoice-guarantees.js';
 import { pressuresOf } from './limit-guarantees.js';
 import type { PAYMENT_CHECKS } from './payment-guarantees.js';
 import { DAY, EPOCH, intactHolders, quorumOf, satisfies } from './state.js';
-import { type ApprovalPolicy, type Message, type Observation, type Rule, Trace } from './trace.js';
+import { type ApprovalPolicy, joined, type Message, type Observation, type Rule, Trace } from './trace.js';
 
 const PARTIES = ['alice', 'bob', 'carol'];
 const EVERYBODY = [...PARTIES, 'dave', 'mallory'];
@@ -95,6 +95,19 @@ const changed = [make('began', { id: 'one' })(), effect()];
 const byTwo = [approved(), approved({ party: 'bob', approver: 'bea' })];
 const suspended = [prohibited({ what: 'suspension', subject: 'ann' }), heard()];
 const paid = (id: string): Entry[] => [requested({ id }), signing({ id }), effect({ id })];
+
+const ROW: Message = { ...PAYMENT, amount: 30, fee: 100, transaction: { payment: 0, nonce: 5 } };
+const asked = (fields: Fields<'requested'> = {}): Observation =>
+  requested({ id: 'asked', role: 'payment request', message: ROW, ...fields });
+const signedRow = [
+  ...byTwo.map((each) => ({ ...each, id: 'asked' })),
+  requested({ id: 'row', role: 'signing', of: 'asked', message: ROW }),
+  signing({ id: 'row', rule: 'large' }),
+];
+const replaced = (fields: Partial<Message>): Entry[] => [
+  requested({ role: 'replacement', of: 'asked', message: { ...ROW, ...fields } }),
+  signing({ rule: 'large', approvers: [] }),
+];
 
 const link = make('link', { peer: 'bob', isUp: true });
 const denied = make('denied', { id: 'one', reason: '' });
@@ -301,6 +314,32 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G3 record': {
+    'a row without the approvals of its payment request': (wrong) => [
+      asked(),
+      ...byTwo.map((each) => ({ ...each, id: wrong ? 'one' : 'asked' })),
+      requested({ role: 'signing', of: 'asked', message: ROW }),
+      signing({ rule: 'large' }),
+    ],
+    'a row of a payment request whose sum no rule allows': (wrong) => [
+      asked({ message: joined([ROW, { ...ROW, amount: wrong ? 21 : 20 }]) }),
+      ...signedRow,
+    ],
+    'a replacement above its ceiling': (wrong) => [
+      asked(),
+      ...signedRow,
+      ...replaced({ fee: wrong ? 101 : 100 }),
+    ],
+    'a replacement for another nonce': (wrong) => [
+      asked(),
+      ...signedRow,
+      ...replaced({ transaction: { payment: 0, nonce: wrong ? 6 : 5 } }),
+    ],
+    'a replacement at a party that has lost its row': (wrong) => [
+      asked(),
+      ...signedRow,
+      wrong && lost(),
+      ...replaced({}),
+    ],
     'a missing approver': (wrong) => [
       requested(),
       ...byTwo,
@@ -342,6 +381,12 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     ],
   },
   'G5 prohibition': {
+    'a row of a rejected payment request': (wrong) => [
+      asked(),
+      prohibited({ what: 'rejection', subject: wrong ? 'asked' : 'other' }),
+      heard(),
+      ...signedRow,
+    ],
     'a rejected payment': (wrong) => [
       prohibited({ what: 'rejection', subject: 'one' }),
       wrong && heard(),
