@@ -20,7 +20,7 @@ import {
   witnessesOf,
 } from './limit-state.js';
 import { holdersOf, quorumsOf, rulesAt, sharingOf } from './state.js';
-import type { Fact, Trace } from './trace.js';
+import { type Fact, partsOf, type Trace } from './trace.js';
 
 /** Returns the limits of the payment's rule in the approval policy of one of its signers. */
 const limitsAt = (trace: Trace, { party, n }: Fact<'signing'>, { rule }: Payment): Limit[] =>
@@ -61,6 +61,15 @@ function* excesses(
         ];
     }
   }
+}
+
+/** The rules judge such a payment request together with the other rows of its call. */
+function isPartOfFile(trace: Trace, { role, party, message, n }: Fact<'requested'>): boolean {
+  const rows = role === 'payment request' ? partsOf(message) : [];
+  const own = rows.reduce((sum, { amount }) => sum + amount, 0);
+  return rows.some(({ transaction }) =>
+    trace.all('invoiced', { party, payment: transaction!.payment }, n).some(({ sum }) => sum > own),
+  );
 }
 
 const isIgnored = (trace: Trace, party: string, peer: string, end: number): boolean =>
@@ -106,7 +115,7 @@ export const LIMIT_CHECKS = {
   *'G8 fitting payment'(trace) {
     for (const fact of [...trace.honest('denied'), ...trace.honest('shown')]) {
       const request = trace.honest('requested', { id: fact.id, key: 'treasury', operation: 'sign' })[0];
-      if (request === undefined || !fits(trace, request, fact)) continue;
+      if (request === undefined || isPartOfFile(trace, request) || !fits(trace, request, fact)) continue;
       // After a loss, a liar can use a limit up until it is ignored. The lost folder contradicts no figure,
       // and the recovered party waits for a report that the liar withholds. Nor does a party that has left.
       const hasLiar = trace

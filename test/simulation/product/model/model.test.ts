@@ -539,6 +539,11 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       !wrong && signing({ id: 'a' }),
       denied(),
     ],
+    'a row that is shown to approvers because of the rest of its file': (wrong) => [
+      make('invoiced', { id: 'row', wei: '1', payment: 0, sum: wrong ? 4 : 12 })(),
+      asked({ message: { ...ROW, amount: 4 } }),
+      make('shown', { id: 'asked' })(),
+    ],
     'a fee bump that is shown to approvers': (wrong) => [
       ...paidBy('a', AB, { transaction: { payment: 0, nonce: 0 } }),
       make('tracked', { id: 'a', hash: '', nonce: 0, state: 'sent' })(),
