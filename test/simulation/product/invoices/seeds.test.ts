@@ -148,17 +148,17 @@ test('finds that holders list a payment differently if their nodes are pruned', 
   assert.ok((await checksFailedBy(steps)).includes('G8 final payment is listed alike'));
 });
 
-test('a withdrawn file is not paid, neither by a party that follows nor by a request that has moved', async () => {
+test('a withdrawn file is not paid, neither by a party that follows nor after a later approval', async () => {
   const file = { ...invoice(4), count: 3, repeats: [{ party: 'bob', after: 3_000 }] };
   const cancelRow = at(20, 'alice', { action: 'cancel-invoice', choice: 0 });
   assert.deepEqual(await checksFailedBy([at(0, 'alice', file), cancelRow]), []);
-  const moved = [
+  const approvedLate = [
     at(0, 'alice', invoice(30)),
     at(2, 'alice', invoice(30, 40_000)),
     at(5, 'alice', { action: 'cancel-invoice-request', choice: 1 }),
     at(25, 'alice', { action: 'cancel-invoice-request', choice: 0 }),
   ];
-  assert.deepEqual(await checksFailedBy(moved), []);
+  assert.deepEqual(await checksFailedBy(approvedLate), []);
 });
 
 const reuse = (trick: Step<'reuse-approval'>['tries'][number]['trick'], after = 3_000) =>
