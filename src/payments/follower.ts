@@ -217,7 +217,7 @@ export class Follower {
     for (const { changed } of this.#payments.values()) upTo = Math.min(upTo, changed - 1);
     clock.after(MINUTE_MILLIS, () => {
       this.#maySave = true;
-      if (signal.aborted || upTo === this.#finished.getIfIntact('')) return;
+      if (signal.aborted || upTo === unlessFileFails(() => this.#finished.getIfIntact(''))) return;
       unlessFileFails(() => this.#finished.put('', upTo));
       this.#saveSoon();
     });

@@ -34,6 +34,9 @@ test('4 seeds with invoices show no violation', async () => {
   for (let seed = FIRST_INVOICE_SEED; seed < FIRST_INVOICE_SEED + 4; seed += 1) await assertNothingNew(seed);
 });
 
+test('a failed read does not end a daemon that notes which payments are finished', () =>
+  assertNothingNew(1_000_084));
+
 test('a history in which the key moves among five parties shows no violation', () =>
   assertNothingNew(FIRST_MOVE_SEED));
 
