@@ -179,7 +179,8 @@ export class Asking {
   /** Plans the rows. Those of an asset that cannot be decoded any more fail, and the others go on. */
   async #piecesOf(rows: readonly JobRow[], client: string | undefined): Promise<Piece<JobRow>[]> {
     try {
-      return await planPieces(this.#parts, rows, client);
+      const wereAsked = rows.some(({ job }) => job.stored.needsApprovers);
+      return await planPieces(this.#parts, rows, client, wereAsked);
     } catch (error) {
       if (asMpcError(error).code !== 'CONTENT') throw error;
       for (const alike of groupsOf(rows, assetKeyOf)) {

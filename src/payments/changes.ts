@@ -61,7 +61,7 @@ export class Changes {
       if (kind === 'cancel' && payment.state === 'sent') return payment;
       throw new MpcError('USAGE', `the payment ${idText(payment.id)} ${state}`, {
         hint: isEarly
-          ? 'speed it up at the party where it was submitted, or repeat it here first'
+          ? `speed it up at ${claim?.promised.party ?? payment.party}, or repeat it here if that party is down`
           : 'it is too late to change it',
       });
     }
@@ -91,7 +91,8 @@ export class Changes {
   /** Asks again for the unsigned rows of a job's payment request, with the present fees and signers. */
   async #askAgain(job: Job, wishes: FeeWishes, signal: AbortSignal): Promise<Payment> {
     const { name, state } = job;
-    const given = Object.fromEntries(Object.entries(wishes).filter(([, value]) => value !== undefined));
+    // An earlier highest fee may be what holds the payment up.
+    const given = { maxFee: wishes.maxFee, ...(wishes.tip && { tip: wishes.tip }) };
     const request = grantOf(state)?.asked?.request;
     if (state.is === 'new') this.#jobs.change(job, given);
     else if (state.is === 'unsigned' && request === undefined)

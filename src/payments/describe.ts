@@ -7,7 +7,12 @@ import { hasEnded, type Payment } from '../core/payment.js';
 import { type Claim, chosenOf, type NonceBinding, nameOf, type Order } from '../daemon/claims/claim.js';
 import { storedName } from '../party/choose-key.js';
 import { freezesOf } from '../party/freezes/freezes.js';
-import { accountOf, type TrackedTransaction, transactionsOf } from '../service/ethereum/transaction-store.js';
+import {
+  accountOf,
+  holdsNonce,
+  type TrackedTransaction,
+  transactionsOf,
+} from '../service/ethereum/transaction-store.js';
 import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
 import { hashesOf } from './outcome.js';
@@ -18,13 +23,14 @@ import { grantOf, requestOf } from './state.js';
 type Progress = Omit<Payment, keyof ReturnType<typeof fieldsOf>>;
 
 export function behindText(
-  { claims }: PaymentParts,
+  { claims, service: { context } }: PaymentParts,
   order: Order,
   { nonce, payment }: NonNullable<Payment['behind']>,
 ): string {
   if (payment !== undefined)
     return `waits behind the payment ${idText(payment)}, which has the nonce ${nonce}`;
-  const peer = claims.otherNonces.userOf(order, nonce);
+  const isOwn = transactionsOf(context).withNonce(accountOf(order), BigInt(nonce)).some(holdsNonce);
+  const peer = isOwn ? context.self : claims.otherNonces.userOf(order, nonce);
   return peer === undefined
     ? `waits until the nonce ${nonce} is used: if it is free, the next payment takes it`
     : `waits behind a transaction of JSON-RPC at ${peer}, which has the nonce ${nonce}: if that is stuck, cancel its request there`;

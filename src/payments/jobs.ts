@@ -99,6 +99,9 @@ export class Job {
   isClear = false;
   /** The time before which this party does not work on the payment again. */
   pausedUntil = 0;
+  /** When it was first found not to be ready, and when a signing of it has first failed. */
+  waitsSince: number | undefined;
+  failedAt: number | undefined;
   /** When a peer was last seen to lead the payment. */
   followedAt: number | undefined;
   /** The ballot of the payment's latest leader, when this party has found that nobody works on it. */
@@ -120,6 +123,11 @@ export class Job {
 
   get state(): State {
     return this.stored.state;
+  }
+
+  /** The nonce that a signer may have stored for it. With any other, it would need new approvals. */
+  get tried(): number | undefined {
+    return this.state.is === 'unsigned' && this.state.grant.asked ? this.state.tried : undefined;
   }
 
   /** Whoever rejects or cancels a part of a file does not expect its small rows to be paid. */

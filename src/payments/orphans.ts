@@ -17,6 +17,8 @@ const RESUMED_CLAIMS = 1_000;
 export class Orphans {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
+  /** The names of the payments whose binding is not chosen. */
+  readonly #waiting = new Set<string>();
   #isScheduled = false;
 
   constructor(parts: PaymentParts, jobs: Jobs) {
@@ -39,14 +41,14 @@ export class Orphans {
   }
 
   #note(name: string, claim: Claim | undefined): void {
-    if (claim !== undefined && !claim.isChosen) this.#parts.waiting.add(name);
-    else this.#parts.waiting.delete(name);
+    if (claim !== undefined && !claim.isChosen) this.#waiting.add(name);
+    else this.#waiting.delete(name);
     this.#schedule();
   }
 
   #schedule(): void {
     const { clock, signal } = this.#parts.service.context;
-    if (this.#isScheduled || this.#parts.waiting.size === 0) return;
+    if (this.#isScheduled || this.#waiting.size === 0) return;
     this.#isScheduled = true;
     clock.after(PERIOD_MILLIS, () => {
       if (signal.aborted) return;
@@ -63,11 +65,11 @@ export class Orphans {
     const { claims, service } = this.#parts;
     const { self, isUp } = service.context;
     const byKey = new Map<string, Order[]>();
-    for (const name of this.#parts.waiting) {
+    for (const name of this.#waiting) {
       const claim = claims.store.get(name);
       const isOpen = claim !== undefined && !claim.isChosen && bindsOrder(claim);
       const holders = isOpen ? claims.copies.holdersOf(claim.order.key) : [];
-      if (holders.length === 0) this.#parts.waiting.delete(name);
+      if (holders.length === 0) this.#waiting.delete(name);
       if (holders.length === 0 || this.#jobs.get(name) !== undefined) continue;
       const {
         order,

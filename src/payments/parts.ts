@@ -33,8 +33,6 @@ export interface PaymentParts {
   readonly answers: Map<string, 'down' | number>;
   /** By the name of a sent payment: why its fees, which are too low, are not raised. */
   readonly remarks: Map<string, string>;
-  /** The names of the payments of all parties whose binding may not be chosen yet. */
-  readonly waiting: Set<string>;
   /** Logs an error of work that no caller waits for. */
   readonly warn: (cause: unknown) => void;
 }

@@ -94,7 +94,6 @@ export class Payments {
       transactions: this.transactions,
       answers: new Map(),
       remarks: new Map(),
-      waiting: new Set(),
     };
     this.#jobs = new Jobs(this.#parts);
     this.#tracker = new Tracker(this.#parts, this.#jobs);

@@ -4,6 +4,7 @@
  */
 
 import { hasLimit } from '../approvals/limits.js';
+import { withoutLimits } from '../approvals/payment-rules.js';
 import type { ApprovalPolicy, Rule } from '../approvals/policy.js';
 import type { SpendCount } from '../approvals/rules.js';
 import { larger } from '../content/amount.js';
@@ -55,15 +56,22 @@ export const assetKeyOf = ({ order }: { readonly order: Order }): string => `${o
 
 export const isDenied = ({ verdict }: Piece<Row>): boolean => verdict?.is === 'deny';
 
-/** Throws the errors that a signing call would get before any rule is applied. */
+/**
+ * Throws the errors that a signing call would get before any rule is applied. If approvers have had the rows
+ * before, a used-up limit of their rules denies none, because an approved row waits for room.
+ */
 export async function planPieces<R extends Row>(
   parts: PaymentParts,
   rows: readonly R[],
   client: string | undefined,
+  wereAsked = false,
 ): Promise<Piece<R>[]> {
-  const usual = await planWith(parts, rows, client, USUAL_CAP);
+  const { policy } = parts.service.context.policyApprovals.file;
+  const rules = policy?.rules.map((rule) => (rule.approvals > 0 ? withoutLimits(rule) : rule)) ?? [];
+  const lenient = wereAsked && policy ? { ...policy, rules } : undefined;
+  const usual = await planWith(parts, rows, client, USUAL_CAP, lenient);
   if (!usual.some(isDenied)) return usual;
-  const low = await planWith(parts, rows, client, LOW_CAP);
+  const low = await planWith(parts, rows, client, LOW_CAP, lenient);
   return low.filter(isDenied).length < usual.filter(isDenied).length ? low : usual;
 }
 
@@ -87,6 +95,7 @@ async function planWith<R extends Row>(
   rows: readonly R[],
   client: string | undefined,
   percent: bigint,
+  policy: ApprovalPolicy | undefined,
 ): Promise<Piece<R>[]> {
   const feesOfRow = ({ usual, tip, gas, maxFee }: R): Fees =>
     within(feesAt(usual, percent, tip), gas, maxFee);
@@ -99,7 +108,7 @@ async function planWith<R extends Row>(
   const pieces: Piece<R>[] = [];
   let ahead: readonly SpendCount[] = [];
   const judge = (some: readonly R[]): ReturnType<typeof verdictOn> =>
-    verdictOn(parts, { ...whole, messages: some.map((row) => messages.get(row)!) }, ahead);
+    verdictOn(parts, { ...whole, messages: some.map((row) => messages.get(row)!) }, ahead, policy);
   const add = (some: readonly R[], verdict = judge(some)): void => {
     const rule =
       policyApprovals.file.policy && verdict && easiestRuleOf(policyApprovals.file.policy, verdict);

@@ -25,6 +25,8 @@ import { grantOf } from './state.js';
 const QUOTE_MILLIS = 5_000;
 /** The time between two new tries of waiting rows. A thousand of them must not use up a provider's quota. */
 const SLOT_MILLIS = 250;
+/** A row that has waited for long is tried this often. */
+const SLOW_MILLIS = 60_000;
 
 export const recentQuoteOf = ({ service }: PaymentParts, { quote, state }: Job): Funds | undefined =>
   quote && !grantOf(state)?.asked && service.context.clock.millis() < quote.at + QUOTE_MILLIS
@@ -64,7 +66,9 @@ export class Readiness {
 
   /** Returns the signings for those of the jobs that are ready, with the nonces from `first` on. */
   async prepare(jobs: readonly Job[], node: ChainNode, first: number, funds: Funds): Promise<Prepared[]> {
-    const rows = await this.#payable(jobs, node, first, funds);
+    const payable = await this.#payable(jobs, node, first, funds);
+    // If one row of an interrupted signing has dropped out, the later ones must not slip off their nonces.
+    const rows = payable.filter(({ job }, at) => jobs[0]!.tried !== first || job.tried === first + at);
     const prepared: Prepared[] = [];
     const next = { nonce: first, ahead: [] as readonly SpendCount[] };
     for (const alike of groupsOf(rows, ({ job }) => signingKeyOf(this.#parts, job))) {
@@ -96,21 +100,14 @@ export class Readiness {
     const taken: CostedOrder[] = [];
     return jobs.flatMap((job, at): ReadyRow[] => {
       const [gas, { order, tip }] = [estimates[at]!, job.stored];
-      const isRecent = recentQuoteOf(parts, job) !== undefined;
       const costOf = (each: Order, units: bigint): CostedOrder => ({
         order: each,
         maxFee: units * capOf(feesOf({ job, gas: units, usual }, USUAL_CAP)),
       });
       // The node's own words for a lack of funds are less clear, so that check comes first.
       const known = typeof gas === 'bigint' ? gas : BigInt(job.stored.gas ?? 1);
-      const lack = isRecent
-        ? undefined
-        : lackOf(
-            parts,
-            funds,
-            [costOf(order, known)],
-            [...unmined.map((each) => costOf(each, known)), ...taken],
-          );
+      const open = [...unmined.map((each) => costOf(each, known)), ...taken];
+      const lack = lackOf(parts, funds, [costOf(order, known)], open);
       if (lack !== undefined) return this.#wait(job, `waits for funds: ${lack.message}`);
       // The node's usual words would read as if a transaction had been mined, and had reverted.
       if (typeof gas !== 'bigint')
@@ -202,9 +199,11 @@ export class Readiness {
 
   #wait(job: Job, reason: string): [] {
     const now = this.#parts.service.context.clock.millis();
+    job.waitsSince ??= now;
     this.#lastSlot = Math.max(this.#lastSlot + SLOT_MILLIS, now + TICK_MILLIS);
+    const millis = Math.max(this.#lastSlot - now, Math.min((now - job.waitsSince) / 8, SLOW_MILLIS));
     // Rows wake at whole ticks, so that many share the calls to the node.
-    pause(job, reason, now + Math.floor((this.#lastSlot - now) / TICK_MILLIS) * TICK_MILLIS);
+    pause(job, reason, now + Math.floor(millis / TICK_MILLIS) * TICK_MILLIS);
     return [];
   }
 }

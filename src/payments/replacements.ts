@@ -408,8 +408,11 @@ export class Replacements {
     for (const alike of groupsOf(stuck, keyOf)) await this.#replace(alike.slice(0, MAX_ITEMS));
     for (const tracked of this.#pending(account)) {
       const times = this.#times.get(tracked);
-      if (times !== undefined && stuck.some(({ order }) => order.id === tracked.head.paymentId))
-        times.next = now + STUCK_MILLIS;
+      const { progress } = stuck.find(({ order }) => order.id === tracked.head.paymentId) ?? {};
+      // A hook that has refused a replacement must not be asked twice a minute for ever.
+      if (times !== undefined && progress !== undefined)
+        times.next =
+          now + Math.max(STUCK_MILLIS, progress.replacement?.state === 'failed' ? now - times.since : 0);
     }
     this.#news.changed();
   }

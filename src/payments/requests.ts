@@ -1,5 +1,6 @@
 /** Builds the durable requests of payments, asks the rules about them, and reads their results. */
 
+import type { ApprovalPolicy } from '../approvals/policy.js';
 import { expectedCounts, type SpendCount } from '../approvals/rules.js';
 import { sumOf } from '../content/amount.js';
 import { capOf, contentOf, type TransactionContent } from '../content/ethereum/transfer.js';
@@ -126,10 +127,11 @@ export function verdictOn(
   { service: { context } }: PaymentParts,
   request: ApprovalRequest,
   ahead: readonly SpendCount[],
+  policy?: ApprovalPolicy,
 ): (Verdict & { readonly after: () => SpendCount[] }) | undefined {
   const { isInForce, file } = context.policyApprovals;
   if (!isInForce || file.policy === undefined) return undefined;
-  const verdict = currentVerdict(context, request, ahead);
+  const verdict = currentVerdict(context, request, ahead, policy);
   const after = (): SpendCount[] =>
     totalsOf([...ahead, ...expectedCounts(file.policy!, request, verdict.judgement)]);
   return { ...verdict, after };

@@ -13,13 +13,13 @@ import type { NonceTable } from '../service/ethereum/nonce-table.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { Asking } from './asking.js';
 import { REST_OF_FILE_TEXT } from './describe.js';
-import { fundsFor } from './funds.js';
-import { type Job, type Jobs, pause } from './jobs.js';
+import { type Funds, fundsFor } from './funds.js';
+import { type Job, type Jobs, pause, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
 import { type ChainAccount, groupsOf, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
 import { type Failure, failureOf, signedOf, signingsOf, submit } from './requests.js';
-import { hasHook, hasRulesOnlyAtPeers, isByPeople } from './signers.js';
+import { hasHook, hasRulesOnlyAtPeers, isByPeople, signerOf } from './signers.js';
 import { grantOf, requestOf, type State } from './state.js';
 
 /** The maximum number of an account's payments that are signed, but not mined. */
@@ -54,6 +54,8 @@ export class Signer {
   #renewedAt = 0;
   /** The account's transaction count in the node's latest answer, with those that are not mined. */
   #pending: number | undefined;
+  /** The count without those, when it was last read. */
+  #latest = Infinity;
 
   constructor(parts: PaymentParts, jobs: Jobs, leading: Leading, asking: Asking, account: ChainAccount) {
     this.#parts = parts;
@@ -76,7 +78,11 @@ export class Signer {
         // A signing of 0.5 would lose its approvals, so it waits while too few holders are upgraded.
         const isKept = states[0]!.grant.ceiling === undefined && !claims.hasBallot(alike[0]!.name);
         if (this.#hasStalled(states[0]!, isKept || this.#getsOn(request)))
-          for (const job of alike) this.#interrupt(job, 'its signers have not signed it in time');
+          for (const job of alike) {
+            // A row whose signer is away is not due, and must be first in line when that is back.
+            const isAway = states[0]!.grant.asked?.signers.some((each) => !signerOf(this.#parts, each));
+            this.#interrupt(job, 'its signers have not signed it in time', isAway ? 0 : TICK_MILLIS);
+          }
         continue;
       }
       const signed = await signedOf(
@@ -115,7 +121,7 @@ export class Signer {
     const isFree = (await this.#nonces.freeForPayments(node, this.#account, next)).first === next;
     for (const job of due) job.behind = isFree ? undefined : { nonce: next, payment: holder?.order.id };
     // A peer's signing is soon over, so a turn may queue behind it. JSON-RPC may keep a nonce for hours.
-    if (this.#turn === undefined && (isFree || holder !== undefined)) await this.#reserve(due, node);
+    if (this.#turn === undefined && (isFree || holder !== undefined)) await this.#reserve(jobs, due, node);
     const first = this.#turn?.signings[0]?.nonce;
     if (first === next) this.#open(this.#turn!.signings);
     else if (first !== undefined && (isFree || first < next)) {
@@ -163,12 +169,7 @@ export class Signer {
       return isDue ? alike : [];
     });
     for (const job of due) if (!this.#served.has(job)) this.#served.set(job, this.#turns);
-    // A row that a signer may have stored comes first, so that it gets the same nonce again.
-    const rankOf = ({ state }: Job): number =>
-      state.is === 'unsigned' && state.grant.asked && state.tried !== undefined
-        ? state.tried
-        : Number.MAX_SAFE_INTEGER;
-    return due.sort((a, b) => rankOf(a) - rankOf(b) || this.#served.get(a)! - this.#served.get(b)!);
+    return due.sort((a, b) => this.#served.get(a)! - this.#served.get(b)!);
   }
 
   /** This party's node must not hold up its peers, so signed transactions are claimed even if it is down. */
@@ -178,6 +179,7 @@ export class Signer {
       const node = nodeOf(this.#parts, this.#account.chain);
       this.#pending = Number(await transactionCountOf(node, this.#account.from, 'pending'));
       answers.delete(accountOf(this.#account));
+      if (this.nodeDownSince !== undefined) for (const job of jobs) job.reason = undefined;
       this.nodeDownSince = undefined;
       return node;
     } catch (error) {
@@ -224,39 +226,72 @@ export class Signer {
     return nonce < this.#pending! || this.#nonces.mustLeave(this.#account, nonce, name);
   }
 
-  /** Prepares a turn for the first of the `due` jobs and others like it, and reserves its nonces. */
-  async #reserve(due: readonly Job[], node: ChainNode): Promise<void> {
+  /** Returns the jobs for the nonces from `first` on. The rows of an interrupted signing keep theirs. */
+  #choose(all: readonly Job[], due: readonly Job[], first: number): Job[] {
     const parts = this.#parts;
-    const { clock } = parts.service.context;
-    const [head] = due as [Job];
+    const tried = new Map(
+      all.flatMap((job) => ((job.tried ?? -1) >= first ? [[job.tried!, job] as const] : [])),
+    );
+    const [kept, now] = [tried.get(first), parts.service.context.clock.millis()];
+    if (kept && !due.includes(kept) && now < (kept.failedAt ?? -Infinity) + RESERVATION_MILLIS) return [];
+    const others = due.filter((job) => tried.get(job.tried!) !== job);
+    const head = kept && due.includes(kept) ? kept : (others[0] ?? due[0]!);
+    const isAlike = (job: Job): boolean => signingKeyOf(parts, job) === signingKeyOf(parts, head);
+    if (head === kept) {
+      const run = [head];
+      for (
+        let job = tried.get(first + 1);
+        job && due.includes(job) && isAlike(job);
+        job = tried.get(first + run.length)
+      )
+        run.push(job);
+      return run;
+    }
+    if (others.length === 0) return due.filter(isAlike);
     // If a signing fails, the later ones of its turn are signed behind a gap. So a turn has several only if
     // they need nobody, and no hook can refuse one.
     const isSure = (job: Job): boolean => !grantOf(job.state)!.asked;
-    const key = signingKeyOf(parts, head);
-    const alike =
-      isSure(head) && !hasHook(parts, head.order.key)
-        ? due.filter(isSure)
-        : due.filter((job) => signingKeyOf(parts, job) === key);
-    const most = Math.min(alike.length, MAX_UNMINED);
+    const room = Math.min(...[...tried.keys()].filter((nonce) => nonce > first)) - first;
+    return others.filter(isSure(head) && !hasHook(parts, head.order.key) ? isSure : isAlike).slice(0, room);
+  }
+
+  /** Prepares a turn for some of the `due` jobs, and reserves its nonces. */
+  async #reserve(all: readonly Job[], due: readonly Job[], node: ChainNode): Promise<void> {
+    const parts = this.#parts;
+    const { clock } = parts.service.context;
+    const [head] = due as [Job];
+    const most = Math.min(due.length, MAX_UNMINED);
     const { first, count } = await this.#nonces.freeForPayments(node, this.#account, this.#pending!, most);
-    const wanted = alike.slice(0, count);
-    const quote = wanted.every((job) => recentQuoteOf(parts, job)) ? wanted.at(-1)!.quote : undefined;
-    const funds =
-      quote && first + wanted.length <= quote.latest + MAX_UNMINED
-        ? quote
-        : await fundsFor(
-            parts,
-            wanted.map(({ order }) => order),
-          );
-    const jobs = wanted.slice(0, Math.max(0, funds.latest + MAX_UNMINED - first));
-    if (jobs.length === 0) {
-      const payment = parts.claims.holderOf(this.#account, funds.latest)?.order.id;
+    if (first >= this.#latest + MAX_UNMINED)
+      this.#latest = Number(await transactionCountOf(node, this.#account.from, 'latest'));
+    if (first >= this.#latest + MAX_UNMINED) {
+      const payment = this.#nonces.paymentWith(this.#account, this.#latest)?.order.id;
       for (const job of due) {
         pause(job, undefined, clock.millis() + FULL_MILLIS);
-        job.behind = { nonce: funds.latest, payment };
+        job.behind = { nonce: this.#latest, payment };
       }
       return;
     }
+    const open = due.filter((job) => job.state.is === 'unsigned');
+    const wanted = open.length === 0 ? [] : this.#choose(all, open, first).slice(0, count);
+    if (wanted.length === 0) return;
+    const { quote } = wanted.at(-1)!;
+    const isQuoted = (job: Job): boolean =>
+      recentQuoteOf(parts, job) !== undefined && quote?.balances.has(job.order.token ?? '') === true;
+    const read = (): Promise<Funds> =>
+      fundsFor(
+        parts,
+        wanted.map(({ order }) => order),
+      );
+    // A token that cannot be read must not hold up the other assets.
+    const funds =
+      wanted.every(isQuoted) && first + wanted.length <= quote!.latest + MAX_UNMINED
+        ? quote
+        : await unlessFailing(parts, this.#jobs, wanted, read);
+    if (funds === undefined) return this.#jobs.wake(head);
+    this.#latest = funds.latest;
+    const jobs = wanted.slice(0, Math.max(0, funds.latest + MAX_UNMINED - first));
+    if (jobs.length === 0) return this.#jobs.wake(head);
     const signings = await this.#readiness.prepare(jobs, node, first, funds);
     const nonces = noncesOf(signings);
     this.#turns += 1;
@@ -308,6 +343,7 @@ export class Signer {
   #failed(job: SigningJob, failure: Failure | undefined): void {
     const { reason = 'the daemon has stopped', refusal, error } = failure ?? {};
     const { asked, ceiling } = job.state.grant;
+    job.failedAt ??= this.#parts.service.context.clock.millis();
     const isRefused = refusal === 'hook' || refusal === 'operator' || refusal === 'person';
     const isDenied =
       refusal === 'policy' && asked && this.#asking.isApproved(job.state) && !isByPeople(this.#parts, asked);

@@ -275,23 +275,20 @@ export class Submission {
     if (lack !== undefined) throw lack;
   }
 
-  /** The account's payments that are not mined, at all parties. Their fees are only estimated. */
+  /** The account's payments that have a nonce, or are about to get one here. Their fees are estimated. */
   #openOrders({ orders, fees, latest }: OnChain): CostedOrder[] {
     const { order: account, gas } = orders[0]!;
-    const { claims, waiting } = this.#parts;
+    const { claims } = this.#parts;
     const open = new Map<string, Order>();
     for (let nonce = latest; ; nonce += 1) {
       const order = claims.holderOf(account, nonce)?.order;
       if (order === undefined) break;
       open.set(order.id, order);
     }
-    const ofPeers = [...waiting].flatMap((name) => {
-      const claim = this.#jobs.get(name) ? undefined : claims.store.get(name);
-      return claim && !claim.isChosen && bindsOrder(claim) ? claim.order : [];
-    });
-    const own = this.#jobs.all.flatMap(({ order, state }) => (state.is === 'closing' ? [] : order));
-    for (const order of [...ofPeers, ...own])
-      if (order.from === account.from && order.chain === account.chain) open.set(order.id, order);
+    // An invoice that nobody decides on must not hold the funds. Once approved, it waits for them.
+    for (const { order, state } of this.#jobs.all)
+      if (order.from === account.from && order.chain === account.chain)
+        if (state.is === 'new' || (state.is === 'unsigned' && !state.grant.asked)) open.set(order.id, order);
     return Array.from(open.values(), (order) => ({ order, maxFee: gas * capOf(fees) }));
   }
 

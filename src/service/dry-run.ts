@@ -4,6 +4,7 @@
  */
 
 import { readApprovalPolicy } from '../approvals/flaws.js';
+import type { ApprovalPolicy } from '../approvals/policy.js';
 import type { SpendCount } from '../approvals/rules.js';
 import { MpcError } from '../core/errors.js';
 import { approvalOf } from '../daemon/approvals/approval.js';
@@ -80,8 +81,9 @@ export function currentVerdict(
   { self, policyApprovals }: PublicContext,
   request: ApprovalRequest,
   ahead?: readonly SpendCount[],
+  policy?: ApprovalPolicy,
 ): Verdict {
-  const verdict = policyApprovals.verdictOn(request, undefined, undefined, ahead);
+  const verdict = policyApprovals.verdictOn(request, policy, undefined, ahead);
   if (verdict.is !== 'wait' || verdict.until !== 'caught up') return verdict;
   throw new MpcError(
     'UNREACHABLE',

@@ -10,8 +10,7 @@ import { decodeControl, encodeControl, encodeRequest } from '#src/daemon/control
 import { contentOf } from '#src/daemon/requests/durable/store.js';
 import { describeRequest, identityOf, paymentTagsOf } from '#src/daemon/validate-request.js';
 import type { SignRequest } from '#src/party/operations/sign.js';
-import type { PaymentTag } from '#src/party/payment-fields.js';
-import { MAX_NOTES_LENGTH, termsOf } from '#src/party/payment-fields.js';
+import { MAX_NOTES_LENGTH, type PaymentTag, termsOf } from '#src/party/payment-fields.js';
 import { type DecodingKey, decodeItem } from '#src/party/signing/messages.js';
 import { MAX_ROWS } from '#src/storage/audit/fields.js';
 import type { AuditEventOf, AuditRecord } from '#src/storage/audit/record.js';

@@ -3,8 +3,9 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { hexOf, NodeRefusal } from '#src/service/ethereum/chain-node.js';
-import { assertAgreement, DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
+import { always, assertAgreement, DaemonsWithKey, recordsOf } from '../support/daemons/daemons.js';
 import { PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 import { GWEI, type Ledger } from '../support/network/ledger.js';
 
@@ -162,4 +163,20 @@ test('a tip is raised only while the estimate exceeds it, and gas only if the no
       ? new NodeRefusal(-32000, 'intrinsic gas too low', undefined)
       : undefined;
   await cluster.passUntil(() => ledger.pool[0]?.gas === 48_000n, 'more gas', 5_000);
+});
+
+test('a hook that refuses an automatic replacement is asked ever more seldom', async () => {
+  let refusals = 0;
+  const approval: Approval = (request, signal) => {
+    if (request.messages[0]!.payment!.replaces === undefined) return always(request, signal);
+    refusals += 1;
+    return Promise.resolve({ decision: 'rejected', by: 'command', reason: 'no' });
+  };
+  const cluster = await PayingDaemons.start(shared, { policy: undefined as never, approval });
+  cluster.ledger.isAutomatic = false;
+  await cluster.pay('alice', 'stuck');
+  await cluster.reaches('alice', 'stuck', 'sent');
+  cluster.ledger.baseFee *= 4n;
+  for (let minutes = 0; minutes < 10; minutes += 2) await cluster.pass(120_000);
+  assert.ok(refusals > 0 && refusals <= 12, `${refusals}`);
 });

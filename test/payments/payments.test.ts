@@ -134,10 +134,13 @@ test('bad input is refused with its cause, and leaves the id free', async () => 
   assert.deepEqual(recordsOf(cluster.daemons, 'alice', 'requested'), []);
 });
 
-test('open payments at any party count against the balance', async () => {
+test('unmined payments at any party count against the balance, and undecided ones do not', async () => {
   const cluster = await start();
   cluster.ledger.funds.coin = 10n * ETHER;
-  await cluster.pay('alice', 'first', '6');
+  cluster.ledger.isAutomatic = false;
+  await cluster.pay('alice', 'disputed', '9');
+  cluster.approve((await cluster.pay('alice', 'first', '6')).request!);
+  await cluster.reaches('alice', 'first', 'sent');
   await assert.rejects(
     cluster.pay('bob', 'second', '6'),
     /has 10 ETH on chain 1, of which open payments need 6.000441 ETH/,

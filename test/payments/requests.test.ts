@@ -2,6 +2,7 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
@@ -285,7 +286,8 @@ test('a requester without rules meets the `fee` of its peers, and their approver
   await cluster.pay('alice', 'second', '1');
   const { policyApprovals } = cluster.daemons.at('bob').context;
   await cluster.passUntil(() => policyApprovals.waiting.length > 0, 'a request for approvers');
-  cluster.approve((await cluster.get('alice', 'second')).request!, 'bob', 'bob');
+  await cluster.pass(5_000);
+  cluster.approve((await cluster.get('alice', 'second')).request!, 'charlie', 'bob');
   await cluster.reaches('alice', 'second', 'paid');
 });
 
@@ -325,6 +327,59 @@ test('a signing that a crash has interrupted goes on with the same nonce and the
     assert.deepEqual([paid.request, paid.nonce], [request, 0]);
     await assertAgreement(cluster.daemons, true);
   }
+});
+
+/** Lets bob store the nonces 0 to 2 for rows of a file, and stops him before alice has his answer. */
+async function interruptedFile(
+  meanwhile: (cluster: PayingDaemons) => Promise<unknown>,
+): Promise<PayingDaemons> {
+  const cluster = await start([PAYROLL, RULES[2]!]);
+  const coin = { id: 'coin', amount: '2', asset: 'ETH', to: ACME };
+  const request = await submit(cluster, [...rows('1', '2', '3'), coin]);
+  const hasSigned = (): boolean => recordsOf(cluster.daemons, 'bob', 'signing').length > 0;
+  cluster.drops = ({ from }) => from === 'bob' && hasSigned();
+  cluster.approve(request);
+  await cluster.passUntil(hasSigned, 'the gate');
+  await cluster.kill('bob');
+  cluster.drops = () => false;
+  await meanwhile(cluster);
+  await cluster.up('bob');
+  for (const id of ['row-1', 'row-2', 'coin'])
+    assert.equal((await cluster.reaches('alice', id, 'paid')).request, request);
+  return cluster;
+}
+
+test('the rows of an interrupted signing keep their nonces, and another row fills that of a cancelled one', async () => {
+  await interruptedFile((cluster) => cluster.pass(33_000));
+  const cluster = await interruptedFile((each) => each.run('alice', 'cancel-payment', { id: 'row-0' }));
+  assert.equal((await cluster.get('alice', 'coin')).nonce, 0);
+});
+
+test('a speed-up of a row that waits neither fails it at a used-up limit, nor keeps its highest fee', async () => {
+  const cluster = await start([{ ...PAYROLL, perDay: '7' }]);
+  const pay = (id: string): Promise<Payment> =>
+    cluster.pay('alice', id, '4', { asset: 'USDC', maxFee: '0.002' });
+  const [first, second] = [await pay('first'), await pay('second')];
+  cluster.approve(first.request!);
+  await cluster.reaches('alice', 'first', 'paid');
+  cluster.ledger.baseFee *= 4n;
+  cluster.approve(second.request!);
+  await waitsWith(cluster, 'second', /^waits for lower fees/);
+  cluster.approve((await cluster.run('alice', 'speed-up-payment', { id: 'second' })).payment.request!);
+  await waitsWith(cluster, 'second', /^waits for a limit/);
+  for (let minutes = 0; minutes < 10; minutes += 2) await cluster.pass(120_000);
+  const before = cluster.ledger.calls.filter((each) => each === 'eth_estimateGas').length;
+  await cluster.pass(120_000);
+  assert.ok(cluster.ledger.calls.filter((each) => each === 'eth_estimateGas').length <= before + 3);
+});
+
+test('a token whose balance cannot be read holds up no other asset of its file', async () => {
+  const cluster = await start([PAYROLL, RULES[2]!]);
+  const request = await submit(cluster, [...rows('1'), { id: 'coin', amount: '2', asset: 'ETH', to: ACME }]);
+  const reverted = new NodeRefusal(3, 'execution reverted', undefined);
+  cluster.ledger.fails = (method) => (method === 'eth_call' ? reverted : undefined);
+  cluster.approve(request);
+  await cluster.reaches('alice', 'coin', 'paid');
 });
 
 test('other payments take a nonce that stays unsigned, and its payment then needs a new approval', async () => {

@@ -1,4 +1,6 @@
 /** `ecdsa-mpc pay`: submits one payment or a file of them, and follows them to their end. */
+
+import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../content/amount.js';
 import { Semaphore } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
@@ -260,7 +262,7 @@ function showDryRun(run: PaymentRun, dryRun: DryRun): void {
         const { id, from, nonce, gas, fee, maxFee, feeAsset, transaction } = payment;
         run.say([
           `${quotedId(id)} would pay ${contentOf(payment)}`,
-          `  fee about ${fee} ${feeAsset}, at most ${maxFee} ${feeAsset}`,
+          `  fee about ${fee} ${feeAsset}, at most ${decimal(roundedUp(unitsOf(maxFee)), MAX_DECIMALS)} ${feeAsset}`,
         ]);
         if (!isSingle && !run.options.verbose) continue;
         run.say([

@@ -16,7 +16,7 @@ const KEPT_DAYS = 400;
 /** The maximum number of kept ids that one party has introduced. */
 const MAX_IDS = 1_000_000;
 
-const MAX_CACHED = 4_096;
+const MAX_CACHED = 8_192;
 
 /** The nonces of an account share one entry of the journal in groups of this size, which saves memory. */
 const NONCES_PER_GROUP = 16;

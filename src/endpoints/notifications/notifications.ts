@@ -11,8 +11,7 @@
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
 import { EVENTS, type NotificationEvent } from '../../config/notification-settings.js';
-import type { Settings } from '../../config/settings.js';
-import { longestLifetimeOf } from '../../config/settings.js';
+import { longestLifetimeOf, type Settings } from '../../config/settings.js';
 import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
