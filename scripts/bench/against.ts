@@ -15,7 +15,8 @@ import type { Answer, Question, Step } from './costs.js';
 import { Daemons, type Setting } from './daemons.js';
 import { LIMITED, prepareLimited, WORKLOADS } from './everyday.js';
 import { QUICK, ROOT, rounded } from './measure.js';
-import { type AtOnce, type Both, Samples } from './samples.js';
+import { comparePayments } from './payments.js';
+import { type AtOnce, type Both, inTurns, Samples } from './samples.js';
 import { FAR, loadAt, policyOf, SINGLES, STEADY_MILLIS, TURNS, WALLET, warmUp } from './service.js';
 import { COUNTS, fillTo, prepare, SETTING } from './waiting.js';
 import {
@@ -50,13 +51,6 @@ function buildOf(commit: string): string {
   // Remove the lock file, so that the launcher installs nothing. Otherwise npm would replace these packages.
   rmSync(join(folder, 'package-lock.json'));
   return folder;
-}
-
-/** Takes one sample of each version. Which version goes first alternates with `turn`. */
-async function inTurns<T>(turn: number, sample: (which: 0 | 1) => Promise<T>): Promise<Both<T>> {
-  if (turn % 2 === 0) return [await sample(0), await sample(1)];
-  const now = await sample(1);
-  return [await sample(0), now];
 }
 
 const MULTIPLICATIONS = ['paillier', 'ot'] as const;
@@ -272,7 +266,7 @@ const WHOLE: Comparisons = {
 };
 /**
  * All comparisons that can be named, including the individual parts of `service` and `waits`. `waiting`,
- * `everyday` and `limits` need version 0.3 or later, and `waits` needs 0.4.
+ * `everyday` and `limits` need version 0.3 or later, `waits` needs 0.4, and `payments` 0.5.
  */
 const COMPARISONS: Comparisons = {
   ...WHOLE,
@@ -288,6 +282,7 @@ const COMPARISONS: Comparisons = {
   waiting: compareWaiting,
   everyday: compareEveryday,
   limits: compareLimited,
+  payments: comparePayments,
 };
 
 const [ref, ...named] = process.argv.slice(2);

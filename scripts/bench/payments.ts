@@ -3,13 +3,16 @@
  * cluster, one client and one rule, and take turns.
  */
 import { randomUUID } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
 import { MAX_POOL_SIZE } from '#src/daemon/presignatures/demand.js';
+import { CONSOLES, PEOPLE } from '#test/support/approvals/approvals.js';
 import { StandInNode } from '#test/support/network/stand-in-node.js';
 import { Daemons, type HttpsClient } from './daemons.js';
 import { LIMITED, PAYEE, unsignedPayment } from './everyday.js';
 import { measureKeptIds } from './kept-ids.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
-import { loadAt, WALLET } from './service.js';
+import { type Both, inTurns, Samples } from './samples.js';
+import { FAR, loadAt, WALLET } from './service.js';
 
 /** The size of a sample. It is a count, so that a busy machine does not change what a sample contains. */
 const countAt = (atATime: number): number => (atATime === 1 ? 32 : 256) / (QUICK ? 8 : 1);
@@ -89,6 +92,70 @@ async function measureCpu(): Promise<void> {
   printTable('Payments', ['call', 'at a time', 'CPU', 'ratio', 'single ratios', 'calls to the node'], rows);
 }
 
+/** Compares the CPU time of payments with that of an earlier version. The two take turns. */
+export async function comparePayments(roots: Both<string>): Promise<void> {
+  using earlierNode = await StandInNode.start();
+  using presentNode = await StandInNode.start();
+  const setting = { ...LIMITED, presignatures: MAX_POOL_SIZE.ot };
+  await using earlier = await Daemons.start({ ...setting, nodes: [earlierNode.address] }, roots[0]);
+  await using present = await Daemons.start({ ...setting, nodes: [presentNode.address] }, roots[1]);
+  const measurerOf = async (daemons: Daemons, node: StandInNode) => {
+    await daemons.keygen(WALLET.curve, ['ethereum']);
+    const way = waysOf(await daemons.clientOverHttps()).at(-1)!;
+    return async (atATime: number): Promise<number> => (await costOf(daemons, node, way, atATime)).cpu;
+  };
+  const both = [await measurerOf(earlier, earlierNode), await measurerOf(present, presentNode)] as const;
+  const samples = new Samples();
+  for (const atATime of [loadAt(), 1])
+    for (let turn = -1; turn < TURNS; turn += 1) {
+      const cpus = await inTurns(turn, (which) => both[which](atATime));
+      if (turn >= 0) samples.add(`1 ETH, ${atATime} at a time`, cpus);
+    }
+  samples.print('CPU of a payment, until it is paid: a ratio below 1 is a gain');
+}
+
+/** Measures the time from the last approval of a payment until the node has its transaction. */
+async function measureApproved(): Promise<void> {
+  using node = await StandInNode.start();
+  const policy = JSON.parse(LIMITED.policy!);
+  policy.rules[1].approvals = 2;
+  const setting = { ...LIMITED, policy: JSON.stringify(policy), delay: FAR, nodes: [node.address] };
+  await using daemons = await Daemons.start(setting);
+  await daemons.keygen(WALLET.curve, ['ethereum']);
+  const { hash } = await daemons.ask({ do: 'approval-policy' });
+  const times: number[] = [];
+  // The first payment makes the pairwise setup.
+  for (let turn = 0; turn <= TURNS; turn += 1) {
+    const order = { id: randomUUID(), amount: '1', asset: 'ETH', to: `0x${PAYEE}` };
+    const [{ request: id }] = (await daemons.ask({ do: 'pay', payments: [order] })).payments as [
+      { request: string },
+    ];
+    for (const [person, party] of [
+      ['ann', 'alice'],
+      ['bea', 'bob'],
+    ] as const) {
+      await pause(1_000);
+      const decision = {
+        person,
+        decision: 'approved',
+        until: Date.now() + 60_000,
+        policy: String(hash),
+      } as const;
+      const approval = PEOPLE[person].approve(id, decision, { origin: CONSOLES[party] });
+      times[turn] = performance.now();
+      await daemons.ask({ do: 'give-approval', id, approval }, party);
+    }
+    while (node.ledger.offered.length <= turn) await pause(5);
+    times[turn] = performance.now() - times[turn]!;
+  }
+  const row = [
+    'from the last approval to the node',
+    duration(middle(times.slice(1))),
+    duration(Math.max(...times.slice(1))),
+  ];
+  printTable(`An approved payment, with round trips of ${FAR} ms`, ['', 'median', 'slowest'], [row]);
+}
+
 async function measureMemory(): Promise<void> {
   using node = await StandInNode.start();
   await using daemons = await Daemons.start({ ...LIMITED, nodes: [node.address] });
@@ -98,6 +165,7 @@ async function measureMemory(): Promise<void> {
 }
 
 export async function benchPayments(): Promise<void> {
+  await measureApproved();
   await measureCpu();
   await measureMemory();
 }

@@ -30,3 +30,10 @@ export class Samples {
     printTable(title, ['', 'earlier version', 'this version', 'ratio', 'single ratios'], rows);
   }
 }
+
+/** Takes one sample of each version. Which version goes first alternates with `turn`. */
+export async function inTurns<T>(turn: number, sample: (which: 0 | 1) => Promise<T>): Promise<Both<T>> {
+  if (turn % 2 === 0) return [await sample(0), await sample(1)];
+  const now = await sample(1);
+  return [await sample(0), now];
+}
