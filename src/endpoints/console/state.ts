@@ -185,7 +185,7 @@ export class ConsoleSnapshot {
   }
 }
 
-/** Leaves out the daemons' own work for a payment, and does not call a request undecided for lack of a signer. */
+/** Leaves out the daemons' own work for a payment. A request that only lacks a signer is not undecided. */
 function forApprovers(context: PublicContext, listed: ListedRequest): ListedRequest | [] {
   const { content } = listed.request;
   if (

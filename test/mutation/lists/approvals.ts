@@ -199,7 +199,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'any peer can tell the chat how a request has ended',
     file: 'endpoints/notifications/reported-requests',
-    edits: [['(this.#initiators.get(id) ?? logged?.from) !== from', 'false']],
+    edits: [["this.#initiatorOf(id, state === 'rejected') !== from", 'false']],
     test: 'endpoints/notifications/reported-requests',
     named: 'only the initiator can report the end of a request',
   },
