@@ -77,7 +77,7 @@ class Requester {
   async outcomeOf(request: Promise<ValidRequest>): Promise<string> {
     const { daemon } = this.cluster.daemons.at('alice');
     let outcome = 'waits';
-    request
+    void request
       .then((valid) => daemon.ask(valid.content, nobody()))
       .then(
         () => 'signed',

@@ -44,7 +44,7 @@ import { contents, openKeystore, testKey } from '../support/storage/stored-keys.
 
 const newFolder = stateFolders();
 const NOW = '2026-11-01T00:00:00.000Z';
-const LONG_DATE = `2999-01-01T00:00:00.${'0'.repeat(2 ** 20)}Z`;
+const LONG_DATE = `2999-01-01T00:00:00.${'0'.repeat(2 ** 21)}Z`;
 const HASH = 'f'.repeat(64);
 
 /** The largest assertion and approval that the schemas allow. */

@@ -161,7 +161,7 @@ export const paymentRequestField = z.strictObject({
   /** The id of each signer's state folder, in the order of the quorum. */
   folders: z.array(hex(8)).min(1).max(MAX_PARTIES),
   /** The rules that have refused the rows at their submission, for example because of a used-up limit. */
-  without: z.array(rule).max(1_000),
+  without: z.array(rule.max(80)).max(1_000),
 });
 export type PaymentRequestField = z.output<typeof paymentRequestField>;
 
