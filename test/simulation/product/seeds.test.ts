@@ -61,7 +61,7 @@ describe('the recorded seed still reproduces the known violation', () => {
  * takes minutes. In that case, enter the seed that it finds.
  */
 const FIRST_SEED: Partial<Record<Violation['check'], number>> = {
-  'G1 attributes': 424,
+  'G1 attributes': 819,
   'G2 recovery': 2,
   'G3 rules': 7,
   'G3 voided approval': 115,
