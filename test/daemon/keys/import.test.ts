@@ -128,6 +128,8 @@ test('a failed import leaves no copy of the private key in memory, whatever the 
   const daemons = await start({ policy: JSON.stringify({ ...policyFile(), rules }) });
   const { fields } = newKey();
   const fails = async (reason: RegExp, more: object = {}): Promise<MpcError> => {
+    // The count is that of the whole process, so no work in the background may change it meanwhile.
+    await settled();
     const before = Secret.live;
     const error = await failure(runImport(daemons, 'alice', { ...fields, ...more }));
     assert.match(error.message, reason);

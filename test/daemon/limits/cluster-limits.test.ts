@@ -319,7 +319,7 @@ test('a higher fee with another quorum adds only its excess', async () => {
 
 test("a payment's speed-up adds only its excess fee, also at a party that has not seen the original", async () => {
   const { daemons, contentOf, ask, pay, used } = await start({ perDay: '1', feesPerDay: '0.001' });
-  const first = contentOf('1', AB, { nonce: 0, gwei: 6, payment: { id: 'rent' } });
+  const first = contentOf('1', AB, { nonce: 0, gwei: 6 });
   const { signatures } = await ask(first);
   const signer = { next: () => signatures![0]!, publicKey: new Uint8Array() };
   const replaces = hexToBytes((await ethereum.signed!.write(first.items[0]!.message, signer)) as Hex);

@@ -36,7 +36,7 @@ const FIRST_SEED: Partial<Record<string, number>> = {
   'break-node': 14,
   reorganise: 33,
   'close-gap': 1041,
-  'G6 paid once': 158,
+  'G6 paid once': 257,
   'G6 displacement': 74,
   'G8 rate limit': 21,
 };
