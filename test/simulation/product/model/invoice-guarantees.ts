@@ -225,11 +225,18 @@ export const INVOICE_CHECKS = {
     }
   },
 
-  /** After any failures, only the payments that approvers are asked about may still wait. */
+  /**
+   * After any failures, a payment may still wait only while approvers are asked about it, or about a
+   * transaction of JSON-RPC, which keeps its nonce.
+   */
   *'G8 account moves on'(trace) {
+    const withNonce = trace
+      .all('requested')
+      .filter((each) => paymentsIn(each).some((payment) => trace.last('transacted', { payment })))
+      .map(({ id }) => id);
     for (const fact of trace.all('still waiting')) {
       const { id, party, reason, requests, n } = fact;
-      const isUndecided = requests.some((request) =>
+      const isUndecided = [...requests, ...withNonce].some((request) =>
         trace.all('shown', { id: request }).some((each) => each.n > n),
       );
       if (!isUndecided && !NEEDS_OPERATOR.test(reason))
