@@ -7,9 +7,12 @@
  * outer message that contains the calls, such as a Safe transaction, needs no rule of its own. A rule that
  * matches only the outer message allows none of the calls inside it.
  */
+
+import type { NamedLists } from './comparisons.js';
 import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS } from './conditions.js';
 import { hasLimit } from './limits.js';
+import { narrowestOf } from './narrowest.js';
 import { PartTally, type PartTotals, partsOf, type RequestPart, totalsOf } from './parts.js';
 import type { Rule } from './policy.js';
 import { type ConditionFailure, contentRefusals, isEmpty } from './refusals.js';
@@ -40,8 +43,9 @@ export function conditionContextOf(rule: Rule, setting: EvaluationContext): Cond
   });
 }
 
-const hasAnyMaximum = (rule: Rule): boolean =>
-  hasLimit(rule) || (rule.amount ?? rule.fee ?? rule.value) !== undefined;
+/** Rules without maximums are preferred, so that those of other rules are left for other calls. */
+const rankOf = (rule: Rule): number =>
+  hasLimit(rule) ? 2 : Number((rule.amount ?? rule.fee ?? rule.value) !== undefined);
 
 /**
  * Assigns the parts of one request to rules. The constructor finds the matching rules of each part.
@@ -65,11 +69,8 @@ export class CallAssigner {
   constructor(
     rules: readonly Rule[],
     private readonly setting: EvaluationContext,
+    private readonly lists: NamedLists,
   ) {
-    // Prefer rules without limits, so that the limits of other rules are not used up. Rules with spend
-    // totals come last. Ties are broken by name, because the order of rules in the file must not matter.
-    const rank = (rule: Rule): number => Number(hasAnyMaximum(rule)) + Number(hasLimit(rule));
-    const sorted = rules.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
     this.#parts = partsOf(setting.request.messages, { allow: [] });
     for (const rule of rules) {
       const judged = conditionContextOf(rule, setting);
@@ -81,7 +82,7 @@ export class CallAssigner {
     const allowsPart = (rule: Rule, part: RequestPart): boolean =>
       isEmpty(this.#refusals(rule, part, new PartTally(rule, setting)));
     this.#matchingRules = new Map(
-      this.#parts.map((part) => [part, sorted.filter((rule) => allowsPart(rule, part))]),
+      this.#parts.map((part) => [part, rules.filter((rule) => allowsPart(rule, part))]),
     );
   }
 
@@ -101,7 +102,8 @@ export class CallAssigner {
     for (const { part, rules } of choices) {
       const reasons = (rule: Rule): Iterable<ConditionFailure> =>
         this.#refusals(rule, part, takenBy(rule).tally);
-      const rule = rules.find((each) => isEmpty(reasons(each)));
+      const fitting = rules.filter((each) => isEmpty(reasons(each)));
+      const rule = narrowestOf(fitting, this.lists, rankOf);
       if (rule === undefined) return { shares: shares(), left: { part, reasons } };
       const own = takenBy(rule);
       own.parts.push(part);

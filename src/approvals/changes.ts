@@ -148,6 +148,14 @@ const SECTIONS = {
       whole: () => textOfRule(rule, policy),
     })),
   ),
+  budgets: ofItems('budgets', (policy) =>
+    policy.budgets.map((budget) => ({
+      key: budget.name,
+      title: `the budget ${titled(budget.name)}`,
+      value: budget,
+      phrases: () => Object.entries(budget).map(([field, value]) => `${field} is ${inQuotes(value)}`),
+    })),
+  ),
   groups: (before, after) =>
     setDifferences(
       'group',
@@ -269,19 +277,6 @@ function fewerIn(rule: Rule, old: Rule): 'approvers' | 'consoles' | undefined {
   return consolesOf(rule) < consolesOf(old) ? 'consoles' : undefined;
 }
 
-/**
- * The total of a rule that is removed or renamed, or loses its limit, counts for all rules with its asset.
- */
-function* inheritedMonthWarnings(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
-  for (const old of before.rules.filter(({ perMonth }) => perMonth !== undefined)) {
-    const heirs = after.rules.filter(
-      ({ perMonth, asset, chain }) => perMonth !== undefined && asset === old.asset && chain === old.chain,
-    );
-    if (heirs.length > 0 && !heirs.some(({ name }) => name === old.name))
-      yield `what ${titled(old.name)} has used this month counts against ${joinedAbridged(heirs.map(({ name }) => titled(name)))} until the month ends`;
-  }
-}
-
 function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
   if (before.rpId !== after.rpId)
     yield 'the domain of passkeys changes, so no passkey of today works any more';
@@ -301,7 +296,6 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
       yield `${titled(rule.name)} needs fewer ${fewerIn(rule, old)} than ${same ? 'before' : `${titled(old.name)}, which is removed`}`;
     yield* new Set(olds.flatMap((each) => [...lostSeatWarnings(each, before, rule, after)]));
   }
-  yield* inheritedMonthWarnings(before, after);
   const now = new Date();
   yield* shortenedHoldWarnings(before, after, now);
   yield* lateHoldWarnings(before, after, now);

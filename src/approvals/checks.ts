@@ -10,11 +10,13 @@ import { checksumProblem, tokenProblems } from '../config/token-list.js';
 import { normalizedAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum/assets.js';
+import { skeleton } from '../core/display-name.js';
 import { memoized } from '../core/memoized.js';
 import { ANY, BASIC_FUNCTIONS } from './call-conditions.js';
 import { expand, itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, type ConditionName } from './conditions.js';
-import type { ApprovalPolicy, Passkey, PasskeySite, Rule } from './policy.js';
+import { hasLimit } from './limits.js';
+import type { ApprovalPolicy, Budget, Passkey, PasskeySite, Rule } from './policy.js';
 
 /**
  * Returns the approvers whose approvals count for a rule, without duplicates. If `including` reserves all of
@@ -58,21 +60,80 @@ export function* problemsOf(policy: ApprovalPolicy): Generator<ConfigProblem> {
   yield* nameProblems(policy);
   yield* catalogProblems(policy);
   yield* spellingProblems('rules', policy.rules);
-  const names = new Set<string>();
+  yield* spellingProblems('budgets', policy.budgets);
+  yield* totalsProblems('rule', policy.rules);
+  yield* totalsProblems('budget', policy.budgets);
   for (const [index, rule] of policy.rules.entries()) {
     const field = `rules[${index}]`;
-    if (names.has(rule.name))
-      yield {
-        what: `${field}.name is ${show(rule.name)}, the name of another rule`,
-        hint: 'rename one of the rules',
-      };
-    names.add(rule.name);
     yield* fieldCombinationProblems(rule, field);
     yield* assetProblems(rule, field, policy);
     yield* referenceProblems(rule, field, policy);
   }
+  for (const [index, budget] of policy.budgets.entries())
+    yield* budgetProblems(budget, `budgets[${index}]`, policy);
   yield* testProblems(policy);
 }
+
+/** Checks that no two rules, and no two budgets, have the same name or share their totals. */
+function* totalsProblems(what: 'rule' | 'budget', all: readonly (Rule | Budget)[]): Generator<ConfigProblem> {
+  const [names, owners] = [new Set<string>(), new Map<string, string>()];
+  for (const [index, each] of all.entries()) {
+    const [field, { name, totals = name }] = [`${what}s[${index}]`, each];
+    if (names.has(name))
+      yield {
+        what: `${field}.name is ${show(name)}, the name of another ${what}`,
+        hint: `rename one of the ${what}s`,
+      };
+    names.add(name);
+    if (each.monthZone !== undefined && each.perMonth === undefined)
+      yield { what: `${field}.monthZone requires perMonth`, hint: 'add the limit, or remove the field' };
+    if (!hasLimit(each)) {
+      if (what === 'budget') yield { what: `${field} has no limit`, hint: 'add perDay or perMonth' };
+      if (each.totals !== undefined)
+        yield { what: `${field}.totals requires a limit per day or month`, hint: 'remove the field' };
+    } else if (owners.has(totals))
+      yield {
+        what: `${field} would share the totals ${show(totals)} with ${show(owners.get(totals))}`,
+        hint: 'give one of them another name in totals; to limit several rules together, add a budget',
+      };
+    else owners.set(totals, name);
+  }
+}
+
+/** A budget with a mistyped asset or payee would limit nothing. */
+function* budgetProblems(
+  { assets, to = [] }: Budget,
+  field: string,
+  policy: ApprovalPolicy,
+): Generator<ConfigProblem> {
+  for (const [index, each] of assets.entries()) {
+    yield* assetProblems(each, `${field}.assets[${index}]`, policy);
+    if (assets.findIndex(({ chain, asset }) => chain === each.chain && asset === each.asset) < index)
+      yield { what: `${field}.assets has ${show(each.asset)} twice`, hint: 'name each asset once' };
+  }
+  const list = to.find((text) => text.startsWith('@') && !policy.lists.has(text.slice(1)));
+  if (list !== undefined)
+    yield { what: `${field}.to names ${show(list)}, which is not in lists`, hint: 'correct the name' };
+  yield* recipientProblems(to, `${field}.to`, policy);
+}
+
+function* recipientProblems(
+  texts: readonly string[],
+  field: string,
+  { lists }: ApprovalPolicy,
+): Generator<ConfigProblem> {
+  const unnamed = texts.filter((text) => !lists.payees?.has(text));
+  const other = itemsOf(unnamed, lists).find((text) => normalizedAddress(text) === undefined);
+  if (other === undefined) return;
+  const alike = [...(lists.payees?.keys() ?? [])].find((name) => isSimilarName(name, other));
+  yield {
+    what: `${field} has ${show(other)}, which is not an address${texts.includes(other) ? ' or the name of a payee in lists' : ''}`,
+    hint: alike === undefined ? 'write the address in full' : `write ${show(alike)}`,
+  };
+}
+
+const isSimilarName = (one: string, other: string): boolean =>
+  skeleton(one).toLowerCase().startsWith(skeleton(other).toLowerCase());
 
 /**
  * The maximum number of values and approvers in all rules together, after each reference (`@name`) is
@@ -81,10 +142,10 @@ export function* problemsOf(policy: ApprovalPolicy): Generator<ConfigProblem> {
  */
 const MAX_EXPANDED_VALUES = 300_000;
 
-function* sizeProblems({ rules, lists, groups }: ApprovalPolicy): Generator<ConfigProblem> {
+function* sizeProblems({ rules, budgets, lists, groups }: ApprovalPolicy): Generator<ConfigProblem> {
   const count = (texts: readonly string[] = [], named = lists): number =>
-    texts.reduce((sum, text) => sum + expand(text, named).length, 0);
-  let all = 0;
+    texts.reduce((sum, text) => sum + (named.payees?.get(text) ?? expand(text, named)).length, 0);
+  let all = count(budgets.flatMap(({ to = [] }) => to));
   for (const rule of rules) {
     // A member of `including` costs more, because the warnings compare it with the entries of other rules.
     all += count(rule.of, groups) + 10 * count(rule.including, groups);
@@ -232,8 +293,6 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
     yield { what: `${field}.key names a key, and ${operation} has none`, hint: 'remove the field' };
   if (rule.wildcards !== undefined && rule.names === undefined)
     yield { what: `${field}.wildcards requires names`, hint: 'add the names, such as "*.example.com"' };
-  if (rule.monthZone !== undefined && rule.perMonth === undefined)
-    yield { what: `${field}.monthZone requires perMonth`, hint: 'add the limit, or remove the field' };
   const called =
     rule.allow === undefined ? rule.function?.find((name) => !BASIC_FUNCTIONS.includes(name)) : undefined;
   if (called !== undefined)
@@ -285,11 +344,15 @@ const BITCOINS = ['BTC', 'tBTC'];
  * Whether the rule is for Bitcoin. The symbol alone is not enough, because a token on another chain could
  * also be called BTC.
  */
-export const isForBitcoin = ({ asset = '', chain }: Rule): boolean =>
+export const isForBitcoin = ({ asset = '', chain }: Pick<Rule, 'asset' | 'chain'>): boolean =>
   chain === undefined && BITCOINS.includes(asset);
 
 /** Checks that a rule with limits names their asset, and that the asset is known on the rule's chain. */
-function* assetProblems(rule: Rule, field: string, policy: ApprovalPolicy): Generator<ConfigProblem> {
+function* assetProblems(
+  rule: Partial<Rule>,
+  field: string,
+  policy: ApprovalPolicy,
+): Generator<ConfigProblem> {
   const { asset, chain } = rule;
   const { tokens } = policy;
   if (asset === undefined) {
@@ -370,7 +433,8 @@ function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): 
         hint: `use such a list only in ${WITH_OWN.join(', ')}`,
       };
   }
-  for (const name of ADDRESSES) {
+  yield* recipientProblems(rule.to ?? [], `${field}.to`, policy);
+  for (const name of ADDRESSES.filter((each) => each !== 'to')) {
     const texts = textsOf(rule, name).filter((text) => name !== 'account' || text !== ANY);
     const other = itemsOf(texts, lists).find((text) => normalizedAddress(text) === undefined);
     if (other !== undefined)
@@ -414,10 +478,11 @@ function* testProblems({ people, consoles, tests }: ApprovalPolicy): Generator<C
     }
 }
 
-/** Finds addresses with a wrong checksum in lists, tokens, rules and tests. */
-export function* checksumProblems({ lists, tokens, rules, tests }: ApprovalPolicy): Generator<ConfigProblem> {
+/** Finds addresses with a wrong checksum in lists, tokens, rules, budgets and tests. */
+export function* checksumProblems(policy: ApprovalPolicy): Generator<ConfigProblem> {
+  const { lists, tokens, rules, budgets, tests } = policy;
   const namedBy = (fields: readonly ConditionName[]): ReadonlySet<string> =>
-    new Set(rules.flatMap((rule) => fields.flatMap((name) => textsOf(rule, name))));
+    new Set([...rules, ...budgets].flatMap((rule) => fields.flatMap((name) => textsOf(rule, name))));
   const [named, namedForAddresses] = [namedBy(LIST_CONDITIONS), namedBy(ADDRESSES)];
   for (const [list, items] of lists) {
     // If rules use a list only in non-address fields, it holds values such as user names or JWT subjects.
@@ -430,6 +495,7 @@ export function* checksumProblems({ lists, tokens, rules, tests }: ApprovalPolic
   }
   yield* tokenProblems(tokens);
   for (const [index, rule] of rules.entries()) yield* addressProblems(rule, `rules[${index}]`);
+  for (const [index, budget] of budgets.entries()) yield* addressProblems(budget, `budgets[${index}]`);
   for (const [index, { request }] of tests.entries())
     yield* addressProblems(request, `tests[${index}].request`);
 }

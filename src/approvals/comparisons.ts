@@ -15,6 +15,8 @@ import { NamePatterns } from './name-patterns.js';
 export interface NamedLists extends ReadonlyMap<string, readonly string[]> {
   /** The `notBefore` of list entries, in milliseconds since 1970, by normalised address and then by list. */
   readonly holds?: ReadonlyMap<string, ReadonlyMap<string, number>>;
+  /** The normalised addresses that have each name. */
+  readonly payees?: ReadonlyMap<string, readonly string[]>;
   /** The time that {@link listsAt} has set. Without it, no hold has ended. */
   readonly now?: Date | undefined;
 }
@@ -25,7 +27,7 @@ export const listsAt = (lists: NamedLists, now: Date | undefined): NamedLists =>
 
 /** The copy is cached, because each rule asks for it. */
 const copiesAt = memoized((now: Date) =>
-  memoized((lists: NamedLists): NamedLists => Object.assign(new Map(lists), { holds: lists.holds!, now })),
+  memoized((lists: NamedLists): NamedLists => Object.assign(new Map(lists), { ...lists, now })),
 );
 
 export const holdEndText = (until: number): string => timeText(Math.ceil(until / 1000));
@@ -61,12 +63,13 @@ export interface ValueComparison {
 }
 export const exactly: ValueComparison = { allowed: (text) => [text], forms: (value) => [value] };
 /**
- * Compares addresses. If an address in a rule has a wrong checksum, it matches nothing, because it is
- * probably mistyped. Such an address can only be in a policy that an earlier version of ecdsa-mpc accepted.
- * This version refuses it in a new policy.
+ * Compares addresses. A payee's name stands for all its addresses. If an address in a rule has a wrong
+ * checksum, it matches nothing, because it is probably mistyped. Such an address can only be in a policy that
+ * an earlier version of ecdsa-mpc accepted. This version refuses it in a new policy.
  */
 export const asAddress: ValueComparison = {
-  allowed: (text, lists) => (isMistyped(lists, text) ? [] : [normalizedAddress(text) ?? text]),
+  allowed: (text, lists) =>
+    lists.payees?.get(text) ?? (isMistyped(lists, text) ? [] : [normalizedAddress(text) ?? text]),
   forms: (value) => [normalizedAddress(value) ?? value],
 };
 /**
@@ -222,14 +225,17 @@ export function* mustBeOne(
 }
 
 /** The result is cached, so that {@link allowedBy} can cache its values. */
-const withoutLists = memoized((allowed: readonly string[], ...names: string[]): readonly string[] =>
-  allowed.filter((text) => !(text.startsWith('@') && names.includes(text.slice(1)))),
+const without = memoized((allowed: readonly string[], ...texts: string[]): readonly string[] =>
+  allowed.filter((text) => !texts.includes(text)),
 );
 
 /** The words that a reason has if a value is refused only because of its hold. */
 export const ON_HOLD = 'is on hold in the list';
 
-/** Describes the hold on `value`, if the condition allows it only through list entries that are on hold. */
+/**
+ * Describes the hold on `value`, if the condition allows it only through list entries that are on hold. A
+ * payee's name allows an address only when none of its entries is on hold.
+ */
 function holdOn(
   value: string,
   allowed: readonly string[],
@@ -238,13 +244,15 @@ function holdOn(
 ): string | undefined {
   const { holds, now } = lists;
   if (!holds?.size) return undefined;
-  const running = [...(holds.get(normalizedAddress(value) ?? value) ?? [])]
-    .filter(([list, until]) => allowed.includes(`@${list}`) && !(now !== undefined && now.getTime() >= until))
+  const address = normalizedAddress(value) ?? value;
+  const running = [...(holds.get(address) ?? [])]
+    .filter(([, until]) => !(now !== undefined && now.getTime() >= until))
     .sort(([, a], [, b]) => a - b);
   if (running.length === 0) return undefined;
-  if (allows(withoutLists(allowed, ...running.map(([list]) => list)), value, lists, comparison))
-    return undefined;
-  const [list, until] = running[0]!;
+  const names = allowed.filter((text) => lists.payees?.get(text)?.includes(address));
+  const rest = without(allowed, ...names, ...running.map(([list]) => `@${list}`));
+  if (allows(rest, value, lists, comparison)) return undefined;
+  const [list, until] = running.find(([each]) => allowed.includes(`@${each}`)) ?? running.at(-1)!;
   return `${ON_HOLD} ${list} until ${holdEndText(until)}${now === undefined ? ', and the time is not known' : ''}`;
 }
 

@@ -24,6 +24,7 @@ import type {
   RequestPart,
   RuleMessage,
   RuleViewFields,
+  TotalKind,
   TotalName,
 } from './parts.js';
 
@@ -80,10 +81,10 @@ export interface ConditionContext {
   /** The current time. If it is undefined, rules with `hours` and list entries with a hold do not match. */
   readonly now: Date | undefined;
   /**
-   * Returns the total amount or fee that was signed under a rule, as a decimal number. The period is the
-   * last 24 hours, or the current calendar month in the rule's `monthZone`.
+   * Returns the total amount or fee that was signed under a rule or budget, as a decimal number. The period
+   * is the last 24 hours, or the current calendar month in its `monthZone`.
    */
-  readonly spent: (rule: string, sum: TotalName, period: Period) => string;
+  readonly spent: (rule: string, sum: TotalKind, period: Period) => string;
   /**
    * For each message of the request, the amounts of the earlier transactions that it replaces. (A transaction
    * replaces those with the same nonce or Bitcoin input.) These amounts already count towards the daily

@@ -105,7 +105,7 @@ export type ContentConditions = {
 const recipients = allTexts(
   'to',
   'recipient',
-  'allowlist of recipient addresses; every recipient must be on it',
+  'addresses, names of listed payees and `@lists`; every recipient must be among them',
   asAddress,
 );
 

@@ -66,12 +66,12 @@ const indentUnitOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ??
 
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
 /**
- * Matches a `"name": "…"` member of an approval policy: a display name, or the title of a rule or test. The
- * first alternative of the pattern skips whole `arguments` objects, because a `name` in there is an argument
- * of a contract call.
+ * Matches a member of an approval policy that holds display names or titles: `name`, `totals`, and `to`, where
+ * anything else than an address must be the exact name of a listed payee. The first alternative of the pattern
+ * skips whole `arguments` objects, because such a member in there is an argument of a contract call.
  */
 const NAME = new RegExp(
-  String.raw`"arguments"\s*:\s*\{(?:${STRING}|[^{}"]|\{[^{}]*\})*\}|("name"[ \t\n]*:[ \t\n]*)(${STRING})`,
+  String.raw`"arguments"\s*:\s*\{(?:${STRING}|[^{}"]|\{[^{}]*\})*\}|("(?:name|totals|to)"[ \t\n]*:[ \t\n]*)(${STRING}|\[(?:${STRING}|[ \t\n,])*\])`,
   'g',
 );
 
@@ -80,7 +80,7 @@ const NAME = new RegExp(
  * policy may contain non-ASCII characters. So for a valid policy, the result is pure ASCII.
  */
 export const withoutNames = (text: string): string =>
-  text.replace(NAME, (all, label?: string, name = '') => (label ? label + ' '.repeat(name.length) : all));
+  text.replace(NAME, (all, label?: string, name = '') => (label ? label + name.replace(/[^\n]/g, ' ') : all));
 
 /**
  * Serialises a value for an approval policy. Non-ASCII characters are escaped, except in display names and

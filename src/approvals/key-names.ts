@@ -52,17 +52,17 @@ export const freesOwnNames = (rule: Rule): boolean =>
   OPERATION_ROWS[rule.operation].keyName === 'freed' && rule.key !== undefined;
 
 /**
- * Returns those `names` that the `key` field of any rule mentions. A request that adds or removes such a name
- * must satisfy both `rule` and a rule for policy changes. The result is empty if {@link freesOwnNames} is
- * true for `rule`.
+ * Returns those `names` that the `key` field of any rule or budget mentions. A request that adds or removes
+ * such a name must satisfy both `rule` and a rule for policy changes. The result is empty if
+ * {@link freesOwnNames} is true for `rule`.
  */
 export function guardedNames(
-  { rules }: ApprovalPolicy,
+  { rules, budgets }: ApprovalPolicy,
   rule: Rule,
   names: readonly string[] = [],
 ): readonly string[] {
   if (freesOwnNames(rule)) return [];
-  return names.filter((name) => rules.some(({ key }) => key?.includes(name)));
+  return names.filter((name) => [...rules, ...budgets].some(({ key }) => key?.includes(name)));
 }
 
 /**

@@ -2,7 +2,7 @@
  * The conditions of an approval rule that set limits per request, day or month. They limit amounts, fees and
  * the *attached coin*, which is the native coin (such as ETH) that is sent along with a contract call.
  */
-import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
+import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import type { Catalog } from '../content/catalog.js';
 import { coinName } from '../content/ethereum/assets.js';
 import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
@@ -21,7 +21,12 @@ const TITLES: Readonly<Record<SummedField, string>> = {
 export const unitOf = (rule: RuleViewFields, catalog: Pick<Catalog, 'chains'>, sum: SummedField): string =>
   sum !== 'amount' && rule.chain !== undefined ? coinName(rule.chain, catalog) : word(rule.asset ?? 'coins');
 
-function withUnit(units: bigint, sum: SummedField, judged: ConditionContext): string {
+export const periodText = (
+  period: Period,
+  { monthZone = 'UTC' }: { monthZone?: string | undefined },
+): string => (period === 'day' ? 'in 24 hours' : `in this month (${monthZone})`);
+
+export function withUnit(units: bigint, sum: SummedField, judged: ConditionContext): string {
   const { asset, chain = judged.parts[0]?.facts.chain } = judged.rule;
   return `${decimal(units, MAX_DECIMALS)} ${unitOf({ asset, chain }, judged, sum)}`;
 }
@@ -58,20 +63,15 @@ export const periodSum = (fact: TotalName, period: Period, description: string) 
     schema: amount.optional().describe(description),
     *refusals(limit, judged) {
       if (limit === undefined) return;
-      const { rule, parts, totals, spent } = judged;
+      const { rule, totals, spent } = judged;
       const { [fact]: sum, counted } = totals();
-      if (sum === undefined) yield `the ${fact} is not known`;
-      else {
-        // This request may replace earlier transactions, which `spent` already includes. Subtract that
-        // overlap (`counted`), so that it does not count twice.
-        const added = sum - counted[fact] + unitsOf(spent(rule.name, fact, period));
-        // Another rule may have allowed the replaced transaction, so each payment must also fit by itself.
-        const alone = counted[fact] === 0n ? [] : parts.map(({ facts }) => unitsOf(facts[fact] ?? '0'));
-        const total = alone.filter((each) => each <= sum).reduce(larger, added);
-        const when = period === 'day' ? 'in 24 hours' : `in this month (${rule.monthZone ?? 'UTC'})`;
-        if (total > unitsOf(limit))
-          yield `the ${fact} ${withUnit(sum, fact, judged)} would make ${withUnit(total, fact, judged)} ${when}, above the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
-      }
+      if (sum === undefined) return yield `the ${fact} is not known`;
+      // The request may replace transactions that `spent` includes. If it adds nothing, even a limit that was
+      // lowered below its total lets it pass.
+      const raise = sum - counted[fact];
+      const total = raise + unitsOf(spent(rule.name, fact, period));
+      if (raise > 0n && total > unitsOf(limit))
+        yield `the ${fact} ${withUnit(sum, fact, judged)} would make ${withUnit(total, fact, judged)} ${periodText(period, rule)}, above the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
     },
     // `covers` says whether one rule allows everything that a second rule allows. `wide` is the first rule's
     // limit. With any such limit the answer is no: the second rule counts its spending separately, and

@@ -1,4 +1,4 @@
-/** The limits that a rule sets on its spend totals, and the calendar months of `perMonth`. */
+/** The limits that a rule or a budget sets on its spend totals, and the calendar months of `perMonth`. */
 import type { TotalName } from './parts.js';
 
 /** A `day` is any 24 hours. A `month` is a calendar month in the rule's `monthZone`. */

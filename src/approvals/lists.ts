@@ -10,6 +10,7 @@ import { z } from 'zod';
 import { spellingProblems } from '../config/catalog.js';
 import { type ConfigProblem, rule, show } from '../config/json-file.js';
 import { normalizedAddress } from '../content/addresses.js';
+import { hasWrongChecksum } from '../content/checksums.js';
 import { hasPairedBrackets, isDisplayName, skeleton } from '../core/display-name.js';
 import type { NamedLists } from './comparisons.js';
 import { text, textField } from './fields.js';
@@ -69,14 +70,19 @@ type ListsWithNames = Readonly<Record<string, readonly ListItem[]>>;
 
 const textOf = (item: ListItem): string => (typeof item === 'string' ? item : item.address);
 
-/** Returns the lists with their holds and without their display names, which is the form that rules use. */
+/** Returns the lists with their holds and payees, which is the form that rules use. */
 export function textsIn(lists: ListsWithNames): NamedLists {
   const texts = new Map(Object.entries(lists).map(([list, items]) => [list, items.map(textOf)]));
   const holds = new Map<string, Map<string, number>>();
-  for (const { address, list, notBefore } of addressesIn(lists))
+  const payees = new Map<string, string[]>();
+  for (const { address, written, name, list, notBefore } of addressesIn(lists)) {
     if (notBefore !== undefined)
       holds.set(address, (holds.get(address) ?? new Map<string, number>()).set(list, Date.parse(notBefore)));
-  return holds.size === 0 ? texts : Object.assign(texts, { holds });
+    if (name === undefined || hasWrongChecksum(written)) continue;
+    if (!payees.has(name)) payees.set(name, []);
+    payees.get(name)!.push(address);
+  }
+  return Object.assign(texts, holds.size > 0 && { holds }, payees.size > 0 && { payees });
 }
 
 /**
@@ -88,7 +94,8 @@ function* addressesIn(lists: ListsWithNames) {
     for (const [index, item] of items.entries()) {
       const address = normalizedAddress(textOf(item));
       const { name, notBefore } = typeof item === 'string' ? {} : item;
-      if (address !== undefined) yield { address, name, notBefore, list, field: `lists.${list}[${index}]` };
+      if (address !== undefined)
+        yield { address, written: textOf(item), name, notBefore, list, field: `lists.${list}[${index}]` };
     }
 }
 

@@ -11,6 +11,7 @@ import {
   parseJson,
   withFileName,
 } from '../config/json-file.js';
+import { normalizedAddress } from '../content/addresses.js';
 import { catalogOf } from '../content/catalog.js';
 import { parseStrictObject } from '../content/json.js';
 import { toHex } from '../core/bytes.js';
@@ -26,7 +27,10 @@ import {
   type ApprovalPolicy,
   approvalPolicySchema,
   approverSchema,
+  budgetAssetSchema,
+  budgetSchema,
   MAX_POLICY_BYTES,
+  type PolicyTest,
   passkeySchema,
   ruleSchema,
   testRequestSchema,
@@ -42,6 +46,8 @@ const words: FileErrorTexts = {
     if (field === 'people')
       return Object.keys((passkey === undefined ? approverSchema : passkeySchema).shape);
     if (field === 'next') return ['rpId', 'consoles'];
+    if (field === 'budgets')
+      return Object.keys((part === undefined ? budgetSchema : budgetAssetSchema).shape);
     if (field === 'lists') return Object.keys(namedItemSchema.shape);
     if (field === 'tests') return Object.keys((part === undefined ? testSchema : testRequestSchema).shape);
     if (part === 'arguments') return Object.keys(rangeSchema.shape);
@@ -74,6 +80,11 @@ export function parseApprovalPolicy(content: string, shown: string): ApprovalPol
  */
 export function parseAcceptedPolicy(content: string, shown: string): ApprovalPolicy {
   const file = parseFields(approvalPolicySchema, readJson(content, shown), shown, words);
+  const lists = textsIn(file.lists);
+  const sampleOf = ({ request }: PolicyTest): PolicyTest['request'] => ({
+    ...withSolanaChain(request, file),
+    ...(request.to && { to: request.to.map((text) => lists.payees?.get(text)?.[0] ?? text) }),
+  });
   const policy = {
     text: content,
     hash: toHex(hash('approval policy', [content])),
@@ -83,12 +94,16 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
     next: file.next && { rpId: file.next.rpId, consoles: new Map(Object.entries(file.next.consoles)) },
     people: new Map(Object.entries(file.people)),
     groups: new Map(Object.entries(file.groups)),
-    lists: textsIn(file.lists),
+    lists,
     names: namesIn(file.lists),
-    payees: new Set(file.rules.flatMap(({ to = [] }) => to.filter((text) => !text.startsWith('@')))),
+    payees: new Set(file.rules.flatMap(({ to = [] }) => to.filter(normalizedAddress))),
     ...catalogOf(file),
     rules: file.rules.map((rule) => withSolanaChain(rule, file)),
-    tests: file.tests.map((test) => ({ ...test, request: withSolanaChain(test.request, file) })),
+    budgets: file.budgets.map((budget) => ({
+      ...budget,
+      assets: budget.assets.map((asset) => withSolanaChain(asset, file)),
+    })),
+    tests: file.tests.map((test) => ({ ...test, request: sampleOf(test) })),
   };
   for (const problem of listProblems(file.lists)) throw invalidFileError(shown, problem);
   for (const problem of problemsOf(policy)) throw invalidFileError(shown, problem);

@@ -21,6 +21,8 @@ export interface RuleMessage
     'facts' | 'basicFacts' | 'riskFlags' | 'calls' | 'signer' | 'change' | 'consumes'
   > {
   readonly kind: string;
+  /** The fee with which the same transaction was signed before, if the request proves that. */
+  readonly signedFee?: string | undefined;
   readonly digests?: readonly { readonly path: Path }[] | undefined;
 }
 
@@ -109,6 +111,8 @@ export const hasCoin = ({ value = '0' }: DecodedFields): boolean => /[1-9]/.test
 
 /** The two totals for which a rule can have a limit. */
 export type TotalName = 'amount' | 'fee';
+/** The totals of budgets are kept apart from those of rules, even if the names are equal. */
+export type TotalKind = TotalName | 'budget';
 export type SummedField = TotalName | 'value';
 type DailyAmounts = Readonly<Record<TotalName, bigint>>;
 const daily = (of: (sum: TotalName) => bigint): DailyAmounts => ({ amount: of('amount'), fee: of('fee') });
@@ -127,10 +131,10 @@ export interface PartTotals extends Readonly<Record<SummedField, bigint | undefi
 }
 
 /**
- * Returns the amount or fee that a rule has already counted for one group of replacements. Each group has
- * exactly one such function, so {@link PartTally} also uses the function to identify the group.
+ * Returns the amount or fee that a rule has already counted for one group of replacements, or what a budget
+ * has counted in `asset`. Each group has exactly one such function, which therefore identifies the group.
  */
-export type ReplacedTotals = (rule: string, sum: TotalName) => bigint;
+export type ReplacedTotals = (rule: string, sum: TotalKind, asset?: string) => bigint;
 
 interface TallyContext extends Pick<Catalog, 'chains'> {
   readonly replaced?: readonly (ReplacedTotals | undefined)[] | undefined;

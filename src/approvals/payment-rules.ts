@@ -23,14 +23,14 @@ export const isLeftOut = ({ name, approvals }: Rule, without: readonly string[])
 
 /**
  * Returns the rule for a replacement of a transaction that `rule` has allowed. A cancellation pays nobody,
- * so it meets only the conditions on its requester and its fee.
+ * so it meets only the conditions on its requester and its fee. A speed-up adds no amount.
  */
 export function forReplacement(
   rule: Rule,
   { isApproved, isCancellation }: { readonly isApproved: boolean; readonly isCancellation: boolean },
 ): Rule {
   const { name, operation, from, client, key, hours, path, chain, fee, feesPerDay } = rule;
-  const { approvals, of, including, consoles, ...conditions } = rule;
+  const { approvals, of, including, consoles, amount, perDay, perMonth, ...conditions } = rule;
   const kept = { name, operation, from, client, key, hours, path, chain, fee, feesPerDay, ca: false };
   return {
     ...(isCancellation ? kept : conditions),

@@ -1,15 +1,15 @@
 /**
  * The schema and types of `approvals.json`, the approval policy, which says who must approve what. Every
  * daemon has the same file. Its rules are permissions: a request needs only one rule that allows it, and
- * anything that no rule allows is denied. The order of the rules does not matter. docs/approvals/approvers.md
- * describes the file.
+ * anything that no rule allows is denied. Its budgets restrict what the rules allow. The order of the rules
+ * does not matter. docs/approvals/approvers.md describes the file.
  *
  * This folder parses, checks, edits and evaluates the approval policy. Its main files are:
  *
  * - Parsing and validation: parse.ts, checks.ts, flaws.ts and warnings.ts.
  * - Evaluation of a request: rules.ts, with the table of conditions in conditions.ts. parts.ts and
  *   call-assignment.ts handle contract calls inside a message. including.ts handles required approvers.
- * - Spend totals: spending.ts, spend-entries.ts and replacements.ts.
+ * - Budgets and spend totals: budgets.ts, spending.ts, spend-entries.ts and replacements.ts.
  * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and enrolments.ts tracks new
  *   passkeys.
  * - Policy changes: draft.ts, edits.ts and move.ts create them. changes.ts and sentences.ts describe them in
@@ -21,6 +21,7 @@ import { z } from 'zod';
 import { catalogShape } from '../config/catalog.js';
 import { rule } from '../config/json-file.js';
 import { RULE_OPERATIONS } from '../config/operations.js';
+import { chainId } from '../config/token-list.js';
 import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
 import { isKeyName } from '../storage/keystore/attributes.js';
@@ -53,13 +54,13 @@ import { pathPattern } from './paths.js';
 export const APPROVALS_FILE = 'approvals.json';
 export const MAX_POLICY_BYTES = 128 * 1024;
 /**
- * The maximum number of rules, and also the maximum number of tests (sample requests) in a policy. Each test
- * is evaluated against all rules. Without a limit, a peer could overload this party by proposing a huge
- * policy.
+ * The maximum number of rules, of budgets, and of tests (sample requests) in a policy. Each test is evaluated
+ * against all rules. Without a limit, a peer could overload this party by proposing a huge policy.
  */
 export const MAX_RULES = 100;
 /** The maximum number of entries in a rule's `including`. */
 const MAX_INCLUDED = 10;
+const MAX_BUDGET_ASSETS = 50;
 
 // The schemas. Their descriptions appear in docs/approvals/approvers.md and docs/approvals/rules.md.
 
@@ -86,7 +87,11 @@ const { hours, ...requesterShape } = ruleShapeOf(REQUEST_CONDITIONS);
  * The fields of a rule that are not conditions. Do not add a new condition here: it needs a row in
  * conditions.ts, or it would never be evaluated.
  */
-type NonConditionField = 'name' | 'operation' | 'approvals' | 'of' | 'including' | 'consoles';
+type NonConditionField = 'name' | 'totals' | 'operation' | 'approvals' | 'of' | 'including' | 'consoles';
+
+const totals = title
+  .optional()
+  .describe('name under which the totals are kept. Give the old name here to keep them through a renaming');
 
 export const ruleSchema = z.strictObject({
   name: title.describe('rule name, shown to approvers and in logs'),
@@ -94,6 +99,7 @@ export const ruleSchema = z.strictObject({
   ...requesterShape,
   ...ruleShapeOf(CONTENT_CONDITIONS),
   hours,
+  totals,
   approvals: count(0).describe('number of different approvers required; 0 approves automatically'),
   of: oneOf(text).optional().describe('approvers and `@groups` who can approve. Default: all approvers'),
   including: oneOf(text, MAX_INCLUDED)
@@ -108,6 +114,28 @@ export const ruleSchema = z.strictObject({
         'approver, up to the number in `approvals`. Default: 2, or 1 if one approval is enough',
     ),
 } satisfies Record<ConditionName | NonConditionField, z.ZodType>);
+
+export const budgetAssetSchema = z.strictObject({
+  chain: chainId.optional().describe('chain id, or `"solana"`. Bitcoin has none'),
+  asset: text.describe(
+    "`BTC`, `tBTC`, the chain's native coin, or the symbol of a token listed in this file",
+  ),
+});
+
+export const budgetSchema = z.strictObject({
+  name: title.describe('budget name, shown to approvers and in denials'),
+  assets: z
+    .array(budgetAssetSchema)
+    .min(1)
+    .max(MAX_BUDGET_ASSETS)
+    .describe('assets that count, added at face value'),
+  to: oneOf(text).optional().describe('only amounts for these payees, addresses or `@lists` count'),
+  key: oneOf(keyName).optional().describe('only amounts that these keys sign count'),
+  perDay: amount.optional().describe('maximum amount in any 24 hours'),
+  perMonth: amount.optional().describe('maximum amount in each calendar month'),
+  monthZone: CONTENT_CONDITIONS.monthZone.schema,
+  totals,
+});
 
 /**
  * The sample request of a test. It has at most one message. The decoded fields of that message, such as
@@ -155,10 +183,12 @@ export const testSchema = z.strictObject({
     .describe(
       'time of the request, such as `2026-03-02T09:30:00+01:00`; required for rules with `hours`, and for payees with `notBefore`',
     ),
-  spent: amount.default('0').describe('amount signed in the previous 24 hours, for rules with `perDay`'),
+  spent: amount
+    .default('0')
+    .describe('amount signed in the previous 24 hours, for `perDay` of rules and budgets'),
   spentInMonth: amount
     .optional()
-    .describe('amount signed in the calendar month, for rules with `perMonth`. Default: `spent`'),
+    .describe('amount signed in the calendar month, for `perMonth`. Default: `spent`'),
   feesSpent: amount.default('0').describe('fees of the previous 24 hours, for rules with `feesPerDay`'),
   expect: z
     .enum(['approved', 'waiting', 'rejected'])
@@ -200,6 +230,11 @@ export const approvalPolicySchema = z.strictObject({
     ),
   ...catalogShape('; those of cluster.json do not count'),
   rules: z.array(ruleSchema).max(MAX_RULES).describe('permissions'),
+  budgets: z
+    .array(budgetSchema)
+    .max(MAX_RULES)
+    .default([])
+    .describe('ceilings for what all rules together allow'),
   tests: z
     .array(testSchema)
     .max(MAX_RULES)
@@ -215,6 +250,8 @@ export type Approver = Readonly<z.output<typeof approverSchema>>;
  * call-assignment.ts).
  */
 export type Rule = Readonly<z.output<typeof ruleSchema>>;
+/** A ceiling for the amounts that all rules together allow. See budgets.ts. */
+export type Budget = Readonly<z.output<typeof budgetSchema>>;
 /** A sample request, with the decision that the rules are expected to reach. */
 export type PolicyTest = Readonly<z.output<typeof testSchema>>;
 
@@ -245,5 +282,6 @@ export interface ApprovalPolicy extends Catalog {
   /** The recipient addresses that are written directly in rules, and not in `lists`. */
   readonly payees: ReadonlySet<string>;
   readonly rules: readonly Rule[];
+  readonly budgets: readonly Budget[];
   readonly tests: readonly PolicyTest[];
 }

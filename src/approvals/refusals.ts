@@ -5,15 +5,22 @@
  */
 
 import { ruleOperationOf } from '../config/operations.js';
+import { larger, unitsOf } from '../content/amount.js';
 import { allows, asAddress, distinct, mustBeOne, ON_HOLD } from './comparisons.js';
 import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS, type ConditionName, REQUEST_ROWS } from './conditions.js';
+import { withUnit } from './limit-conditions.js';
 import type { Rule } from './policy.js';
+import type { TotalKey } from './spend-entries.js';
 
 export interface ConditionFailure {
   readonly reason: string;
   /** The field of the rule that is not met. `notBefore` is the field of a recipient that is on hold. */
-  readonly field: ConditionName | 'operation' | 'approvals' | 'notBefore';
+  readonly field: ConditionName | 'operation' | 'approvals' | 'notBefore' | 'budget';
+  /** The sentence with which a denial begins, if it says more than the field does. */
+  readonly cause?: string | undefined;
+  /** The total that has too little room. */
+  readonly total?: TotalKey | undefined;
   /**
    * Set if the rule refuses a recipient, and would accept it if `address` were added to the policy's list
    * `list`.
@@ -40,10 +47,37 @@ export function* contentRefusals(
   for (const { field, refusals } of rows) {
     let isFirst = true;
     for (const reason of refusals(rule[field], judged)) {
-      yield { field, reason, payee: isFirst && field === 'to' ? unlistedPayee(rule, judged) : undefined };
+      const payee = isFirst && field === 'to' ? unlistedPayee(rule, judged) : undefined;
+      yield { field, reason, payee, ...excessOf(rule, field, judged) };
       isFirst = false;
     }
   }
+}
+
+const LIMITS = {
+  amount: { sum: 'amount', period: undefined, text: 'the limit for one request' },
+  fee: { sum: 'fee', period: undefined, text: 'the limit for the fee' },
+  perDay: { sum: 'amount', period: 'day', text: "today's limit" },
+  perMonth: { sum: 'amount', period: 'month', text: "this month's limit" },
+  feesPerDay: { sum: 'fee', period: 'day', text: "today's limit for fees" },
+} as const;
+
+/** Says how much a limit would allow. */
+function excessOf(
+  rule: Rule,
+  field: ConditionName,
+  judged: ConditionContext,
+): Pick<ConditionFailure, 'cause' | 'total'> {
+  if (!(field in LIMITS)) return {};
+  const [{ sum, period, text }, limit] = [LIMITS[field as keyof typeof LIMITS], rule[field] as string];
+  if (judged.totals()[sum] === undefined) return { cause: `The ${sum} is not known` };
+  if (period === undefined)
+    return { cause: `Over ${text}: at most ${withUnit(unitsOf(limit), sum, judged)}` };
+  const left = larger(0n, unitsOf(limit) - unitsOf(judged.spent(rule.name, sum, period)));
+  return {
+    cause: `Over ${text}: ${withUnit(left, sum, judged)} left`,
+    total: { rule: rule.name, sum, period },
+  };
 }
 
 function unlistedPayee({ to }: Rule, { parts, lists }: ConditionContext): ConditionFailure['payee'] {

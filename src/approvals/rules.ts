@@ -12,10 +12,11 @@ import { decimal, MAX_DECIMALS } from '../content/amount.js';
 import { riskFlagsOf } from '../content/risk-flags.js';
 import type { PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
+import { budgetCounts, budgetFailures } from './budgets.js';
 import { CallAssigner, conditionContextOf, type EvaluationContext } from './call-assignment.js';
 import { approversOf, consolesOf } from './checks.js';
 import { listsAt } from './comparisons.js';
-import type { ConditionContext, ConditionRequest, TotalName } from './condition.js';
+import type { ConditionContext, ConditionRequest } from './condition.js';
 import {
   areSeatsIndependent,
   awaitedSeats,
@@ -28,7 +29,8 @@ import {
 import { guardedNames } from './key-names.js';
 import { hasLimit, limitsOf, type Period } from './limits.js';
 import { matchingSize } from './matching.js';
-import { PartTally, partsOf, type RequestPart } from './parts.js';
+import { narrowestOf } from './narrowest.js';
+import { PartTally, partsOf, type RequestPart, type TotalKind } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import {
   type ConditionFailure,
@@ -76,9 +78,12 @@ export interface RuleVerdict {
 
 /** An amount that must be added to the spend totals before anything is signed. */
 export interface SpendCount {
+  /** The name of the rule or budget. */
   readonly rule: string;
   /** The total to which the amount is added. The default is `amount`. */
-  readonly sum?: TotalName | undefined;
+  readonly sum?: TotalKind | undefined;
+  /** Which of a budget's assets it is, as `assetIdOf` names it. */
+  readonly asset?: string | undefined;
   readonly amount: string;
   /**
    * `message` and `consumes` are set for a transaction that can be replaced. `message` is the transaction's
@@ -94,7 +99,7 @@ export interface PolicyEvaluation {
   readonly rule?: string | undefined;
   /** The rule that allows the request. There are several if different rules allow different inner calls. */
   readonly rules: readonly string[];
-  /** The amounts to add to the spend totals. Only rules with a limit per day or month have any. */
+  /** The amounts to add to the spend totals. Only budgets and rules with a limit have any. */
   readonly counts: readonly SpendCount[];
   readonly verdicts: readonly RuleVerdict[];
   /**
@@ -127,16 +132,37 @@ interface ApprovalsCase extends Pick<EvaluationCase, 'policy' | 'given' | 'suspe
 
 /**
  * Evaluates a request against all rules of the policy, given the approvals so far. The request is approved if
- * one rule allows it, or if several rules together allow all its inner calls.
+ * one rule allows it, or if several rules together allow all its inner calls, and if it fits all budgets.
  */
 export function evaluatePolicy(
+  policy: ApprovalPolicy,
+  request: RuleRequest,
+  given: readonly VerifiedApproval[],
+  inputs: EvaluationInputs,
+): PolicyEvaluation {
+  const judged = evaluateRules(policy, request, given, inputs);
+  if (judged.decision === 'rejected' || policy.budgets.length === 0) return judged;
+  const failures = budgetFailures(policy, { request, spent: inputs.spent, replaced: inputs.replaced });
+  if (failures.length === 0) return judged;
+  const reasons = failures.map(({ reason }) => reason);
+  const matching = judged.verdicts.filter(({ state }) => state !== 'refuses');
+  return {
+    ...notApproved([]),
+    verdicts: judged.verdicts.map((each) =>
+      matching.some(({ rule }) => rule === each.rule) ? { rule: each.rule, state: 'refuses', reasons } : each,
+    ),
+    nearest: matching.slice(0, 1).map(({ rule }) => ({ rule, failures })),
+  };
+}
+
+function evaluateRules(
   policy: ApprovalPolicy,
   request: RuleRequest,
   given: readonly VerifiedApproval[],
   { now, spent, suspended, replaced }: EvaluationInputs,
 ): PolicyEvaluation {
   // Cache the spend totals, because each rule looks them up once for every call in the request.
-  const cachedSpent = memoized((_: RuleRequest, rule: string, sum: TotalName, period: Period) =>
+  const cachedSpent = memoized((_: RuleRequest, rule: string, sum: TotalKind, period: Period) =>
     spent(rule, sum, period),
   );
   const asked: EvaluationCase = {
@@ -159,7 +185,7 @@ export function evaluatePolicy(
     );
   const allowing = met.filter(({ state }) => state === 'allows').map(({ rule }) => rule);
   // Prefer a rule without spend totals, so that the limits of other rules are not used up.
-  const chosen = allowing.find((rule) => !hasLimit(rule)) ?? allowing[0];
+  const chosen = narrowestOf(allowing, policy.lists, (rule) => Number(hasLimit(rule)));
   if (chosen !== undefined)
     return approvedBy([[chosen, partsOf(request.messages, chosen)]], met, asked, explained);
   const judged = explained();
@@ -224,21 +250,30 @@ function countsOf(
   );
 }
 
-/**
- * Returns what a request is expected to add to the spend totals. One that waits is assigned to the rule that
- * lacks the fewest approvals.
- */
+/** Returns the rule that allows a request or, if it waits, the rule that is expected to. */
+export function expectedRuleOf(
+  { rules, lists }: ApprovalPolicy,
+  { rule, verdicts }: PolicyEvaluation,
+): Rule | undefined {
+  if (rule !== undefined) return rules.find(({ name }) => name === rule);
+  const waiting = verdicts.flatMap((each) => (each.state === 'waits' ? each.rule : []));
+  return narrowestOf(
+    rules.filter(({ name }) => waiting.includes(name)),
+    lists,
+    (each) => 2 * each.approvals + Number(hasLimit(each)),
+  );
+}
+
+/** Returns what a request is expected to add to the spend totals, also if it still waits for approvers. */
 export function expectedCounts(
   policy: ApprovalPolicy,
   request: RuleRequest,
-  { decision, counts, verdicts }: PolicyEvaluation,
+  judged: PolicyEvaluation,
 ): readonly SpendCount[] {
-  if (decision !== 'waiting') return counts;
-  const [nearest] = verdicts
-    .filter(({ state }) => state === 'waits')
-    .toSorted((a, b) => (a.missing?.approvals ?? 0) - (b.missing?.approvals ?? 0));
-  const rule = policy.rules.find(({ name }) => name === nearest?.rule);
-  return rule === undefined ? [] : countsOf(rule, partsOf(request.messages, rule), { request, policy });
+  const rule = judged.decision === 'waiting' ? expectedRuleOf(policy, judged) : undefined;
+  if (rule === undefined) return judged.counts;
+  const ofRule = countsOf(rule, partsOf(request.messages, rule), { request, policy });
+  return [...ofRule, ...budgetCounts(policy, request)];
 }
 
 function approvedBy(
@@ -248,6 +283,7 @@ function approvedBy(
   explained = (): readonly EvaluatedRule[] => judged,
 ): PolicyEvaluation {
   const counts = shares.flatMap(([rule, parts]) => countsOf(rule, parts, asked));
+  counts.push(...budgetCounts(asked.policy, asked.request));
   const rules = shares.map(([{ name }]) => name);
   return {
     decision: 'approved',
@@ -301,7 +337,7 @@ function evaluateCalls(asked: EvaluationCase, whole: readonly EvaluatedRule[]): 
       )
       .map((rule) => [rule, evaluateApprovals(rule, asked)]),
   );
-  const assigner = new CallAssigner([...people.keys()], setting);
+  const assigner = new CallAssigner([...people.keys()], setting, asked.policy.lists);
   // Assign each call to a rule that accepts it. First use only the rules that already have enough approvals
   // (`now`). If a call remains, also use the rules that wait for approvals. If a call still remains (`left`),
   // more approvals cannot help, so these rules refuse the request.

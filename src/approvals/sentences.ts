@@ -24,6 +24,7 @@ import {
   joined,
   joinedAbridged,
   someOf,
+  titled,
   withThousandsSeparators,
   word,
 } from './wording.js';
@@ -107,6 +108,7 @@ const listed = (
       if (meansOwn(text, policy.lists)) return own;
       if (text.startsWith('@') && policy.lists.has(text.slice(1)))
         return `${item} in the list ${text.slice(1)}${heldListsOf(policy).has(text) ? ' (once its hold, if any, has ended)' : ''}`;
+      if (policy.lists.payees?.has(text) && item === 'an address') return `the payee ${titled(text)}`;
       const name = policy.names.get(normalizedAddress(text) ?? '');
       return name === undefined ? word(text) : `${text} (${shownName(name)})`;
     }),
@@ -306,5 +308,6 @@ export function phrasesOfRule(rule: Rule, policy: ApprovalPolicy): string[] {
     ...wordsIn({ ...LEADING, asset }, context),
     ...wordsIn(CLAUSES, context).map((words) => `only if ${words}`),
     ...wordsIn(WIDENING, context).map((words) => `also allows ${words}`),
+    ...(rule.totals === undefined ? [] : [`has the totals of ${titled(rule.totals)}`]),
   ];
 }

@@ -1,17 +1,15 @@
 /**
  * The entries that make up the spend totals. An entry is the amount or fee that one quorum has signed under
- * one rule in one time slot. This file decides how long an entry counts, and which rule it counts for after
- * the rules have changed.
+ * one rule or budget in one time slot. A total belongs to a name and an asset.
  */
-import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { invariant } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
-import type { TotalName } from './condition.js';
 import { type Limit, limitsOf, type Period } from './limits.js';
-import type { ApprovalPolicy, Rule } from './policy.js';
+import type { TotalKind } from './parts.js';
+import type { ApprovalPolicy, Budget, Rule } from './policy.js';
 
 export const DAY_MILLIS = 24 * 60 * 60 * 1000;
 
@@ -31,13 +29,11 @@ export const PERIOD_MILLIS: Readonly<Record<Period, number>> = {
 const AHEAD_MILLIS = 60 * 60 * 1000;
 
 export const entrySchema = z.strictObject({
-  /** The name of the rule. */
+  /** The name of the rule or budget, or the one in its field `totals`. */
   rule: z.string(),
-  /**
-   * For `asset` and `conditions`, see {@link SpendAccount}. Entries from version 1 of `spending.json` have
-   * neither field.
-   */
+  /** See {@link assetIdOf}. Missing in entries from version 1 of `spending.json`, which match every asset. */
   asset: z.string().optional(),
+  /** Only versions up to 0.5 have written this. */
   conditions: z.string().optional(),
   /** Missing in an entry for a limit per day. */
   period: z.literal('month').optional(),
@@ -57,9 +53,12 @@ export const entrySchema = z.strictObject({
 });
 export type SpendEntry = Readonly<z.output<typeof entrySchema>>;
 
-/** Identifies one total of a policy: that of a rule's amounts or fees, over a day or a month. */
-export interface TotalKey extends Pick<Limit, 'sum' | 'period'> {
+/** Identifies one total of a policy: that of a rule's amounts or fees, or of a budget, over a period. */
+export interface TotalKey {
+  /** The name of the rule or budget. */
   readonly rule: string;
+  readonly sum: TotalKind;
+  readonly period: Period;
 }
 
 export const periodOf = ({ period }: SpendEntry): Period => period ?? 'day';
@@ -83,98 +82,106 @@ export const countsAt = (entry: SpendEntry, time: number): boolean =>
     time < entry.noticed + PERIOD_MILLIS[periodOf(entry)] ||
     !liesInFuture(entry, time));
 
-/** The properties by which entries are matched to a rule. */
+/** The totals of a rule's amounts, of its fees, or of a budget. */
 interface SpendAccount {
-  /**
-   * Identifies what is counted:
-   *
-   * - For an amount of bitcoin: the symbol, such as `BTC`.
-   * - For other amounts: the chain, followed by its native coin or by a token's address. The address is used
-   *   so that a token keeps its totals if its symbol changes.
-   * - For fees: the chain (or the symbol, for Bitcoin), followed by {@link FEES}.
-   */
-  readonly asset: string;
-  /** A hash of all fields of the rule except its name. It is used to detect that a rule has been renamed. */
-  readonly conditions: string;
-  /** The periods for which the rule limits this sum. */
-  readonly periods: readonly Period[];
+  /** The name under which the entries are kept. */
+  readonly totals: string;
+  /** See {@link assetIdOf}. Only a budget has several. */
+  readonly assets: readonly string[];
+  readonly limits: readonly Limit[];
+  readonly monthZone: string | undefined;
 }
 
-const FEES = ' (fees)';
+const SUFFIXES = { amount: '', fee: ' (fees)', budget: ' (budget)' } satisfies Record<TotalKind, string>;
 
-const totalNameOf = ({ asset }: SpendEntry): TotalName => (asset?.endsWith(FEES) ? 'fee' : 'amount');
+const kindOf = ({ asset = '' }: SpendEntry): TotalKind =>
+  asset.endsWith(SUFFIXES.fee) ? 'fee' : asset.endsWith(SUFFIXES.budget) ? 'budget' : 'amount';
 
 /**
- * Returns a {@link SpendAccount} for each rule that can have a total of the type `sum` (amount or fee). The
- * map is indexed by rule name.
+ * Identifies what is counted. For Bitcoin that is the symbol, and for other fees the chain. For other amounts
+ * it is the chain with its native coin, or with a token's address, so that a new symbol keeps the totals.
  */
+export function assetIdOf(
+  { tokens }: ApprovalPolicy,
+  { chain, asset = '' }: Pick<Rule, 'chain' | 'asset'>,
+  kind: TotalKind,
+): string {
+  if (kind === 'fee' || chain === undefined) return `${chain ?? asset}${SUFFIXES[kind]}`;
+  const token = tokens.find((each) => each.chain === chain && each.symbol === asset);
+  // The policy can change the symbol of the coin of a chain that is not built in.
+  return `${chain} ${token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'}${SUFFIXES[kind]}`;
+}
+
+/** Returns the accounts of one kind, by the name of their rule or budget. */
 export const accountsOf = memoized(
-  ({ rules, tokens }: ApprovalPolicy, sum: TotalName): ReadonlyMap<string, SpendAccount> => {
-    const assetOf = ({ chain, asset = '' }: Omit<Rule, 'name'>): string => {
-      if (sum === 'fee') return `${chain ?? asset}${FEES}`;
-      if (chain === undefined) return asset;
-      const token = tokens.find((each) => each.chain === chain && each.symbol === asset);
-      // For a chain that is not built in, use the fixed word `coin` in place of the symbol. The policy can
-      // then change the symbol without resetting the totals.
-      return `${chain} ${token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'}`;
-    };
-    const describe = ({ name, ...conditions }: Rule): SpendAccount => ({
-      asset: assetOf(conditions),
-      conditions: createHash('sha256').update(JSON.stringify(conditions)).digest('hex').slice(0, 16),
-      periods: limitsOf(conditions).flatMap((limit) => (limit.sum === sum ? limit.period : [])),
-    });
-    const hasSum = ({ asset, chain }: Rule): boolean =>
-      asset !== undefined || (sum === 'fee' && chain !== undefined);
-    return new Map(rules.filter(hasSum).map((rule) => [rule.name, describe(rule)]));
+  (policy: ApprovalPolicy, kind: TotalKind): ReadonlyMap<string, SpendAccount> => {
+    const owners: readonly (Rule | Budget)[] = kind === 'budget' ? policy.budgets : policy.rules;
+    return new Map(
+      owners.flatMap((owner) => {
+        const { name, totals = name, monthZone } = owner;
+        const limits = limitsOf(owner).filter(({ sum }) => (sum === 'fee') === (kind === 'fee'));
+        const assets = ('assets' in owner ? owner.assets : [owner]).map((each) =>
+          assetIdOf(policy, each, kind),
+        );
+        return limits.length > 0 ? [[name, { totals, assets, limits, monthZone }] as const] : [];
+      }),
+    );
   },
 );
 
-export function accountOf(policy: ApprovalPolicy, rule: string, sum: TotalName): SpendAccount {
-  const account = accountsOf(policy, sum).get(rule);
-  invariant(account !== undefined, 'a sum was asked of a rule without an asset');
+export function accountOf(policy: ApprovalPolicy, name: string, kind: TotalKind): SpendAccount {
+  const account = accountsOf(policy, kind).get(name);
+  invariant(account !== undefined, 'a total was asked of something that has no limit');
   return account;
 }
 
+/** Returns the keys of all totals that the policy limits. */
+export const totalKeysOf = memoized((policy: ApprovalPolicy): readonly TotalKey[] =>
+  (['amount', 'fee', 'budget'] as const).flatMap((sum) =>
+    [...accountsOf(policy, sum)].flatMap(([rule, { limits }]) =>
+      limits.map(({ period }) => ({ rule, sum, period })),
+    ),
+  ),
+);
+
+export const limitOf = (policy: ApprovalPolicy, { rule, sum, period }: TotalKey): bigint =>
+  unitsOf(accountOf(policy, rule, sum).limits.find((each) => each.period === period)?.limit ?? '0');
+
+const hasAsset = ({ assets }: SpendAccount, { asset }: SpendEntry): boolean =>
+  asset === undefined || assets.includes(asset);
+
 /**
- * Whether the rule that created `entry` is still in the policy. The rule must still have the same name and
- * asset, and a limit for the entry's period.
+ * Whether the entry is from version 0.5 or earlier, and no rule has its totals any more. That version has told
+ * the approvers of a renaming that it then counts for every rule of its asset.
  */
-function hasRule(entry: SpendEntry, policy: ApprovalPolicy): boolean {
-  const accounts = accountsOf(policy, totalNameOf(entry));
-  const sameNameAccount = accounts.get(entry.rule);
-  if (!sameNameAccount?.periods.includes(periodOf(entry))) return false;
-  if (entry.asset === undefined) return true;
-  if (sameNameAccount.asset !== entry.asset) return false;
-  const isSame = ({ conditions }: SpendAccount): boolean => conditions === entry.conditions;
-  // Suppose that the entry was made under the rule "daily", and that "daily" has other conditions today.
-  // Normally the rule was just edited, and keeps its entries. But if another rule has the old conditions, the
-  // original was renamed, and today's "daily" is a different rule.
-  return isSame(sameNameAccount) || ![...accounts.values()].some(isSame);
-}
+const isOrphan = (entry: SpendEntry, policy: ApprovalPolicy): boolean =>
+  (entry.conditions !== undefined || entry.asset === undefined) &&
+  ![...accountsOf(policy, kindOf(entry)).values()].some(
+    (account) =>
+      account.totals === entry.rule &&
+      hasAsset(account, entry) &&
+      account.limits.some(({ period }) => period === periodOf(entry)),
+  );
 
 export const unitsIn = memoized(({ amount }: SpendEntry): bigint => unitsOf(amount));
 
-/**
- * Returns the entries that count for a total. An entry counts for the rule that created it. If that rule was
- * removed or renamed, or has lost its limit, the entry counts for every rule with the same asset. An entry
- * without `asset` matches every asset.
- */
+/** Returns the entries that count for a total. */
 export function entriesFor(
   entries: readonly SpendEntry[],
   policy: ApprovalPolicy,
   { rule, sum, period }: TotalKey,
 ): SpendEntry[] {
-  const { asset } = accountOf(policy, rule, sum);
+  const account = accountOf(policy, rule, sum);
   return entries.filter(
     (entry) =>
       periodOf(entry) === period &&
-      totalNameOf(entry) === sum &&
-      (entry.asset ?? asset) === asset &&
-      (entry.rule === rule || !hasRule(entry, policy)),
+      kindOf(entry) === sum &&
+      hasAsset(account, entry) &&
+      (entry.rule === account.totals || isOrphan(entry, policy)),
   );
 }
 
-/** Whether two entries differ at most in their time slots, their amounts, and edits of their rule. */
+/** Whether two entries differ at most in their time slots, their amounts, and the version that has made them. */
 export const isSameAccount = (one: SpendEntry, other: SpendEntry): boolean =>
   one.rule === other.rule &&
   one.asset === other.asset &&
@@ -191,7 +198,7 @@ function withChange(entries: readonly SpendEntry[], change: SpendEntry, sign: bi
   return units > 0n ? [...others, { ...change, amount: decimal(units, MAX_DECIMALS) }] : others;
 }
 
-/** Merges the entries that have the same time slot, account and conditions. */
+/** Merges the entries that have the same time slot, and account. */
 export const merged = (entries: readonly SpendEntry[]): readonly SpendEntry[] =>
   entries.reduce<readonly SpendEntry[]>((all, each) => withChange(all, each, 1n), []);
 

@@ -1,6 +1,6 @@
 /** Computes how the amounts of one signing session change this party's spend totals. */
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
-import { monthOf, type Period } from './limits.js';
+import { monthOf } from './limits.js';
 import type { ApprovalPolicy } from './policy.js';
 import { countedOf, isMerged, join, type ReplacementGroup } from './replacements.js';
 import type { SpendCount } from './rules.js';
@@ -53,11 +53,13 @@ export function planOf(
   groupsOf: (transactions: readonly RequestSpendCount[]) => (ReplacementGroup | undefined)[],
 ): SpendPlan {
   const slotEnd = (Math.floor(time / SLOT_MILLIS) + 1) * SLOT_MILLIS;
-  const entryOf = ({ rule, sum = 'amount', amount }: RequestSpendCount, period: Period): SpendEntry => {
-    const { asset, conditions } = accountOf(policy, rule, sum);
-    if (period === 'day') return { rule, asset, conditions, quorum, until: slotEnd, amount };
-    const zone = policy.rules.find(({ name }) => name === rule)?.monthZone;
-    return { rule, asset, conditions, period, quorum, until: monthOf(time, zone).end, amount };
+  const entriesOf = ({ rule: name, sum = 'amount', asset, amount }: RequestSpendCount): SpendEntry[] => {
+    const { totals: rule, assets, limits, monthZone } = accountOf(policy, name, sum);
+    return limits.map(({ period }) =>
+      period === 'day'
+        ? { rule, asset: asset ?? assets[0], quorum, until: slotEnd, amount }
+        : { rule, asset: asset ?? assets[0], period, quorum, until: monthOf(time, monthZone).end, amount },
+    );
   };
   const messages = new Map<string, RequestSpendCount[]>();
   for (const count of counts) {
@@ -74,11 +76,7 @@ export function planOf(
     const [{ id, digest, consumes = [] }] = own as [RequestSpendCount];
     const group = found[at];
     const before = group === undefined ? [] : countedOf(group);
-    const entries = own.flatMap((count) =>
-      accountOf(policy, count.rule, count.sum ?? 'amount').periods.map((period) =>
-        discounted(entryOf(count, period), count, before),
-      ),
-    );
+    const entries = own.flatMap((count) => entriesOf(count).map((entry) => discounted(entry, count, before)));
     if (group === undefined) {
       added.push(...entries);
       additions.push(...entries.map((entry) => ({ id, digest, ...entry })));

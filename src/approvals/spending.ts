@@ -1,7 +1,7 @@
 /**
- * This party's own spend totals: the amounts and fees that it has helped to sign under each rule with a
- * limit. They are stored in `spending.json`, as one entry for each rule, quorum and time slot. The folder
- * daemon/limits combines them with the totals of the other parties.
+ * This party's own spend totals: the amounts and fees that it has helped to sign under each budget and
+ * each rule with a limit. They are stored in `spending.json`, as one entry for each name, quorum and time
+ * slot. The folder daemon/limits combines them with the totals of the other parties.
  *
  * An amount is written to the file at the gate. After that, the audit log gets a `signing` record, and only
  * then is the partial signature sent.
@@ -13,7 +13,8 @@ import { larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { MpcError } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import type { SecretFolder } from '../storage/files/folder.js';
-import type { ReplacedTotals } from './parts.js';
+import { limitsOf } from './limits.js';
+import { partsOf, type ReplacedTotals, type RuleMessage } from './parts.js';
 import type { ApprovalPolicy } from './policy.js';
 import {
   countedOf,
@@ -71,6 +72,20 @@ export interface CountedSpend {
 
 /** A transaction that may replace others. `signedFee` is the fee with which it was signed before. */
 type Replacing = Pick<RequestSpendCount, 'consumes' | 'signedFee'>;
+
+/**
+ * Whether a rule that needs nobody could never have allowed this payment. Such a rule must not speed it up,
+ * because that could outbid a cancellation, or pass the fee ceiling, without the payment's approvers.
+ */
+function isBeyond({ rules }: ApprovalPolicy, name: string, message: RuleMessage): boolean {
+  const rule = rules.find((each) => each.name === name);
+  if (rule?.approvals !== 0) return false;
+  const own = partsOf([message], rule).filter(({ facts }) => facts.asset === rule.asset);
+  const amounts = own.map(({ facts }) => unitsOf(facts.amount ?? '0'));
+  return limitsOf(rule).some(
+    ({ sum, limit }) => sum === 'amount' && amounts.some((each) => each > unitsOf(limit)),
+  );
+}
 
 export class Spending {
   /** Called after each write of the file. */
@@ -131,14 +146,14 @@ export class Spending {
    */
   replacedBy(
     policy: ApprovalPolicy,
-    messages: readonly Replacing[],
+    messages: readonly RuleMessage[],
     time: number,
   ): (ReplacedTotals | undefined)[] {
     const countedFor = memoized((group: ReplacementGroup): ReplacedTotals => {
       const counted = countedOf(group);
-      return (rule, sum) => {
-        const asset = accountsOf(policy, sum).get(rule)?.asset;
-        const own = counted.filter((entry) => entry.rule === rule && entry.asset === asset);
+      return (name, sum, asset) => {
+        const { totals, assets = [] } = accountsOf(policy, sum).get(name) ?? {};
+        const own = counted.filter((entry) => entry.rule === totals && entry.asset === (asset ?? assets[0]));
         return own.map(unitsIn).reduce(larger, 0n);
       };
     });
@@ -146,7 +161,12 @@ export class Spending {
       const { signedFee } = messages[at]!;
       const counted = group && countedFor(group);
       if (counted === undefined || signedFee === undefined) return counted;
-      return (rule, sum) => (sum === 'fee' ? larger(counted(rule, sum), unitsOf(signedFee)) : ANY_AMOUNT);
+      return (name, sum) => {
+        if (sum === 'fee') return larger(counted(name, sum), unitsOf(signedFee));
+        const isForeign =
+          sum === 'amount' && counted(name, sum) === 0n && isBeyond(policy, name, messages[at]!);
+        return isForeign ? 0n : ANY_AMOUNT;
+      };
     });
   }
 

@@ -138,10 +138,6 @@ export class Daemon implements Disposable {
     );
     context.policyApprovals.watchers.add(() => context.limits.followMode());
     context.policyApprovals.watchers.add(() => this.recovery.policyChanged());
-    context.limits.changed = () => {
-      const ids = context.policyApprovals.takeDisputed();
-      if (ids.size > 0) this.reviews.reviewAll(({ id }) => ids.has(id));
-    };
     this.exchange = new ApprovalExchange({
       context,
       version,

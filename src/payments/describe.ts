@@ -182,7 +182,8 @@ async function sent(
   if (mined !== undefined) {
     const { state, hash, block, time, fee, final } = mined;
     // A peer may tell of a replacement after it was mined.
-    const reason = state !== 'paid' ? mined.reason : hashes.includes(hash) ? undefined : UNLISTED_TEXT;
+    const why = state !== 'paid' ? mined.reason : hashes.includes(hash) ? undefined : UNLISTED_TEXT;
+    const reason = state === 'failed' && isLimited(parts, order) ? `${why}; ${COUNTED_TEXT}` : why;
     const minedAt = time === undefined ? undefined : new Date(time).toISOString();
     const paidFee =
       fee === undefined
@@ -237,4 +238,16 @@ export function peerRequests({ service }: PaymentParts): Known['peerRequestOf'] 
     );
     return byName.get(`${order.key} ${order.path} ${order.id}`);
   };
+}
+
+/** The gate must not depend on a node, so a signed amount counts whatever the chain makes of it. */
+const COUNTED_TEXT = 'it was signed, so its amount stays counted against limits and budgets';
+
+function isLimited({ service }: PaymentParts, { chain, asset }: Order): boolean {
+  const { isInForce, file } = service.context.policyApprovals;
+  const { rules = [], budgets = [] } = (isInForce && file.policy) || {};
+  const limited = rules.filter(({ perDay, perMonth }) => perDay ?? perMonth);
+  return [...limited, ...budgets.flatMap(({ assets }) => assets)].some(
+    (each) => each.chain === chain && each.asset === asset,
+  );
 }

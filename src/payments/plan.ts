@@ -5,8 +5,8 @@
 
 import { hasLimit } from '../approvals/limits.js';
 import { withoutLimits } from '../approvals/payment-rules.js';
-import type { ApprovalPolicy, Rule } from '../approvals/policy.js';
-import type { SpendCount } from '../approvals/rules.js';
+import type { ApprovalPolicy } from '../approvals/policy.js';
+import { expectedRuleOf, type SpendCount } from '../approvals/rules.js';
 import { larger } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { contentOf } from '../content/ethereum/transfer.js';
@@ -58,7 +58,7 @@ export const isDenied = ({ verdict }: Piece<Row>): boolean => verdict?.is === 'd
 
 /**
  * Throws the errors that a signing call would get before any rule is applied. If approvers have had the rows
- * before, a used-up limit of their rules denies none, because an approved row waits for room.
+ * before, no used-up budget or limit of their rules denies one, because an approved row waits for room.
  */
 export async function planPieces<R extends Row>(
   parts: PaymentParts,
@@ -68,7 +68,7 @@ export async function planPieces<R extends Row>(
 ): Promise<Piece<R>[]> {
   const { policy } = parts.service.context.policyApprovals.file;
   const rules = policy?.rules.map((rule) => (rule.approvals > 0 ? withoutLimits(rule) : rule)) ?? [];
-  const lenient = wereAsked && policy ? { ...policy, rules } : undefined;
+  const lenient = wereAsked && policy ? { ...policy, rules, budgets: [] } : undefined;
   const usual = await planWith(parts, rows, client, USUAL_CAP, lenient);
   if (!usual.some(isDenied)) return usual;
   const low = await planWith(parts, rows, client, LOW_CAP, lenient);
@@ -110,8 +110,7 @@ async function planWith<R extends Row>(
   const judge = (some: readonly R[]): ReturnType<typeof verdictOn> =>
     verdictOn(parts, { ...whole, messages: some.map((row) => messages.get(row)!) }, ahead, policy);
   const add = (some: readonly R[], verdict = judge(some)): void => {
-    const rule =
-      policyApprovals.file.policy && verdict && easiestRuleOf(policyApprovals.file.policy, verdict);
+    const rule = verdict && expectedRuleOf(policyApprovals.file.policy!, verdict.judgement);
     const gas = some.reduce((sum, each) => sum + each.gas, 0n);
     const ceilings = some.map((row) => {
       const fees = feesOfRow(row);
@@ -138,13 +137,6 @@ async function planWith<R extends Row>(
 
 const rulesOf = ({ judgement }: Verdict): string =>
   judgement.verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : `${state} ${rule}`)).join();
-
-/** Returns the allowing rule with the fewest approvals. */
-function easiestRuleOf({ rules }: ApprovalPolicy, { judgement }: Verdict): Rule | undefined {
-  if (judgement.rule !== undefined) return rules.find(({ name }) => name === judgement.rule);
-  const waiting = judgement.verdicts.flatMap(({ rule, state }) => (state === 'waits' ? rule : []));
-  return rules.filter(({ name }) => waiting.includes(name)).sort((a, b) => a.approvals - b.approvals)[0];
-}
 
 /**
  * Returns the fees with which a row pays its share of a rule's `fee`, for a piece with this much `gas`. A
@@ -180,7 +172,7 @@ export function requestsFor<R extends Row>(
 
 /**
  * Returns the rules that have refused all these pieces, and that might allow their payment request. That is
- * judged without limits, and `isPart` says that it lacks rows of the pieces.
+ * judged without limits and budgets, and `isPart` says that it lacks rows of the pieces.
  */
 export function refusingRules(
   { service }: PaymentParts,
@@ -188,12 +180,13 @@ export function refusingRules(
   isPart: boolean,
 ): string[] {
   const { isInForce, file } = service.context.policyApprovals;
+  const isLimited = isPart || pieces.some(isDenied);
   const verdicts = pieces.flatMap(({ verdict }) => verdict?.judgement.verdicts ?? []);
   const fitting = new Set(verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : rule)));
   return ((isInForce && file.policy?.rules) || [])
     .filter(
       (rule) =>
-        rule.operation === 'sign' && !fitting.has(rule.name) && (isPart || hasLimit(rule) || rule.hours),
+        rule.operation === 'sign' && !fitting.has(rule.name) && (isLimited || hasLimit(rule) || rule.hours),
     )
     .map(({ name }) => name);
 }

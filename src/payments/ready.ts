@@ -188,13 +188,12 @@ export class Readiness {
     ) {
       this.#jobs.move(job, { is: 'void' });
       job.pausedUntil = clock.millis() + SLOT_MILLIS;
-    } else if (verdict.is !== 'deny')
-      this.#wait(job, 'waits, because the parties report different spend totals');
+    } else if (verdict.is !== 'deny') this.#wait(job, 'waits, because an approver is suspended');
     else if (verdict.refusal.type === 'nonce')
       this.#jobs.move(job, { is: 'void' }, reasonOf(verdict.refusal));
     else if (verdict.refusal.type !== 'policy')
       this.#wait(job, `waits, because ${reasonOf(verdict.refusal)}`);
-    else this.#wait(job, `waits for a limit: ${whyNot(verdict.judgement)}`);
+    else this.#wait(job, `waits for a limit: ${whyNot(verdict)}`);
   }
 
   #wait(job: Job, reason: string): [] {

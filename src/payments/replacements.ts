@@ -260,7 +260,7 @@ export class Replacements {
     return {
       request: open,
       needsNobody,
-      denial: verdict?.is === 'deny' ? whyNot(verdict.judgement) : undefined,
+      denial: verdict?.is === 'deny' ? whyNot(verdict) : undefined,
     };
   }
 

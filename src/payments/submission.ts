@@ -304,10 +304,10 @@ export class Submission {
   }
 }
 
-const deniedError = ({ judgement }: Verdict, isLater: boolean): MpcError =>
+const deniedError = (verdict: Verdict, isLater: boolean): MpcError =>
   new MpcError(
     'REJECTED',
-    `the rules deny it${isLater ? ', after the other payments' : ''}: ${whyNot(judgement)}`,
+    `the rules deny it${isLater ? ', after the other payments' : ''}: ${whyNot(verdict)}`,
     {
       hint: 'nothing was submitted; correct the payment, or leave it out',
     },

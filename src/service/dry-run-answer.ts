@@ -23,7 +23,6 @@ const WAITS = {
   approved: 'The request would wait for approvers.',
   'suspension lifted': 'The request would wait until the suspension of an approver is lifted.',
   'reservation ended': 'The request would wait for other requests that have reserved a part of its limit.',
-  'figures agreed': 'The request would wait, because the parties disagree on how much of its limit is used.',
   'caught up': 'The request would wait, because this party may have missed a policy change.',
 } as const satisfies Record<Extract<Verdict, { is: 'wait' }>['until'], string>;
 
@@ -55,10 +54,15 @@ export function outcomeOf(verdict: Verdict, policy: ApprovalPolicy, request: App
     return { ...common, decision: 'approved', summary: 'The request would be allowed without approvers.' };
   if (verdict.is === 'wait') return { ...common, decision: 'waiting', summary: WAITS[verdict.until] };
   const { from, key, messages } = request;
+  const cause = verdict.refusal.type === 'policy' && refusing.length > 0 ? `${verdict.refusal.cause}. ` : '';
+  const why =
+    nearest[0]?.failures[0]?.field === 'budget'
+      ? 'a budget does not allow it'
+      : `no rule ${refusing.length > 0 ? 'allows it' : 'covers signing with this key'}`;
   return {
     ...common,
     decision: 'rejected',
-    summary: `The request would be denied: no rule ${refusing.length > 0 ? 'allows it' : 'covers signing with this key'}.`,
+    summary: `${cause}The request would be denied: ${why}.`,
     hint: refusalError(from, verdict.refusal, { from, facts: { key }, messages }).hint,
   };
 }

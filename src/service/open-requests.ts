@@ -82,16 +82,13 @@ export function idBeginningWith(daemon: Daemon, digits: string): string {
  *
  * - This party's rules still need approvals.
  * - Another party still needs approvals, and this party uses the approval policy for this operation.
- *
- * It should not while no approval can help (see {@link waitReasonOf}).
  */
 export const awaitsApprovers = (
   { policyApprovals }: Pick<PublicContext, 'policyApprovals'>,
   { request, approvalsWantedBy }: ListedRequest,
 ): boolean =>
-  !policyApprovals.waitsForFigures(request) &&
-  (policyApprovals.waitsForPeople(request) ||
-    (approvalsWantedBy.length > 0 && policyApprovals.decides(request.operation.name)));
+  policyApprovals.waitsForPeople(request) ||
+  (approvalsWantedBy.length > 0 && policyApprovals.decides(request.operation.name));
 
 /** Returns the named signers that are not connected, if a payment request needs no more approvals here. */
 export function absentSignersOf(context: PublicContext, listed: ListedRequest): PartyName[] {
@@ -113,9 +110,7 @@ export const waitReasonOf = (context: PublicContext, listed: ListedRequest): str
     return `${joined(away)} must sign its payments, and ${away.length === 1 ? 'is' : 'are'} not connected`;
   if (state === 'approved' && paymentRequestOf(request.content) !== undefined)
     return 'its payments are approved, and are signed only when they can be paid';
-  return context.policyApprovals.waitsForFigures(request)
-    ? 'the parties report different spend totals for a limit'
-    : undefined;
+  return undefined;
 };
 
 /**

@@ -185,12 +185,13 @@ test("an allowed request costs the wallet no more than the rule's limits, and ex
         [],
         {
           now: undefined,
-          spent: (_rule, sum) => btc(counted[sum]),
+          spent: (_rule, sum) => btc(counted[sum as 'amount' | 'fee']),
         },
       );
       if (decision !== 'approved') continue;
       allowed += 1;
-      for (const { sum = 'amount', amount } of counts) counted[sum] += parseUnits(amount, 8);
+      for (const { sum = 'amount', amount } of counts)
+        counted[sum as 'amount' | 'fee'] += parseUnits(amount, 8);
       const [inputs, outputs] = [
         asked.flatMap(([each]) => each.inputs),
         asked.flatMap(([each]) => each.outputs),

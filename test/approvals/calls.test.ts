@@ -37,8 +37,9 @@ const judgeBy = (
 ): PolicyEvaluation =>
   evaluatePolicy(policy, { from: 'alice', operation: 'sign', messages }, given, {
     now: new Date(),
-    spent: (_rule, sum) => spent[sum],
+    spent: (_rule, sum) => (sum === 'fee' ? spent.fee : spent.amount),
   });
+const whyNotBy = (...asked: Parameters<typeof judgeBy>): string => whyNot({ judgement: judgeBy(...asked) });
 
 /** Evaluates the messages against one rule. Returns `approved`, or the rule's reasons for refusing. */
 function said(rule: object, ...messages: RuleMessage[]): string {
@@ -456,12 +457,12 @@ test("a denial first names the rule for the request's contract, even if other ru
     { ...CALLS, contract: VAULT, value: '1', arguments: { to: '@own' } },
   ]);
   assert.match(
-    whyNot(judgeBy(policy, [call({ value: '2' })])),
-    /^closest rule "rule 2": the attached coin 2 ETH exceeds the limit of 1 ETH; there is no argument to\. Next rule "rule 1": the contract \w+ is not \w+$/,
+    whyNotBy(policy, [call({ value: '2' })]),
+    /^Too much coin is attached; closest rule "rule 2": the attached coin 2 ETH exceeds the limit of 1 ETH; there is no argument to\. Next rule "rule 1": the contract \w+ is not \w+$/,
   );
   assert.equal(
-    whyNot(judgeBy(policyOf([{ operation: 'refresh' }]), [call()])),
-    'no rule covers this operation and key',
+    whyNotBy(policyOf([{ operation: 'refresh' }]), [call()]),
+    'No rule allows it; no rule covers this operation and key',
   );
 });
 
@@ -470,7 +471,7 @@ test('a denial omits rules for other keys, and names rules for other message typ
     { ...CALLS, kind: 'text' },
     { ...CALLS, key: 'other' },
   ];
-  const named = (rules: object[]) => whyNot(judgeBy(policyOf(rules), [call()])).match(/rule \d/g);
+  const named = (rules: object[]) => whyNotBy(policyOf(rules), [call()]).match(/rule \d/g);
   assert.deepEqual(named([...others, { ...CALLS, contract: SAFE }]), ['rule 2']);
   assert.deepEqual(named(others), ['rule 0']);
 });
@@ -518,8 +519,8 @@ test("a denial first names the rule for the contract, and says what the contract
     { ...CALLS, ...limited, contract: VAULT, to: '@payees' },
   ]);
   assert.match(
-    whyNot(judgeBy(policy, [call()])),
-    /^closest rule "rule 1": the asset is not known: the entry of deposit in contracts names none; there is no recipient\. Next rule "rule 0"/,
+    whyNotBy(policy, [call()]),
+    /^No rule covers this asset; closest rule "rule 1": the asset is not known: the entry of deposit in contracts names none; there is no recipient\. Next rule "rule 0"/,
   );
   assert.equal(
     said({ ...CALLS, ...limited }, call({ asset: 'ETH', amount: '5' })),

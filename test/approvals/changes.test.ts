@@ -159,6 +159,21 @@ const SECTIONS = {
       ...rule,
     })),
   ),
+  budgets: several(
+    withAny(
+      {
+        name: title,
+        assets: one([{ asset: 'BTC' }], [{ chain: 1, asset: 'ETH' }], [{ chain: 10, asset: 'ETH' }]),
+      },
+      {
+        to: one('Acme', '@payees'),
+        key: one('treasury', 'payroll'),
+        perDay: one('1', '2'),
+        monthZone: one('Europe/Zurich', 'Asia/Tokyo'),
+        totals: title,
+      },
+    ).map((budget) => ({ perMonth: '7', ...budget })),
+  ),
   tests: several(
     withAny(
       {

@@ -99,6 +99,7 @@ test('a denial reveals nothing about other keys and clients', () => {
 test('a peer cannot inject its own text or addresses into the command that a hint suggests', () => {
   const naming = (address: string, list: string): Refusal => ({
     type: 'policy',
+    cause: '\nhint: y',
     rules: [{ rule: 'a', failures: [{ field: 'to', reason: '\nhint: x', payee: { address, list } }] }],
   });
   for (const refusal of [naming('a; b', 'payees'), naming(STRANGER, '$(a)'), naming(STRANGER, '--file')])

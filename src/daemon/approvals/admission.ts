@@ -89,9 +89,10 @@ export class Admission implements Disposable {
   #counts(): RequestSpendCount[] {
     return this.#judgements.flatMap(({ counts }, at) => {
       const request = this.#requests[at]!;
-      return counts.map(({ rule, sum, amount, message, consumes }) => {
-        const signedFee = message === undefined ? undefined : request.messages[message]!.signedFee;
-        return { rule, sum, amount, message, consumes, signedFee, id: request.id, digest: digestOf(request) };
+      return counts.map((count) => {
+        const signedFee =
+          count.message === undefined ? undefined : request.messages[count.message]!.signedFee;
+        return Object.assign({ signedFee, id: request.id, digest: digestOf(request) }, count);
       });
     });
   }

@@ -42,7 +42,8 @@ export function evaluatePayments(
       { ...inputs, replaced: undefined },
     ];
     const rules = policy.rules.filter((rule) => !isLeftOut(rule, of.paymentRequest!.without));
-    const judged = evaluatePolicy({ ...policy, rules: rules.map(withoutLimits) }, asked, given, plain);
+    const unlimited = { ...policy, rules: rules.map(withoutLimits), budgets: [] };
+    const judged = evaluatePolicy(unlimited, asked, given, plain);
     // The whole policy gives the true reason for a denial, and may have changed since the submission.
     return judged.decision === 'rejected' ? evaluatePolicy(policy, asked, given, plain) : judged;
   };

@@ -3,15 +3,15 @@
  * enough approvers must have approved it with their passkeys. Each daemon evaluates every request itself,
  * including the requests that start at its own party.
  *
- * A rule can have limits per day or month. They hold for the whole cluster (see ../limits).
+ * Budgets, and the limits of rules per day or month, hold for the whole cluster (see ../limits).
  */
 
 import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
-import type { TotalName } from '../../approvals/condition.js';
 import { Enrolments, type FirstUse } from '../../approvals/enrolments.js';
 import { labelsAt } from '../../approvals/holds.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import type { Period } from '../../approvals/limits.js';
+import type { TotalKind } from '../../approvals/parts.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { PolicyEvaluation, SpendCount } from '../../approvals/rules.js';
 import type { TotalKey } from '../../approvals/spend-entries.js';
@@ -50,8 +50,6 @@ export class PolicyApprovals {
   /** Called when a request has been evaluated again, and still waits for approvers. */
   stillWaits: (request: ApprovalRequest) => void = () => {};
   readonly #context: PolicyContext;
-  /** The ids of the requests that wait because the parties' figures for a limit differ. */
-  #disputed = new Set<string>();
   /** Holds the requests that wait for a human decision. */
   readonly #waiting: ManualApprovals;
   readonly #changes: PolicyChanges;
@@ -173,28 +171,12 @@ export class PolicyApprovals {
   }
 
   /**
-   * Whether the request waits only because this party's policy may be outdated, or because the figures for a
-   * limit differ. Approvers can do nothing about such a request, so they are not notified.
+   * Whether the request waits only because this party's policy may be outdated. Approvers can do nothing about
+   * such a request, so they are not notified.
    */
   #needsNoApprover(request: ApprovalRequest): boolean {
-    if (this.#disputed.has(request.id)) return true;
     const verdict = this.isBehind(request.from) ? this.verdictOn(request) : undefined;
     return verdict?.is === 'wait' && verdict.until === 'caught up';
-  }
-
-  /** Whether the request waits only because the parties' figures for a limit differ. */
-  waitsForFigures({ id }: { readonly id: string }): boolean {
-    return this.#disputed.has(id) && this.#waiting.waitsForPolicy(id);
-  }
-
-  /**
-   * Returns the ids of the requests that have had to wait for the parties' figures to agree, and forgets
-   * them.
-   */
-  takeDisputed(): ReadonlySet<string> {
-    const ids = this.#disputed;
-    this.#disputed = new Set();
-    return ids;
   }
 
   /**
@@ -218,8 +200,8 @@ export class PolicyApprovals {
     return describeChange(changesOf(before, after), warnings);
   }
 
-  /** Returns how much the cluster has used of a limit of `rule`, as a decimal string. */
-  spent(rule: string, sum: TotalName, period: Period = 'day'): string {
+  /** Returns how much the cluster has used of a limit of a rule or budget, as a decimal string. */
+  spent(rule: string, sum: TotalKind, period: Period = 'day'): string {
     const { limits, clock } = this.#context;
     return decimal(
       limits.totals.used(this.#policy(), { rule, sum, period }, clock.now().getTime()),
@@ -289,7 +271,8 @@ export class PolicyApprovals {
       rejection: decisions.rejectionOf(request.id)?.approval,
       suspended,
       spent: seen ? asSeen : spentBy((key) => totals.used(policy, key, now.getTime(), { atHand })),
-      undisputed: spentBy((key) => totals.undisputed(policy, key, now.getTime(), { atHand })),
+      useOf: (key) => totals.describe(policy, key, now.getTime()),
+      self: this.#context.self,
       replaced: spending.replacedBy(policy, request.messages, now.getTime()),
       spentOrReserved:
         !seen && (reserved !== undefined || agreed < now.getTime()) ? spentOrReserved : undefined,
@@ -317,10 +300,6 @@ export class PolicyApprovals {
     if (this.file.policy === undefined)
       return { decision: 'rejected', by, reason: `${this.#context.self} has no approval policy` };
     const verdict = this.verdictOn(request);
-    if (verdict.is === 'wait' && verdict.until === 'figures agreed') {
-      this.#disputed.add(request.id);
-      this.#context.limits.noteDispute();
-    } else this.#disputed.delete(request.id);
     if (verdict.is === 'deny') return rejectionDecision(by, verdict.refusal);
     if (verdict.is === 'wait' && verdict.until !== 'reservation ended') return undefined;
     const decision = 'approved';

@@ -87,7 +87,7 @@ export class PolicyChanges {
         (record) => record.party === self && identity.verify(record, gateDigest(id)) === 'current',
       );
     if (!isApproved && !hasAgreed)
-      throw refused(`the change of the approval policy is not approved: ${whyNot(judgement)}`);
+      throw refused(`the change of the approval policy is not approved: ${whyNot({ judgement })}`);
     this.#relayedChangeIds.set(sender, id);
     const senders = [...this.#relayedChangeIds.keys()].filter(
       (peer) => this.#relayedChangeIds.get(peer) === id,

@@ -9,6 +9,7 @@ import { approverField } from '../../approvals/enrolments.js';
 import { title } from '../../approvals/fields.js';
 import type { ConditionFailure } from '../../approvals/refusals.js';
 import type { PolicyEvaluation } from '../../approvals/rules.js';
+import { capital } from '../../approvals/wording.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible, quotedText } from '../../core/untrusted.js';
 import type { DecodedItem } from '../../party/operation.js';
@@ -40,6 +41,7 @@ const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
     'feesPerDay',
   ),
   ...sameRemedyFor('ask for less, or wait for the next month', 'perMonth', 'monthZone'),
+  ...sameRemedyFor('ask for less, or see when the budget has room: ecdsa-mpc approvals show', 'budget'),
   ...sameRemedyFor('ask for a shorter lifetime', 'days', 'minutes'),
   ...sameRemedyFor('create a stronger key, such as P-256 or RSA with 3072 bits', 'weakKey'),
   ...sameRemedyFor('see who can approve: ecdsa-mpc approvals show', 'approvals'),
@@ -50,6 +52,26 @@ const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
     ...(['ca', 'statuses', 'user', 'host', 'claimedHost', 'criticalOptions', 'forceCommand'] as const),
     ...(['sourceAddress', 'extensions', 'namespace', 'issuer', 'subject', 'audience'] as const),
   ),
+};
+
+/** The sentence with which a denial begins, unless the failure has one of its own. */
+const CAUSES: { readonly [K in ConditionFailure['field']]?: string } = {
+  from: 'This party may not ask for it',
+  client: 'This client may not ask for it',
+  hours: 'It is outside the allowed hours',
+  to: 'The recipient is not allowed',
+  notBefore: 'The recipient is on hold',
+  value: 'Too much coin is attached',
+  days: 'The lifetime is not allowed',
+  minutes: 'The lifetime is not allowed',
+  approvals: 'It cannot get the approvals that it needs',
+  kind: 'No rule covers this message type',
+  chain: 'No rule covers this chain',
+  asset: 'No rule covers this asset',
+  account: 'No rule covers the paying account',
+  contract: 'No rule covers this contract',
+  function: 'No rule covers this function',
+  allow: 'The message has a risk that no rule allows',
 };
 
 const reason = z.string().max(MAX_TEXT);
@@ -71,6 +93,8 @@ export const refusalSchema = z.discriminatedUnion('type', [
    */
   z.strictObject({
     type: z.literal('policy'),
+    /** The nearest cause, in one or two sentences without the last full stop. */
+    cause: reason,
     /** Set only for a batch operation on many keys: the key for which no rule allows the operation. */
     key: reason.exactOptional(),
     rules: z
@@ -106,10 +130,18 @@ type Denial = Extract<Refusal, { type: 'policy' }>;
 export const dependsOnRules = ({ type }: Refusal): boolean =>
   type === 'policy' || type === 'check' || type === 'not-holder';
 
-export const policyRefusal = ({ nearest, key }: PolicyEvaluation): Denial => ({
+function causeOf({ nearest: [rule] }: PolicyEvaluation): string {
+  const [failed] = rule?.failures ?? [];
+  if (failed === undefined) return 'No rule allows it';
+  return failed.cause ?? CAUSES[failed.field] ?? capital(failed.reason);
+}
+
+/** `remark` is a sentence that follows the cause. */
+export const policyRefusal = (judgement: PolicyEvaluation, remark?: string): Denial => ({
   type: 'policy',
-  ...(key && { key }),
-  rules: nearest.slice(0, MAX_RULES).map(({ rule, failures }) => ({
+  cause: legible(causeOf(judgement), MAX_TEXT / 2) + (remark ? `. ${legible(remark, MAX_TEXT / 2 - 2)}` : ''),
+  ...(judgement.key && { key: judgement.key }),
+  rules: judgement.nearest.slice(0, MAX_RULES).map(({ rule, failures }) => ({
     rule,
     failures: failures.slice(0, MAX_FAILURES).map((failed) => ({
       field: failed.field,
@@ -137,13 +169,19 @@ export const reasonOf = (refusal: Refusal): string => legible(textOf(refusal), M
  * Explains why the approval policy does not allow a request. The text is meant to follow a colon in an error
  * message.
  */
-export const whyNot = (judgement: PolicyEvaluation): string =>
-  legible(rulesText(policyRefusal(judgement)), MAX_TEXT);
+export function whyNot(verdict: {
+  readonly judgement: PolicyEvaluation;
+  readonly refusal?: Refusal;
+}): string {
+  const denial = verdict.refusal?.type === 'policy' ? verdict.refusal : policyRefusal(verdict.judgement);
+  return legible(`${denial.cause}; ${rulesText(denial)}`, MAX_TEXT);
+}
 
 function textOf(refusal: Refusal): string {
   if (refusal.type === 'person')
     return `rejected by ${refusal.person}${refusal.reason && `: ${quotedText(refusal.reason, 2 * MAX_TEXT)}`}`;
-  return refusal.type === 'policy' ? `denied by the approval policy: ${rulesText(refusal)}` : refusal.reason;
+  if (refusal.type !== 'policy') return refusal.reason;
+  return `${refusal.cause}. It is denied by the approval policy: ${rulesText(refusal)}`;
 }
 
 function rulesText({ key, rules }: Denial): string {

@@ -13,11 +13,18 @@ import {
   type RuleRequest,
   type VerifiedApproval,
 } from '../../approvals/rules.js';
+import type { TotalKey } from '../../approvals/spend-entries.js';
+import { joined } from '../../approvals/wording.js';
+import { decimal, MAX_DECIMALS } from '../../content/amount.js';
+import type { PartyName } from '../../core/errors.js';
+import type { LimitUse } from '../limits/cluster-totals.js';
 import type { ApprovalRequest } from './approval-request.js';
 import { evaluateBatchOperation } from './evaluate-batch.js';
 import { evaluatePayments } from './evaluate-payments.js';
 import type { PaymentBasis } from './payment-rows.js';
 import { approverRefusal, policyRefusal, type Refusal } from './refusal.js';
+
+const MAX_REPORTERS = 3;
 
 export interface VerdictInputs {
   readonly request: ApprovalRequest;
@@ -30,8 +37,9 @@ export interface VerdictInputs {
   readonly rejection: PasskeyApproval | undefined;
   readonly suspended: ReadonlySet<string>;
   readonly spent: EvaluationInputs['spent'];
-  /** Like `spent`, but without the figures that another member of the same quorum contradicts. */
-  readonly undisputed?: EvaluationInputs['spent'];
+  /** Says who has reported a total. A denial names the parties other than `self`. */
+  readonly useOf?: (key: TotalKey) => LimitUse;
+  readonly self?: PartyName;
   readonly replaced?: EvaluationInputs['replaced'];
   /**
    * Like `spent`, returns how much of a limit has been used. But it is more cautious, and also counts:
@@ -54,18 +62,17 @@ export type Verdict = { readonly judgement: PolicyEvaluation } & (
   | { readonly is: 'allow' }
   | {
       readonly is: 'wait';
-      readonly until: 'approved' | 'suspension lifted' | 'reservation ended' | 'figures agreed' | 'caught up';
+      readonly until: 'approved' | 'suspension lifted' | 'reservation ended' | 'caught up';
     }
   | { readonly is: 'deny'; readonly refusal: Refusal }
 );
 
 /**
- * Computes the verdict. Four obstacles may be temporary, so they normally make a request wait instead of
+ * Computes the verdict. Three obstacles may be temporary, so they normally make a request wait instead of
  * denying it:
  *
  * - An approver is suspended: that person's approvals do not count until an operator lifts the suspension.
  * - Another request has reserved part of a limit.
- * - A limit is used up only by a figure that another party contradicts. One of the two may be dishonest.
  * - This party may have missed a policy change.
  */
 export function verdictOf(inputs: VerdictInputs): Verdict {
@@ -88,7 +95,22 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
 
   const judgement = spentOrReserved === undefined ? strict : judgeWith({ now, replaced, suspended, spent });
   if (judgement.decision === 'approved') return { is: 'wait', until: 'reservation ended', judgement };
-  const deny = (): Verdict => ({ is: 'deny', refusal: policyRefusal(judgement), judgement });
+  const deny = (): Verdict => {
+    let refusal: Refusal | undefined;
+    return {
+      is: 'deny',
+      judgement,
+      // Planning a file tries many requests, and reads the reasons of few.
+      get refusal() {
+        const total = judgement.nearest[0]?.failures[0]?.total;
+        refusal ??= policyRefusal(
+          judgement,
+          total && inputs.useOf && sourceOf(inputs.useOf(total), inputs.self),
+        );
+        return refusal;
+      },
+    };
+  };
   // This request is one part of a batch operation on many keys (`lot`). Approvers decide only on the batch
   // operation as a whole, and are never asked about its parts. So this request must not wait for approvers.
   if (request.lot !== undefined) return deny();
@@ -112,10 +134,21 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
       };
     }
   }
-  const { undisputed } = inputs;
-  if (undisputed !== undefined && judgeWith({ now, replaced, spent: undisputed }).decision !== 'rejected')
-    return { is: 'wait', until: 'figures agreed', judgement: { ...judgement, decision: 'waiting' } };
   return inputs.isBehind
     ? { is: 'wait', until: 'caught up', judgement: { ...judgement, decision: 'waiting' } }
     : deny();
+}
+
+/** The largest figure counts, so one dishonest party can use up a limit. Operators must learn which one. */
+function sourceOf({ isUnknown, quorums }: LimitUse, self: PartyName | undefined): string | undefined {
+  if (isUnknown) return `It counts as used up until ${self} has the totals of its peers`;
+  const reported = quorums
+    .filter(({ party }) => party !== self)
+    .sort((a, b) => Number(a.units < b.units) - Number(a.units > b.units))
+    .slice(0, MAX_REPORTERS)
+    .map(({ party, units, sources }) => {
+      const source = sources.length > 0 ? ` (second-hand, from ${sources.join(', ')})` : '';
+      return `${party} reports ${decimal(units, MAX_DECIMALS)}${source}`;
+    });
+  return reported.length === 0 ? undefined : `Of the total, ${joined(reported)}`;
 }

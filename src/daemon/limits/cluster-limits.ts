@@ -12,9 +12,14 @@
  *
  * This file connects those parts to the daemon.
  */
-import { limitsOf } from '../../approvals/limits.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import type { SpendEntry, TotalKey } from '../../approvals/spend-entries.js';
+import {
+  accountOf,
+  limitOf,
+  type SpendEntry,
+  type TotalKey,
+  totalKeysOf,
+} from '../../approvals/spend-entries.js';
 import type { RequestSpendCount, SpendPlan } from '../../approvals/spend-plan.js';
 import type { CountedSpend, Spending } from '../../approvals/spending.js';
 import { partiesOf } from '../../config/cluster.js';
@@ -26,7 +31,7 @@ import { refused } from '../../party/request-fields.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { BusyError } from '../busy-error.js';
-import { ClusterTotals, limitOf } from './cluster-totals.js';
+import { ClusterTotals } from './cluster-totals.js';
 import { LimitExchange } from './limit-exchange.js';
 import { MAX_FOLDERS, type SignedReport } from './limit-messages.js';
 import { LimitProblems, oldCopyProblem } from './limit-problems.js';
@@ -81,8 +86,6 @@ export class ClusterLimits implements Disposable {
   readonly #sessionCounts = new Map<PartyName, number>();
   /** The peers that have sent all their statements, such as freezes. */
   readonly #withStatements = new Set<PartyName>();
-  /** Called when the figures of another party have changed, or when they count differently. */
-  changed: () => void = () => {};
   /** Whether this party has told its peers that it applies rules. That is not so yet when it starts. */
   #isAnnounced = false;
   /** A cache of `awaitedWitnesses`, which reads the list of all keys. */
@@ -103,7 +106,7 @@ export class ClusterLimits implements Disposable {
       own: () => this.spending.stored,
       reports: () => this.#reports(),
       folderOf: (party) => this.#folderOf(party),
-      isWitness: (party, id) => this.#isWitness(party, id),
+      isWitness: (party, id) => id === this.#folderOf(party) && !this.ignored.includes(party),
       unknownUntil: (policy, key) => this.#unknownUntil(policy, key),
     });
     this.exchange = new LimitExchange({
@@ -122,7 +125,8 @@ export class ClusterLimits implements Disposable {
         // A peer's question can arrive before this party has greeted anybody. The answer needs the report.
         this.followMode();
         if (report !== undefined) this.keeper.stored.put(report);
-        if (this.#noteWitness(peer) || report !== undefined) this.#reportsChanged();
+        this.#noteWitness(peer);
+        if (report !== undefined) this.#reportsChanged();
       },
     });
     this.spending.changed = () => {
@@ -169,7 +173,6 @@ export class ClusterLimits implements Disposable {
     this.keeper.stored.setIgnored(on ? [...rest, party].toSorted() : rest);
     this.#awaited = undefined;
     this.exchange.peersChanged();
-    this.changed();
   }
 
   linkUp(peer: PartyName): void {
@@ -195,7 +198,7 @@ export class ClusterLimits implements Disposable {
   /** Called when `peer` has sent all its statements. */
   statementsReceived(peer: PartyName): void {
     this.#withStatements.add(peer);
-    if (this.#noteWitness(peer)) this.changed();
+    this.#noteWitness(peer);
   }
 
   /** Called when the holders of a key may have changed. */
@@ -256,7 +259,7 @@ export class ClusterLimits implements Disposable {
     const planned = planAt(counts);
     this.spending.unname(planned);
     const entries = entriesOf(planned);
-    const keys = keysOf(policy, counts);
+    const keys = keysOf(policy, entries);
     const exceeded = (reserved: ReadonlyMap<PartyName, readonly SpendEntry[]>): TotalKey | undefined =>
       keys.find(
         (key) => this.totals.used(policy, key, boundsOf(clock).agreed, { reserved }) > limitOf(policy, key),
@@ -320,22 +323,14 @@ export class ClusterLimits implements Disposable {
     );
   }
 
-  /** Records that a request waits only because of a contradicted figure. `status` then names both parties. */
-  noteDispute(): void {
-    this.#problems.disputed();
-  }
-
   /** Returns messages for the operator about what keeps the limits from working normally. */
   problems(): string[] {
     const policy = this.#context.policyInForce();
     const now = this.#context.clock.now().getTime();
-    const keys = (policy?.rules ?? []).flatMap((rule) =>
-      limitsOf(rule).map((limit) => ({ ...limit, rule: rule.name })),
-    );
+    const keys = policy === undefined ? [] : totalKeysOf(policy);
     return this.#problems.list({
       identity: this.spending.stored.identity,
       awaited: keys.some((key) => now < this.#unknownUntil(policy!, key)) ? this.#awaited! : [],
-      uses: () => keys.map((key) => [key, this.totals.describe(policy!, key, now)]),
     });
   }
 
@@ -363,15 +358,6 @@ export class ClusterLimits implements Disposable {
     return reports.sort((a, b) => a.since - b.since).at(-1)?.folder;
   }
 
-  #isWitness(party: PartyName, folder: string | undefined): boolean {
-    // The last report of a lost folder may lack its last payments. But only a report shows that the folder
-    // has existed. Without one, a dishonest cosigner may have invented it.
-    if (folder !== undefined && folder !== this.#folderOf(party) && this.keeper.stored.find(party, folder))
-      return false;
-    if (party === this.#context.self) return this.#appliesRules;
-    return this.exchange.folderOf(party) !== null && !this.ignored.includes(party);
-  }
-
   /** Returns the label for a session. Throws if this party could not keep or report totals under it. */
   #labelOf(signers: readonly PartyName[]): string {
     if (this.keeper.own === undefined)
@@ -392,38 +378,36 @@ export class ClusterLimits implements Disposable {
     });
   }
 
-  #unknownUntil({ rules }: ApprovalPolicy, { rule, period }: TotalKey): number {
+  #unknownUntil(policy: ApprovalPolicy, { rule, sum, period }: TotalKey): number {
     const { store, clock } = this.#context;
     const loss = recoveryStateOf(store).folder;
     if (loss === null) return 0;
-    const until = forgottenAt(loss.at, period, rules.find(({ name }) => name === rule)?.monthZone);
+    const until = forgottenAt(loss.at, period, accountOf(policy, rule, sum).monthZone);
     if (until < boundsOf(clock).settled) return 0;
     this.#awaited ??= awaitedWitnesses(store, this.ignored);
     return this.#awaited.length === 0 ? 0 : until;
   }
 
   /**
-   * After a loss, records that `peer` has said all that it knows. Returns whether that is new. A report can
-   * overtake the peer's statements. It must wait for them, because this party believes a former freeze of its
-   * own only from a peer that it has not heard yet.
+   * After a loss, records that `peer` has said all that it knows. A report can overtake the peer's
+   * statements. It must wait for them, because this party believes a former freeze of its own only from a peer
+   * that it has not heard yet.
    */
-  #noteWitness(peer: PartyName): boolean {
+  #noteWitness(peer: PartyName): void {
     const recovery = recoveryStateOf(this.#context.store);
-    if (!recovery.awaitsAnswerFrom(peer) || !this.#withStatements.has(peer)) return false;
+    if (!recovery.awaitsAnswerFrom(peer) || !this.#withStatements.has(peer)) return;
     const folder = this.exchange.folderOf(peer);
     const hasReported = this.exchange.reports.some((each) => each.party === peer && each.folder === folder);
-    if (folder !== null && !hasReported) return false;
+    if (folder !== null && !hasReported) return;
     unlessFileFails(() => {
       this.keeper.save();
       recovery.noteHeard(peer);
     });
     this.#awaited = undefined;
-    return true;
   }
 
   #reportsChanged(): void {
     this.#saveTimer ??= this.#context.clock.after(SAVE_MILLIS, () => this.#save());
-    this.changed();
   }
 
   /** Writes the reports. If that fails, the next change tries again. */

@@ -2,27 +2,27 @@
  * Holds what this party knows about the spend totals of all parties, and answers how much of a limit is used.
  * It reads the party's own totals and the reports of the others, and changes none of them.
  */
-import { limitsOf } from '../../approvals/limits.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import {
   countsAt,
   endOf,
   entriesFor,
+  limitOf,
   PERIOD_MILLIS,
   type SpendEntry,
   type TotalKey,
 } from '../../approvals/spend-entries.js';
 import type { StoredTotals } from '../../approvals/spending-file.js';
-import { larger, unitsOf } from '../../content/amount.js';
+import { larger } from '../../content/amount.js';
 import type { PartyName } from '../../core/errors.js';
 import {
   breakdownOf,
   type Figure,
   type FolderFigures,
   figuresOf,
+  type IsWitness,
   type QuorumFigure,
   totalOf,
-  type Witnesses,
   without,
 } from './figures.js';
 import { membersOf } from './quorum-labels.js';
@@ -39,7 +39,7 @@ export interface TotalsSources {
   readonly reports: () => readonly Report[];
   /** The id of a party's current state folder. Undefined if the party applies no rules, or is unknown. */
   readonly folderOf: (party: PartyName) => string | undefined;
-  readonly isWitness: Witnesses['isWitness'];
+  readonly isWitness: IsWitness;
   /** Returns the time until which this total may lack payments that only an absent peer knows of. */
   readonly unknownUntil: (policy: ApprovalPolicy, key: TotalKey) => number;
 }
@@ -66,11 +66,6 @@ export interface LimitUse {
   readonly quorums: readonly QuorumFigure[];
 }
 
-export const limitOf = ({ rules }: ApprovalPolicy, { rule, sum, period }: TotalKey): bigint => {
-  const limits = limitsOf(rules.find(({ name }) => name === rule) ?? {});
-  return unitsOf(limits.find((each) => each.sum === sum && each.period === period)?.limit ?? '0');
-};
-
 interface CachedFigures {
   readonly policy: ApprovalPolicy;
   readonly time: number;
@@ -92,21 +87,10 @@ export class ClusterTotals {
     return this.#orUnknown(totalOf(this.#folders(policy, key, time, options)), policy, key, time, options);
   }
 
-  /** Like {@link used}, but without what another member of the same quorum contradicts. */
-  undisputed(policy: ApprovalPolicy, key: TotalKey, time: number, options: TotalOptions = {}): bigint {
-    return this.#orUnknown(
-      this.#breakdown(policy, key, time, options).undisputed,
-      policy,
-      key,
-      time,
-      options,
-    );
-  }
-
   describe(policy: ApprovalPolicy, key: TotalKey, time: number): LimitUse {
-    const { own, reports, unknownUntil } = this.#sources;
+    const { self, own, reports, isWitness, unknownUntil } = this.#sources;
     const used = this.used(policy, key, time);
-    const { quorums } = this.#breakdown(policy, key, time, {});
+    const quorums = breakdownOf(this.#folders(policy, key, time, {}), self, isWitness);
     const reported = reports().flatMap(({ lines }) => [...lines.values()]);
     const entries = entriesFor([...own().entries, ...reported.map(({ entry }) => entry)], policy, key);
     const exceptions = [
@@ -147,20 +131,6 @@ export class ClusterTotals {
       units,
       [...reserved.values()].reduce((sum, figure) => sum + figure.units, limitOf(policy, key)),
     );
-  }
-
-  #breakdown(
-    policy: ApprovalPolicy,
-    key: TotalKey,
-    time: number,
-    options: TotalOptions,
-  ): ReturnType<typeof breakdownOf> {
-    const { self, folderOf, isWitness } = this.#sources;
-    return breakdownOf(this.#folders(policy, key, time, options), {
-      self,
-      folder: folderOf(self),
-      isWitness,
-    });
   }
 
   #folders(

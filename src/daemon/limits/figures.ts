@@ -17,8 +17,6 @@ export interface Figure {
   readonly parts: ReadonlyMap<string, bigint>;
 }
 
-const NOTHING: Figure = { units: 0n, parts: new Map() };
-
 /** The figures of one state folder, by the label of the quorum. */
 export interface FolderFigures {
   readonly party: PartyName;
@@ -113,84 +111,43 @@ function sumOf(quorums: readonly (readonly Figure[])[]): bigint {
  */
 export const totalOf = (folders: readonly FolderFigures[]): bigint => sumOf([...claimsOf(folders).values()]);
 
-/** What this party needs to know in order to tell which figures are contradicted. */
-export interface Witnesses {
-  readonly self: PartyName;
-  /** The id of this party's state folder, if it applies rules. */
-  readonly folder: string | undefined;
-  /**
-   * Whether `party` can contradict a figure for its state folder `folder`. It cannot if it applies no rules,
-   * is ignored, or has lost that folder.
-   */
-  readonly isWitness: (party: PartyName, folder: string | undefined) => boolean;
-}
+/** Whether `party` has this state folder today, and is heeded. Only then can it contradict a figure. */
+export type IsWitness = (party: PartyName, folder: string) => boolean;
 
 /** One quorum's share of the cluster's total. */
 export interface QuorumFigure {
   /** The signers. Empty for the totals of version 0.4. */
   readonly signers: readonly PartyName[];
-  /** The largest figure, and the party that reports it. */
+  /** The largest figure, and the party that reports it or, if it is unverified, has passed it on. */
   readonly units: bigint;
   readonly party: PartyName;
-  /** Set if the largest figure is unverified. It lists all parties that could have invented the figure. */
-  readonly sources?: readonly PartyName[];
+  /** The other parties that could have invented an unverified figure, its author first. */
+  readonly sources: readonly PartyName[];
   /** Set if another member has a lower figure. */
   readonly contradiction?: { readonly party: PartyName; readonly units: bigint } | undefined;
 }
 
 const byUnits = (a: Figure, b: Figure): number => Number(b.units > a.units) - Number(b.units < a.units);
 
-/**
- * Returns the figure of a quorum that is beyond dispute. `claims` are the verified figures, largest
- * first.
- *
- * - A party believes itself.
- * - Otherwise the lowest figure of a member counts, among the members that are witnesses.
- * - Totals of version 0.4 name no signers. But every payment had a cosigner, so the largest figure counts up
- *   to the sum of the others.
- */
-function undisputedOf(
-  label: string,
-  claims: readonly Claim[],
-  { self, folder, isWitness }: Witnesses,
-): Claim {
-  const of = (party: PartyName): Claim =>
-    claims.find((claim) => claim.party === party) ?? { ...NOTHING, party, folder: '', via: [] };
-  if (claims.length === 0) return of(self);
-  if (label === NO_QUORUM) {
-    const [largest] = claims as [Claim];
-    if (largest.party === self) return largest;
-    const others = [...new Set(claims.map(({ party }) => party))].filter((party) => party !== largest.party);
-    const units = others.reduce((sum, party) => sum + of(party).units, 0n);
-    return units >= largest.units ? largest : { ...of(others[0] ?? self), units };
-  }
-  const members = membersOf(label);
-  if (folder !== undefined && members.get(self) === folder) return of(self);
-  const witnesses = [...members.keys()].filter((party) => isWitness(party, members.get(party))).map(of);
-  return witnesses.sort(byUnits).at(-1) ?? claims[0]!;
-}
-
-/**
- * Returns the share of each quorum, and the total that remains if every contradicted or unverified figure is
- * wrong. A dishonest party can report too much, so a request is denied only if it exceeds a limit even by
- * that total.
- */
+/** Returns the share of each quorum. Of equal figures, this party's own is named. */
 export function breakdownOf(
   folders: readonly FolderFigures[],
-  witnesses: Witnesses,
-): { readonly quorums: readonly QuorumFigure[]; readonly undisputed: bigint } {
-  const chosen: Figure[][] = [];
-  const quorums = Array.from(claimsOf(folders), ([label, claims]): QuorumFigure => {
-    claims.sort((a, b) => byUnits(a, b) || a.via.length - b.via.length);
+  self: PartyName,
+  isWitness: IsWitness,
+): QuorumFigure[] {
+  return Array.from(claimsOf(folders), ([label, claims]): QuorumFigure => {
+    const distance = ({ party, via }: Claim): number => via.length + Number(party !== self);
+    claims.sort((a, b) => byUnits(a, b) || distance(a) - distance(b));
     const [{ party, units, via }] = claims as [Claim];
-    const verified = claims.filter((claim) => claim.via.length === 0);
-    const sure = undisputedOf(label, verified, witnesses);
-    // Equal figures can name different messages. That is no dispute, because no operator could resolve it.
-    chosen.push(sure.units < units ? [sure] : claims);
-    const signers = [...membersOf(label).keys()];
-    if (via.length > 0) return { signers, units, party: via.at(-1)!, sources: [...new Set([party, ...via])] };
-    const contradiction = sure.units < units ? { party: sure.party, units: sure.units } : undefined;
-    return { signers, units, party, contradiction };
-  });
-  return { quorums: quorums.filter(({ units }) => units > 0n), undisputed: sumOf(chosen) };
+    const members = membersOf(label);
+    const witnesses = [...members].flatMap(([name, folder]) => {
+      const claim = claims.find((each) => each.party === name && each.folder === folder);
+      return folder !== undefined && isWitness(name, folder)
+        ? { party: name, units: claim?.units ?? 0n }
+        : [];
+    });
+    const contradiction = witnesses.find((each) => each.units < units);
+    const sources = [party, ...via];
+    return { signers: [...members.keys()], units, party: sources.pop()!, sources, contradiction };
+  }).filter(({ units }) => units > 0n);
 }

@@ -1,14 +1,15 @@
 /** Computes what a signing session must reserve, and which limits that affects. */
-import { limitsOf } from '../../approvals/limits.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import {
+  entriesFor,
   isSameAccount,
   merged,
   type SpendEntry,
   type TotalKey,
+  totalKeysOf,
   unitsIn,
 } from '../../approvals/spend-entries.js';
-import type { RequestSpendCount, SpendPlan } from '../../approvals/spend-plan.js';
+import type { SpendPlan } from '../../approvals/spend-plan.js';
 
 /** Returns the entries by which a plan raises the totals, followed by their named parts. */
 export function entriesOf({ parts }: SpendPlan): SpendEntry[] {
@@ -29,10 +30,6 @@ export function covers(reserved: readonly SpendEntry[], needed: readonly SpendEn
   );
 }
 
-/** Returns the totals that these amounts count against. */
-export function keysOf({ rules }: ApprovalPolicy, counts: readonly RequestSpendCount[]): TotalKey[] {
-  const names = new Set(counts.map(({ rule }) => rule));
-  return rules
-    .filter(({ name }) => names.has(name))
-    .flatMap((rule) => limitsOf(rule).map(({ sum, period }) => ({ rule: rule.name, sum, period })));
-}
+/** Returns the totals that these entries raise. A limit judges nothing else, even if it is exceeded. */
+export const keysOf = (policy: ApprovalPolicy, entries: readonly SpendEntry[]): TotalKey[] =>
+  totalKeysOf(policy).filter((key) => entriesFor(entries, policy, key).length > 0);

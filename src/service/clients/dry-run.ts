@@ -20,15 +20,6 @@ export async function dryRun(service: Service, client: Client, params: CallParam
   checkPaths(client, request.messages);
   if (!policyApprovals.isInForce) return;
   const verdict = currentVerdict(service.context, approvalRequest(request));
-  const { judgement } = verdict;
-  if (verdict.is === 'wait' && verdict.until === 'figures agreed')
-    throw new MpcError(
-      'UNREACHABLE',
-      'the request would wait, because the parties report different spend totals for a limit',
-      {
-        hint: `ask again later; the operator of ${self} finds the cause with: ecdsa-mpc status`,
-      },
-    );
-  if (judgement.decision === 'rejected')
-    throw new MpcError('REJECTED', `${self} would reject the request: ${whyNot(judgement)}`);
+  if (verdict.is === 'deny')
+    throw new MpcError('REJECTED', `${self} would reject the request: ${whyNot(verdict)}`);
 }

@@ -22,7 +22,7 @@ const folder = (party: string, figures: Record<string, Figure | number>, id = '1
 const [AB, AC, BC] = ['a:1,b:1', 'a:1,c:1', 'b:1,c:1'];
 
 const seenBy = (self: string, folders: FolderFigures[], unaware: string[] = []) =>
-  breakdownOf(folders, { self, folder: '1', isWitness: (party) => !unaware.includes(party) });
+  breakdownOf(folders, self, (party, id) => id === '1' && !unaware.includes(party));
 
 test('the largest figure of each quorum counts, and quorums add up', () => {
   const folders = [folder('a', { [AB]: 1, [AC]: 20 }), folder('b', { [AB]: 3, [BC]: 100 }), folder('c', {})];
@@ -34,26 +34,9 @@ test('a figure counts only for a quorum of its party and at least one other', ()
   assert.equal(totalOf([folder('a', { [BC]: 5, 'a:1': 7, 'a:1,a:2': 9, [AB]: 1 })]), 1n);
 });
 
-test('of the totals without a quorum, the largest counts, and is undisputed up to the sum of the others', () => {
-  const folders = [
-    folder('a', { [NO_QUORUM]: 7, [AB]: 10 }),
-    folder('b', { [NO_QUORUM]: 5, [AB]: 10 }),
-    folder('c', { [NO_QUORUM]: 1 }),
-  ];
+test('of the totals without a quorum, the largest counts', () => {
+  const folders = [folder('a', { [NO_QUORUM]: 7, [AB]: 10 }), folder('b', { [NO_QUORUM]: 5, [AB]: 10 })];
   assert.equal(totalOf(folders), 17n);
-  assert.deepEqual(
-    ['a', 'b', 'c'].map((self) => seenBy(self, folders).undisputed),
-    [17n, 16n, 16n],
-  );
-  // The party a has signed half of its total with each of the others.
-  const halves = [
-    folder('a', { [NO_QUORUM]: 10 }),
-    ...[...'bc'].map((each) => folder(each, { [NO_QUORUM]: 5 })),
-  ];
-  assert.deepEqual(seenBy('b', halves), {
-    quorums: [{ signers: [], units: 10n, party: 'a', contradiction: undefined }],
-    undisputed: 10n,
-  });
 });
 
 test('messages count once only if the honest members of both quorums name them', () => {
@@ -72,24 +55,22 @@ test('a party cannot raise the total by naming messages', () => {
   assert.equal(totalOf([folder('a', { [AB]: named, [AC]: named }), ...honest]), 10n);
 });
 
-test('a figure is contradicted by a lower one of a witness, and a party believes itself', () => {
+test('a figure is contradicted by a lower one of the state folder that has signed with it', () => {
   const folders = [folder('a', { [AB]: 9 }), folder('b', { [AB]: 2 }), folder('c', {})];
-  assert.deepEqual(seenBy('c', folders), {
-    quorums: [{ signers: ['a', 'b'], units: 9n, party: 'a', contradiction: { party: 'b', units: 2n } }],
-    undisputed: 2n,
-  });
-  assert.equal(seenBy('a', folders).undisputed, 9n);
-  assert.equal(seenBy('b', folders).undisputed, 2n);
-  assert.equal(seenBy('c', folders, ['b']).undisputed, 9n);
+  assert.deepEqual(seenBy('c', folders), [
+    { signers: ['a', 'b'], units: 9n, party: 'a', sources: [], contradiction: { party: 'b', units: 2n } },
+  ]);
+  assert.equal(seenBy('c', folders, ['b'])[0]!.contradiction, undefined);
+  const afterLoss = [folder('a', { 'a:1,b:0': 9 }), folder('b', {})];
+  assert.equal(seenBy('b', afterLoss)[0]!.contradiction, undefined);
 });
 
-test('equal figures that name different messages leave nothing in dispute', () => {
-  const folders = [
-    folder('a', { [AB]: figure(5, { x: 2 }), [AC]: figure(2, { x: 2 }) }),
-    folder('b', { [AB]: 5 }),
-    folder('c', { [AC]: figure(2, { x: 2 }) }),
-  ];
-  for (const self of 'abc') assert.equal(seenBy(self, folders).undisputed, totalOf(folders));
+test('of equal figures, a party names its own', () => {
+  const folders = [folder('a', { [AB]: 9 }), folder('b', { [AB]: 9 })];
+  assert.deepEqual(
+    [...'ab'].map((self) => seenBy(self, folders)[0]!.party),
+    ['a', 'b'],
+  );
 });
 
 const PARTIES = [...'abcd'];
@@ -154,9 +135,8 @@ test('with honest parties the total is exact, and nothing is contradicted', () =
   const property = fc.property(history, (all) => {
     const messages = all.map((each) => (each.quorums.length > 1 ? { ...each, namers: PARTIES } : each));
     const folders = PARTIES.map((party) => honestFolder(party, messages));
-    const { quorums, undisputed } = seenBy('a', folders);
-    assert.deepEqual([totalOf(folders), undisputed], [signedIn(messages), signedIn(messages)]);
-    assert.ok(quorums.every(({ contradiction }) => contradiction === undefined));
+    assert.equal(totalOf(folders), signedIn(messages));
+    assert.ok(seenBy('a', folders).every(({ contradiction }) => contradiction === undefined));
   });
   fc.assert(property, { seed: 1, numRuns: 200 });
 });

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY_MILLIS, SLOT_MILLIS } from '#src/approvals/spend-entries.js';
 import { SPENDING_FILE } from '#src/approvals/spending-file.js';
-import { decimal, MAX_DECIMALS } from '#src/content/amount.js';
+import type { QuorumFigure } from '#src/daemon/limits/figures.js';
 import { SILENT_MILLIS } from '#src/daemon/limits/limit-exchange.js';
 import { type LimitsMessage, MAX_FOLDERS, type SignedReport } from '#src/daemon/limits/limit-messages.js';
 import { bytesOf, digestOf, MAX_REPORT_BYTES, signedFormOf } from '#src/daemon/limits/report.js';
@@ -184,13 +184,13 @@ test('a transaction that is merged away within its own session is not named', ()
   assert.deepEqual([64, 65].map(digestsWith), [['A'], [undefined]]);
 });
 
-test('a figure under an invented folder or cosigner is disputed', () => {
+test('a figure under an invented folder or cosigner counts in the name of its author', () => {
   for (const cosigner of [`b:${'f'.repeat(16)}`, 'b', 'zoe']) {
     const { a, b, c } = start();
     const body = messageOf(c, [lineOf('10').replace('b,c', `${cosigner},c:${reportOf(c).folder}`)]);
     for (const party of [a, b]) {
       party.receive('c', { subject: 'limits', body });
-      assert.deepEqual([party.used, party.limits.totals.undisputed(POLICY, TOTAL, 1.8e12)], [10, 0n]);
+      assert.deepEqual([party.used, reportersAt(party)], [10, 'c']);
     }
   }
 });
@@ -271,9 +271,11 @@ test('reports are relayed to a party that was away, and survive its restart', ()
   assert.equal(c.used, 6);
 });
 
-/** Returns the total by which `party` denies requests. */
-const undisputedAt = ({ limits }: LimitParty): number =>
-  Number(decimal(limits.totals.undisputed(POLICY, TOTAL, 1.8e12), MAX_DECIMALS));
+/** Returns the parties through which `party` has got the largest figure, its author first. */
+function reportersAt({ limits }: LimitParty): string {
+  const [{ sources, party }] = limits.totals.describe(POLICY, TOTAL, 1.8e12).quorums as [QuorumFigure];
+  return [...sources, party].join('');
+}
 
 /** Lets `name` lose the reports of all other state folders, as a new machine has. */
 function forgetReports(parties: LimitParties, name: string): void {
@@ -283,22 +285,21 @@ function forgetReports(parties: LimitParties, name: string): void {
   party.restart();
 }
 
-test('a relayed report denies requests only if its author has signed it with the current certificate', () => {
-  const { parties, a, b, c } = start();
+test('a relayed report is second-hand unless its author has signed it with the current certificate', () => {
+  const { parties, a, c } = start();
   parties.connect('a', false);
   assert.ok(parties.pay(payment('bc', 6)));
-  a.receive('b', { subject: 'limits', body: messageOf(b, [...reportOf(b).lines]) });
-  const totalsAfter = (body: SignedReport): number[] => {
+  const totalsAfter = (body: SignedReport): unknown[] => {
     a.receive('b', { subject: 'report', body });
-    return [a.used, undisputedAt(a)];
+    return [a.used, reportersAt(a)];
   };
   a.certificates.set('c', 'second');
-  assert.deepEqual(totalsAfter(reportOf(c)), [6, 0]);
+  assert.deepEqual(totalsAfter(reportOf(c)), [6, 'cb']);
   a.certificates.clear();
   const lines = reportOf(c).lines.map((line) => line.replace('"amount":"6"', '"amount":"9"'));
-  assert.deepEqual(totalsAfter({ ...reportOf(c), lines, via: ['d'] }), [6, 0]);
-  assert.deepEqual(totalsAfter(reportOf(c)), [6, 6]);
-  assert.deepEqual(totalsAfter({ ...reportOf(c), lines, number: 99 }), [9, 6]);
+  assert.deepEqual(totalsAfter({ ...reportOf(c), lines, via: ['d'] }), [6, 'cb']);
+  assert.deepEqual(totalsAfter(reportOf(c)), [6, 'c']);
+  assert.deepEqual(totalsAfter({ ...reportOf(c), lines, number: 99 }), [9, 'cb']);
   a.limits.ignore('b', true);
   assert.equal(a.used, 6);
 });
@@ -313,9 +314,7 @@ test('a report that nobody can verify is passed on, until a party on its way is 
   b.clock.pass(2_000);
   b.restart();
   parties.connect('c', true, ['b']);
-  assert.deepEqual([c.used, undisputedAt(c)], [6, 0]);
-  c.limits.noteDispute();
-  assert.match(c.limits.problems().join(), /b reports that d and e signed 6, .* one of e, d, a, b reports/);
+  assert.deepEqual([c.used, reportersAt(c)], [6, 'edab']);
   for (const name of 'edab') {
     c.limits.ignore(name, true);
     assert.equal(c.used, 0, name);
@@ -363,7 +362,10 @@ test('a figure stays contradicted after a restart, before any peer has connected
   a.receive('c', { subject: 'report', body: { ...late, signature: testIdentity('b').sign(digestOf(late)) } });
   a.clock.pass(2_000);
   a.restart();
-  assert.deepEqual([a.used, undisputedAt(a)], [10, 0]);
+  assert.deepEqual(
+    [a.used, a.limits.totals.describe(POLICY, TOTAL, 1.8e12).quorums[0]?.contradiction?.party],
+    [10, 'b'],
+  );
 });
 
 test('a damaged file of reports is an error', () => {

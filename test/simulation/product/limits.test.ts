@@ -83,8 +83,6 @@ test('a payment waits for a false report until the operators ignore its author',
   const trace = await traceOf(plan);
   assert.match(trace.all('obstacles')[0]!.problems.join(), /carol reports .* 4, and bob reports 0/);
   assert.deepEqual(paymentsIn(trace), ['0.5 by alice,bob']);
-  t.mock.method(ClusterTotals.prototype, 'undisputed', ClusterTotals.prototype.used);
-  await assertFinds(t, 'G8 fitting payment', plan);
   t.mock.method(ClusterLimits.prototype, 'ignore', () => {});
   await assertFinds(t, 'G8 contradicted figure', plan);
 });

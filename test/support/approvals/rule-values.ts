@@ -65,4 +65,5 @@ export const RULE_VALUES = {
   issuer: TEXTS,
   subject: TEXTS,
   audience: TEXTS,
+  totals: ['old name', 'older name'],
 } satisfies Record<Exclude<keyof Rule, 'name'>, readonly unknown[]>;

@@ -1,12 +1,14 @@
 /** One party's spend totals without a daemon, for tests that count amounts and read the totals back. */
-import type { TotalName } from '#src/approvals/condition.js';
+
 import type { Period } from '#src/approvals/limits.js';
+import type { TotalKind } from '#src/approvals/parts.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import type { ReplacementGroupTable } from '#src/approvals/replacements.js';
+import { limitOf } from '#src/approvals/spend-entries.js';
 import type { RequestSpendCount } from '#src/approvals/spend-plan.js';
 import { type CountedSpend, Spending } from '#src/approvals/spending.js';
 import { decimal, MAX_DECIMALS } from '#src/content/amount.js';
-import { ClusterTotals, limitOf } from '#src/daemon/limits/cluster-totals.js';
+import { ClusterTotals } from '#src/daemon/limits/cluster-totals.js';
 import { entriesOf, keysOf } from '#src/daemon/limits/reservations.js';
 import type { SecretFolder } from '#src/storage/files/folder.js';
 
@@ -46,7 +48,7 @@ export class OwnTotals {
     policy: ApprovalPolicy,
     rule: string,
     now: Date,
-    sum: TotalName = 'amount',
+    sum: TotalKind = 'amount',
     { period = 'day', reserved = [] }: { period?: Period; reserved?: Counts } = {},
   ): string {
     const options = { reserved: this.#reserved(policy, reserved, now) };
@@ -56,7 +58,7 @@ export class OwnTotals {
   /** Whether all these amounts together fit their limits. */
   allows(policy: ApprovalPolicy, counts: Counts, now: Date): boolean {
     const reserved = this.#reserved(policy, counts, now);
-    return keysOf(policy, named(counts)).every(
+    return keysOf(policy, reserved.get(this.#self)!).every(
       (key) => this.#totals.used(policy, key, now.getTime(), { reserved }) <= limitOf(policy, key),
     );
   }

@@ -108,7 +108,7 @@ export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'p
   });
   if (verdict.is !== 'wait' || verdict.until !== 'approved')
     throw forbidden(
-      `no rule lets approvers accept a change proposed by ${self}: ${whyNot(verdict.judgement)}`,
+      `no rule lets approvers accept a change proposed by ${self}: ${whyNot(verdict)}`,
       'ask an operator',
     );
   // Nobody may approve their own proposal. `asks` lists the parties that the approver operates, and the
