@@ -184,8 +184,8 @@ function evaluateRules(
       (rule) => met.find((each) => each.rule === rule) ?? { rule, ...evaluateRule(rule, asked) },
     );
   const allowing = met.filter(({ state }) => state === 'allows').map(({ rule }) => rule);
-  // Prefer a rule without spend totals, so that the limits of other rules are not used up.
-  const chosen = narrowestOf(allowing, policy.lists, (rule) => Number(hasLimit(rule)));
+  // Prefer the easiest rule without spend totals, so that the limits of other rules are not used up.
+  const chosen = narrowestOf(allowing, policy.lists, (rule) => (hasLimit(rule) ? Infinity : rule.approvals));
   if (chosen !== undefined)
     return approvedBy([[chosen, partsOf(request.messages, chosen)]], met, asked, explained);
   const judged = explained();

@@ -183,12 +183,13 @@ export class Spending {
   /**
    * Call this before a plan is judged. A replacement may use only some inputs of its group. The group's
    * earlier transactions then must not count once with those of another quorum any more, because that quorum
-   * could sign a replacement with the other inputs. So they lose their named parts. Throws `FILE` if that
-   * cannot be stored.
+   * could sign a replacement with the other inputs. So they lose their named parts. Returns whether the plan
+   * has such a replacement. Throws `FILE` if that cannot be stored.
    */
-  unname(plan: SpendPlan): void {
+  unname(plan: SpendPlan): boolean {
     const digests = this.#dropPartsNarrowedBy(plan);
     if (this.#stored.parts.some(({ digest }) => digests.has(digest))) this.renumber();
+    return digests.size > 0;
   }
 
   /**

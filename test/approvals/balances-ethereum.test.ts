@@ -209,19 +209,23 @@ const BY_SENDER = viem.concatHex([viem.pad(KEY), viem.zeroHash, '0x01']);
 const executeBatch = (calls: readonly Call[]): Call =>
   call(smart, 'executeBatch', [calls.map(({ to, value, data }) => [to, value, data])]);
 
+/** The spender takes the whole allowance that the key has given it. */
+async function withdraw(contract: Contract, spender: Address): Promise<void> {
+  await node.fund(spender);
+  await sendAs(
+    spender,
+    call(contract, 'transferFrom', [KEY, spender, await chain.read(contract, 'allowance', KEY, spender)]),
+  );
+  await node.fund(spender, 0n);
+}
+
 const WRAPPERS = {
   transaction: (chance, calls) => transaction(chance, calls(1)[0]!),
-  // After the approval, the spender withdraws the whole allowance.
   approve: (chance) => {
     const [spender, contract] = [chance.pick([BOB, STRANGER]), token(chance)];
-    return transaction(chance, call(contract, 'approve', [spender, amountOf(chance, 6)]), async () => {
-      await node.fund(spender);
-      await sendAs(
-        spender,
-        call(contract, 'transferFrom', [KEY, spender, await chain.read(contract, 'allowance', KEY, spender)]),
-      );
-      await node.fund(spender, 0n);
-    });
+    return transaction(chance, call(contract, 'approve', [spender, amountOf(chance, 6)]), () =>
+      withdraw(contract, spender),
+    );
   },
   authorization: (chance) => {
     const contract = token(chance);
@@ -247,6 +251,26 @@ const WRAPPERS = {
       const { v, r, s } = viem.parseSignature(signature);
       return relay(call(contract, 'transferWithAuthorization', [...Object.values(message), v, r, s]));
     });
+  },
+  permit: (chance) => {
+    const [spender, contract] = [chance.pick([BOB, STRANGER]), token(chance)];
+    const message = { owner: KEY, spender, value: amountOf(chance, 6), nonce: 0n, deadline: 2n ** 40n };
+    const members = viem.parseAbiParameters(
+      'address owner, address spender, uint256 value, uint256 nonce, uint256 deadline',
+    );
+    const domain = { name: 'USD Coin', version: '2', chainId: 1, verifyingContract: contract.address };
+    return typed(
+      { types: { Permit: members }, primaryType: 'Permit', domain, message },
+      KEY,
+      async (signature) => {
+        const { v, r, s } = viem.parseSignature(signature);
+        const fee = await relay(
+          call(contract, 'permit', [KEY, spender, message.value, message.deadline, v, r, s]),
+        );
+        await withdraw(contract, spender);
+        return fee;
+      },
+    );
   },
   execTransaction: (chance, calls) =>
     transaction(chance, { ...exec(batch(calls(4)), BY_SENDER), value: chance.pick([0n, attached(chance)]) }),
@@ -285,7 +309,7 @@ const WRAPPERS = {
 
 /** For each of `accounts`, the wrappers that spend from that account. */
 const WAYS = [
-  ['transaction', 'transaction', 'transaction', 'approve', 'authorization'],
+  ['transaction', 'transaction', 'transaction', 'approve', 'authorization', 'permit'],
   ['execTransaction', 'SafeTx'],
   ['executeBatch', 'userOperation'],
 ] as const;
@@ -359,7 +383,9 @@ const THEMES: readonly (readonly [calls: readonly string[], contract?: Address])
 
 const world: World = {
   key: CONTEXT.key,
+  chain: 1,
   coin: 'ETH',
+  assets: ['ETH', 'USDC', 'USDT'],
   accounts,
   payees,
   strangers: [STRANGER],

@@ -177,7 +177,9 @@ function trialOf(chance: Chance): Trial {
 
 const world: World = {
   key: { curve: 'Ed25519', publicKey: () => Uint8Array.of(0xed, ...keyOf(OWN).toBytes()) },
+  chain: 'solana',
   coin: 'SOL',
+  assets: ['SOL', 'USDC', 'JUP'],
   accounts: [OWN],
   payees,
   strangers,

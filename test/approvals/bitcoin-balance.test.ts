@@ -162,12 +162,13 @@ test("an allowed request costs the wallet no more than the rule's limits, and ex
   let allowed = 0;
   for (let day = 0; day < pool.length; day += 1) {
     const limits = { amount: limit(), perDay: limit(), fee: limit(), feesPerDay: limit() };
+    const budget = { name: 'it', assets: [{ asset: 'BTC' }], perDay: limit() ?? '21000000' };
     const to = chance.pick([undefined, payees, payees.slice(1)]);
     const path = chance.pick([undefined, undefined, ['0/*', '1/*'], ['99/*']]);
     const allow = chance.pick([undefined, ['other-scripts']]);
     const rules = [{ name: 'it', operation: 'sign', approvals: 0, asset: 'BTC', to, path, allow, ...limits }];
-    const policy = parseApprovalPolicy(JSON.stringify({ ...policyFile(), rules }), 'it');
-    const counted = { amount: 0n, fee: 0n };
+    const policy = parseApprovalPolicy(JSON.stringify({ ...policyFile(), rules, budgets: [budget] }), 'it');
+    const counted = { amount: 0n, fee: 0n, budget: 0n };
     const cost = { amount: 0n, fee: 0n, perDay: 0n, feesPerDay: 0n };
     for (let turn = 0; turn < 20; turn += 1) {
       // Treat each request as if it spent different coins, so that no request replaces another.
@@ -185,13 +186,12 @@ test("an allowed request costs the wallet no more than the rule's limits, and ex
         [],
         {
           now: undefined,
-          spent: (_rule, sum) => btc(counted[sum as 'amount' | 'fee']),
+          spent: (_rule, sum) => btc(counted[sum]),
         },
       );
       if (decision !== 'approved') continue;
       allowed += 1;
-      for (const { sum = 'amount', amount } of counts)
-        counted[sum as 'amount' | 'fee'] += parseUnits(amount, 8);
+      for (const { sum = 'amount', amount } of counts) counted[sum] += parseUnits(amount, 8);
       const [inputs, outputs] = [
         asked.flatMap(([each]) => each.inputs),
         asked.flatMap(([each]) => each.outputs),
@@ -203,6 +203,7 @@ test("an allowed request costs the wallet no more than the rule's limits, and ex
       cost.feesPerDay += cost.fee;
       for (const name of ['amount', 'perDay', 'fee', 'feesPerDay'] as const)
         assert.ok(cost[name] <= parseUnits(limits[name] ?? '21000000', 8), `${name}: ${what}`);
+      assert.ok(cost.perDay <= parseUnits(budget.perDay, 8), `budget: ${what}`);
       for (const each of gone) assert.ok(to?.includes(addressOf(each)) ?? true, what);
       for (const [, at] of [...inputs, ...outputs.filter((each) => !gone.includes(each))])
         assert.ok(path?.some((pattern) => at.startsWith(`m/${pattern.slice(0, -1)}`)) ?? true, what);

@@ -54,7 +54,7 @@ test('a denial names the closest rule, what failed, and what to do', () => {
   const { message, hint } = errorOf(policyRefusal(judged([{ name: 'texts', kind: 'text' }, ETHER])));
   assert.equal(
     message,
-    `bob refused the request: denied by the approval policy: closest rule "ether": the recipient ${STRANGER} is not on the list payees; the amount 2 ETH exceeds the limit of 1 ETH`,
+    `bob refused the request: The recipient is not allowed. It is denied by the approval policy: closest rule "ether": the recipient ${STRANGER} is not on the list payees; the amount 2 ETH exceeds the limit of 1 ETH`,
   );
   assert.equal(
     hint,
@@ -89,7 +89,7 @@ test('a denial reveals nothing about other keys and clients', () => {
     { name: 'secret', key: 'reserve' },
     { name: 'secret too', key: 'reserve', operation: 'refresh' },
   ];
-  assert.deepEqual(policyRefusal(judged(others)), { type: 'policy', rules: [] });
+  assert.deepEqual(policyRefusal(judged(others)), { type: 'policy', cause: 'No rule allows it', rules: [] });
   const shared = policyRefusal(
     judged([{ name: 'both', key: ['shop', 'reserve'], from: 'alice', client: 'payroll' }]),
   );

@@ -70,19 +70,39 @@ test('an amount counts for at least 24 hours, and then expires', () => {
   assert.equal(spending.spent(policy, 'payments', at('01T10:00')), '1000');
 });
 
-test('amounts of a removed or renamed rule count for every rule with that chain and asset', () => {
+test('a total belongs to a name and an asset, and `totals` keeps it through a renaming', () => {
   const spending = new OwnTotals(folderInMemory());
   spending.count(policy, [payment('7')], NOW);
   const { payments, others, base } = RULES;
   const after = (changed: typeof RULES) => sums(spending, policyOf(changed));
+  assert.deepEqual(after({ payments: undefined, renamed: payments }), []);
+  assert.deepEqual(after({ payments: others, others: payments }), ['payments 7']);
+  assert.deepEqual(after({ payments: base }), []);
+  const renamed = policyOf({
+    payments: { ...others, totals: 'new' },
+    shop: { ...payments, totals: 'payments' },
+  });
+  spending.count(renamed, [payment('1', 'shop'), payment('2')], NOW);
+  assert.deepEqual(sums(spending, renamed), ['payments 2', 'shop 8']);
+});
+
+test('an entry of version 0.5 whose name is gone counts for every rule of its asset, and for no budget', () => {
+  const folder = folderInMemory();
+  new OwnTotals(folder).count(policy, [payment('7')], NOW);
+  const text = Buffer.from(folder.read(SPENDING_FILE, 1e6, '')!).toString();
+  folder.replace(SPENDING_FILE, Buffer.from(text.replaceAll('"rule":', '"conditions":"ab","rule":')));
+  const spending = new OwnTotals(folder);
+  const after = (changed: typeof RULES) => sums(spending, policyOf(changed));
+  assert.deepEqual(after({}), ['payments 7']);
   assert.deepEqual(after({ payments: undefined }), ['others 7']);
-  assert.deepEqual(after({ payments: undefined, Payments: payments }), ['others 7', 'Payments 7']);
-  // The rule's name is given to another rule.
-  assert.deepEqual(after({ payments: others, others: payments }), ['payments 7', 'others 7']);
-  assert.deepEqual(after({ payments: base }), ['others 7']);
-  // The rule is both renamed and edited, and its old name is given to a rule without a limit.
-  const unlimited = { ...payments, perDay: undefined };
-  assert.ok(after({ payments: unlimited, edited: { ...payments, perDay: '9' } }).includes('edited 7'));
+  assert.deepEqual(after({ payments: undefined, shop: { ...RULES.payments, totals: 'payments' } }), [
+    'shop 7',
+  ]);
+  const budgets = [{ name: 'payments', assets: [{ chain: 1, asset: 'ETH' }], perDay: '1' }];
+  assert.equal(
+    spending.spent(policyOf({ payments: undefined }, { budgets }), 'payments', NOW, 'budget'),
+    '0',
+  );
 });
 
 test('an edited rule keeps its amounts, and so does a token whose symbol changes', () => {
@@ -185,7 +205,7 @@ test('checks several amounts together against their limits', () => {
   assert.equal(spending.allows(policy, [payment('1'), payment('1001', 'others')], NOW), false);
 });
 
-test('fees have separate totals, which count for every rule on their chain once their rule is removed', () => {
+test('fees have separate totals', () => {
   const limited = { feesPerDay: '1000' };
   const calls = { operation: 'sign', chain: 1, approvals: 0, ...limited };
   const rules = { payments: { ...RULES.payments, ...limited }, base: { ...RULES.base, ...limited }, calls };
@@ -199,7 +219,6 @@ test('fees have separate totals, which count for every rule on their chain once 
   assert.deepEqual([sums(spending, file), fees(file)], [['payments 7'], ['999', '0']]);
   assert.equal(spending.allows(file, [payment('993'), fee('1', 'payments')], NOW), true);
   assert.equal(spending.allows(file, [fee('1', 'payments'), fee('0.1', 'payments')], NOW), false);
-  assert.deepEqual(fees(policyOf({ ...rules, calls: undefined })), ['999.5', '0']);
 });
 
 test('the native coin of a listed chain keeps its total if its symbol changes', () => {

@@ -5,7 +5,6 @@ import { after, test } from 'node:test';
 import { hexToBytes, parseEther, serializeTransaction } from 'viem';
 import { withLimits } from '#src/cli/daemon.js';
 import { limitLines } from '#src/cli/limit-lines.js';
-import { waitingLines } from '#src/cli/waiting.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { DELAY_MILLIS } from '#src/daemon/limits/limit-exchange.js';
 import { labelOf } from '#src/daemon/limits/quorum-labels.js';
@@ -148,28 +147,14 @@ test('an exceeded limit has nothing left, until enough of it has stopped countin
   assert.deepEqual([left, next!.left, Math.floor((Date.parse(next!.at) - now) / HOUR)], ['0', '100', 21]);
 });
 
-test('a request that waits for the figures to agree says so everywhere, and is signed once the party is ignored', async () => {
-  const { daemons, sharing, serviceOf, run, payment, pay, isUsed, invent, stateOf } = await start();
+test('a denial names the party whose figure has used the limit up, and ends once that party is ignored', async () => {
+  const { sharing, serviceOf, run, payment, pay, isUsed, invent } = await start();
   invent('1000');
   await isUsed('1000');
-  const paid = pay('1', ['alice', 'bob']);
-  const id = await until(() => daemons.at('alice').context.policyApprovals.waiting[0], 'the waiting request');
-  const [listed] = (await run('alice', 'requests')).requests;
-  const { waitsBecause } = listed!;
-  assert.match(waitsBecause!, /different spend totals/);
-  assert.equal(listed!.waitsForPeople, undefined);
-  const asked = { id, limits: true };
-  assert.equal((await run('alice', 'request', asked)).request.waitsBecause, waitsBecause);
-  assert.equal((await run('alice', 'explain', asked)).waitsBecause, waitsBecause);
-  assert.deepEqual(waitingLines(await run('alice', 'waits-for', asked)), [
-    `Waiting because ${waitsBecause}: see \`ecdsa-mpc status\``,
-  ]);
-  const state = await stateOf('alice');
-  assert.deepEqual([state.requests[0]!.waitsBecause, state.waitingForMe], [waitsBecause, 0]);
-  assert.match(
-    (await run('alice', 'status')).limitProblems![0]!,
-    /charlie reports .* 1000, and alice reports 0/,
-  );
+  await assert.rejects(pay('1', ['alice', 'bob']), {
+    code: 'REJECTED',
+    message: /^Over today's limit: 0 ETH left\. Of the total, charlie reports 1000\. It is denied by/,
+  });
   assert.equal(
     limitLines(await run('alice', 'approval-policy'))[1],
     '  1,000 ETH by alice + charlie, as charlie reports, but alice reports 0 ETH',
@@ -180,18 +165,17 @@ test('a request that waits for the figures to agree says so everywhere, and is s
       key: printId(sharing.keyId),
       items,
     }),
-    { code: 'UNREACHABLE', message: /different spend totals/ },
+    { code: 'REJECTED', message: /charlie reports 1000/ },
   );
 
   // Released programs refuse a result with a field that they do not know.
-  for (const name of ['status', 'requests', 'approval-policy', 'request', 'explain', 'waits-for'] as const) {
-    const result = await run('alice', name, 'id' in COMMANDS[name].params.shape ? { id } : {});
+  for (const name of ['status', 'requests', 'approval-policy'] as const) {
+    const result = await run('alice', name, {});
     assert.doesNotMatch(JSON.stringify(result), /"(limits|limitProblems|waitsBecause)":/, name);
   }
 
   for (const self of ['alice', 'bob']) await run(self, 'ignore-totals', { peer: 'charlie', on: true });
-  await paid;
-  assert.equal((await run('alice', 'status')).limitProblems, undefined);
+  await pay('1', ['alice', 'bob']);
   assert.equal(
     limitLines(await run('alice', 'approval-policy')).at(-1),
     'ignored: the spend totals of charlie',

@@ -257,9 +257,9 @@ export class ClusterLimits implements Disposable {
     const planAt = (current: readonly RequestSpendCount[]): SpendPlan =>
       this.spending.plan(policy, current, quorum, boundsOf(clock).latest);
     const planned = planAt(counts);
-    this.spending.unname(planned);
+    const unnamed = this.spending.unname(planned) ? counts : [];
     const entries = entriesOf(planned);
-    const keys = keysOf(policy, entries);
+    const keys = keysOf(policy, entries, unnamed);
     const exceeded = (reserved: ReadonlyMap<PartyName, readonly SpendEntry[]>): TotalKey | undefined =>
       keys.find(
         (key) => this.totals.used(policy, key, boundsOf(clock).agreed, { reserved }) > limitOf(policy, key),

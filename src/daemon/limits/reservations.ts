@@ -9,7 +9,7 @@ import {
   totalKeysOf,
   unitsIn,
 } from '../../approvals/spend-entries.js';
-import type { SpendPlan } from '../../approvals/spend-plan.js';
+import type { RequestSpendCount, SpendPlan } from '../../approvals/spend-plan.js';
 
 /** Returns the entries by which a plan raises the totals, followed by their named parts. */
 export function entriesOf({ parts }: SpendPlan): SpendEntry[] {
@@ -30,6 +30,19 @@ export function covers(reserved: readonly SpendEntry[], needed: readonly SpendEn
   );
 }
 
-/** Returns the totals that these entries raise. A limit judges nothing else, even if it is exceeded. */
-export const keysOf = (policy: ApprovalPolicy, entries: readonly SpendEntry[]): TotalKey[] =>
-  totalKeysOf(policy).filter((key) => entriesFor(entries, policy, key).length > 0);
+/**
+ * Returns the totals that these entries raise. A limit judges nothing else, even if it is exceeded. `unnamed`
+ * are amounts that may raise the cluster's total although they raise no entry (see `Spending.unname`).
+ */
+export const keysOf = (
+  policy: ApprovalPolicy,
+  entries: readonly SpendEntry[],
+  unnamed: readonly RequestSpendCount[] = [],
+): TotalKey[] =>
+  totalKeysOf(policy).filter(
+    (key) =>
+      entriesFor(entries, policy, key).length > 0 ||
+      unnamed.some(
+        ({ rule, sum = 'amount', amount }) => rule === key.rule && sum === key.sum && amount !== '0',
+      ),
+  );

@@ -15,8 +15,7 @@ import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/validate-request.js';
 import type { OperationOutcome } from '#src/party/operation.js';
 import { approvals } from '#src/party/operations/approvals.js';
-import type { OperationRequest } from '#src/party/operations/table.js';
-import { requestSchema } from '#src/party/operations/table.js';
+import { type OperationRequest, requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
 import {
   approveAt,
@@ -122,7 +121,10 @@ test('refuses a policy that does not follow the one in force, and a change that 
     /^the new approval policy does not follow [0-9a-f]{64}, which is in force at alice$/,
   );
   const { message } = await failure(propose(alice, nextAt(alice)));
-  assert.match(message, /^denied by the approval policy: no rule covers this operation and key$/);
+  assert.match(
+    message,
+    /^No rule allows it\. It is denied by the approval policy: no rule covers this operation and key$/,
+  );
   assert.equal(policyOf(alice).text, policyWith(TWO_PEOPLE));
 });
 
@@ -416,7 +418,10 @@ test('drops changes without a valid proof, and logs a warning', async () => {
   const content = approvals.requestOf({ text }, { ...bob.context, isUp: () => true });
   const id = describeRequest('alice', content).id;
   const ann = decisionAt(bob, 'ann', id);
-  assert.match(await send(content), /is not approved: closest rule "changes of this file": waits for 2 more/);
+  assert.match(
+    await send(content),
+    /is not approved: .*; closest rule "changes of this file": waits for 2 more/,
+  );
   assert.match(await send(content, [ann, ann]), /waits for 1 more/);
   assert.match(
     await send(content, [decisionAt(bob, 'ann', '00'.repeat(32))]),

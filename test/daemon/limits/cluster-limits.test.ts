@@ -377,7 +377,7 @@ test('a durable request is resumed if its transaction has been signed with other
   assert.equal(recordsOf(daemons, 'alice', 'done').length, 2);
 });
 
-test('a party that reports too much makes requests wait, until it is ignored', async () => {
+test('a party that reports too much uses up a limit, until it is ignored', async () => {
   const { daemons, clock, pay, limitsAt } = await start();
   const { spending } = limitsAt('charlie');
   const quorum = labelOf(BC, (party) => limitsAt(party).spending.stored.identity.id);
@@ -385,13 +385,9 @@ test('a party that reports too much makes requests wait, until it is ignored', a
   const now = clock.now().getTime();
   spending.count(spending.plan(policy, [{ id: '', digest: '', rule: 'pay', amount: '1' }], quorum, now), now);
   await settled();
-  assert.equal(await pay('1.1', AB), 'REJECTED');
-  const paid = pay('0.5', AB);
-  await until(() => limitsAt('alice').problems().length > 0, 'the problem');
-  assert.match(limitsAt('alice').problems().join(), /charlie reports that .* signed 1, and bob reports 0/);
-  assert.deepEqual(recordsOf(daemons, 'alice', 'signing'), []);
+  assert.equal(await pay('0.5', AB), 'REJECTED');
   for (const self of AB) limitsAt(self).ignore('charlie', true);
-  assert.equal(await paid, 'signed');
+  assert.equal(await pay('0.5', AB), 'signed');
 });
 
 test('a recovered party waits for the only witness, and then its folders add up', async () => {

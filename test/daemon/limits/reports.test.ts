@@ -364,7 +364,7 @@ test('a figure stays contradicted after a restart, before any peer has connected
   a.restart();
   assert.deepEqual(
     [a.used, a.limits.totals.describe(POLICY, TOTAL, 1.8e12).quorums[0]?.contradiction?.party],
-    [10, 'b'],
+    [10, 'a'],
   );
 });
 

@@ -38,13 +38,6 @@ export const mutants: readonly Mutant[] = [
     named: 'cannot raise the total',
   },
   {
-    name: 'a party that applies no rules contradicts',
-    file: 'daemon/limits/figures',
-    edits: [['isWitness(party, members.get(party))', 'true']],
-    test: 'daemon/limits/figures',
-    named: 'a figure is contradicted',
-  },
-  {
     name: 'only the signers are asked',
     file: 'daemon/limits/limit-exchange',
     edits: [['[...cosigners, ...heeded]', 'cosigners']],
@@ -175,14 +168,14 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/limits/report-keeper',
     edits: [["identity.verify(signed.signature, digestOf(signed)) !== 'current'", 'false']],
     test: 'daemon/limits/reports',
-    named: 'a relayed report denies requests only if',
+    named: 'a relayed report is second-hand unless',
   },
   {
     name: 'a replaced certificate signs reports',
     file: 'daemon/limits/report-keeper',
     edits: [["!== 'current'", "=== 'invalid'"]],
     test: 'daemon/limits/reports',
-    named: 'a relayed report denies requests only if',
+    named: 'a relayed report is second-hand unless',
   },
   {
     name: 'an unverified report is dropped',
@@ -190,13 +183,6 @@ export const mutants: readonly Mutant[] = [
     edits: [['live.length === 0', 'true']],
     test: 'daemon/limits/reports',
     named: 'nobody can verify',
-  },
-  {
-    name: 'an unverified figure denies requests',
-    file: 'daemon/limits/figures',
-    edits: [['claim.via.length === 0', 'true']],
-    test: 'daemon/limits/reports',
-    named: 'a relayed report denies requests only if',
   },
   {
     name: 'an unverified report hides the way that it has come',

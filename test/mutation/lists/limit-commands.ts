@@ -9,11 +9,4 @@ export const mutants: readonly Mutant[] = [
     test: 'service/limits',
     named: 'a party is never ignored without an audit record',
   },
-  {
-    name: 'a dry run allows a request that would wait for the figures to agree',
-    file: 'service/clients/dry-run',
-    edits: [["verdict.until === 'figures agreed'", 'false']],
-    test: 'service/limits',
-    named: 'a request that waits for the figures to agree says so everywhere',
-  },
 ];

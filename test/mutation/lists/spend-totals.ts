@@ -10,27 +10,6 @@ export const mutants: readonly Mutant[] = [
     named: 'an amount counts for its rule',
   },
   {
-    name: 'a new rule title starts a new spend total',
-    file: 'approvals/spend-entries',
-    edits: [['|| !hasRule(entry, policy)', '']],
-    test: 'approvals/spending',
-    named: 'amounts of a removed or renamed rule count for every rule with that chain and asset',
-  },
-  {
-    name: 'swapping rule titles swaps the spend totals',
-    file: 'approvals/spend-entries',
-    edits: [['isSame(sameNameAccount) || ![...accounts.values()].some(isSame)', 'true']],
-    test: 'approvals/spending',
-    named: 'amounts of a removed or renamed rule count for every rule with that chain and asset',
-  },
-  {
-    name: 'a rule for another asset takes over the spend total',
-    file: 'approvals/spend-entries',
-    edits: [['if (sameNameAccount.asset !== entry.asset)', 'if (false)']],
-    test: 'approvals/spending',
-    named: 'amounts of a removed or renamed rule count for every rule with that chain and asset',
-  },
-  {
     name: 'a new symbol starts a new spend total',
     file: 'approvals/spend-entries',
     edits: [["token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'", 'asset']],
@@ -40,14 +19,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'amounts of version 1 count for no rule',
     file: 'approvals/spend-entries',
-    edits: [['(entry.asset ?? asset)', 'entry.asset']],
-    test: 'approvals/spending',
-    named: 'loads a file of version 1, whose amounts count for every rule if their own rule is gone',
-  },
-  {
-    name: 'a rule without a limit takes over amounts of version 1',
-    file: 'approvals/spend-entries',
-    edits: [['!sameNameAccount?.periods.includes(periodOf(entry))', '!sameNameAccount']],
+    edits: [['asset === undefined || assets', 'assets']],
     test: 'approvals/spending',
     named: 'loads a file of version 1, whose amounts count for every rule if their own rule is gone',
   },

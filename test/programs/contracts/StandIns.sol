@@ -17,6 +17,13 @@ import {EIP712} from "@openzeppelin/contracts/utils/cryptography/EIP712.sol";
 contract Usdc is ERC20("USD Coin", "USDC"), EIP712("USD Coin", "2"), ERC3009 {
     function decimals() public pure override returns (uint8) { return 6; }
     function mint(address to, uint256 amount) external { _mint(to, amount); }
+    mapping(address => uint256) public nonces;
+    function permit(address owner, address spender, uint256 value, uint256 deadline, uint8 v, bytes32 r, bytes32 s) external {
+        bytes32 kind = keccak256("Permit(address owner,address spender,uint256 value,uint256 nonce,uint256 deadline)");
+        bytes32 digest = _hashTypedDataV4(keccak256(abi.encode(kind, owner, spender, value, nonces[owner]++, deadline)));
+        require(block.timestamp <= deadline && ecrecover(digest, v, r, s) == owner);
+        _approve(owner, spender, value);
+    }
 }
 
 contract Dai is ERC20("Dai Stablecoin", "DAI"), EIP712("Dai Stablecoin", "1") {

@@ -1,5 +1,5 @@
 /**
- * Checks that a signed message moves no more funds than its rules allow, and that its summary reports what it
+ * Checks that a signed message moves no more funds than its rules and budgets allow, and that its summary reports what it
  * moves. The expected values come from the text of the rules and from the balances on a chain, never from
  * decoded fields.
  */
@@ -8,10 +8,15 @@ import type { TestContext } from 'node:test';
 import { inspect } from 'node:util';
 import { formatUnits, parseUnits } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import type { TotalKind } from '#src/approvals/parts.js';
+import type { ApprovalPolicy } from '#src/approvals/policy.js';
+import type { ReplacementGroup } from '#src/approvals/replacements.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
 import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
 import type { DecodedMessage, SigningKey } from '#src/content/message-type.js';
+import { folderInMemory } from '#src/storage/files/folder.js';
 import { policyFile } from '../approvals/approvals.js';
+import { OwnTotals } from '../approvals/spending.js';
 import { cutInList } from '../input/cut-summary.js';
 import { Chance, count } from '../torture.js';
 
@@ -75,7 +80,10 @@ export interface Trial {
 
 export interface World {
   readonly key: SigningKey;
+  readonly chain: number | string;
   readonly coin: string;
+  /** The assets that budgets can name. */
+  readonly assets: readonly string[];
   /** Our accounts. The first is the address of the key. */
   readonly accounts: readonly string[];
   readonly payees: readonly string[];
@@ -88,6 +96,11 @@ export interface World {
 }
 
 const REQUESTS_PER_DAY = 25;
+/** Before this request, the policy changes: one budget is renamed and gets a new limit, and one is added. */
+const CHANGE_AT = 12;
+
+/** The worlds in which a budget has denied a message. */
+const stopped = new WeakSet<World>();
 
 export async function checkProperties(t: TestContext, world: World, days: number): Promise<void> {
   const chance = new Chance(t);
@@ -96,46 +109,101 @@ export async function checkProperties(t: TestContext, world: World, days: number
   count(t, 'generated transactions', days * REQUESTS_PER_DAY);
   count(t, 'executed transactions', executed.length);
   assert.deepEqual(new Set(executed.flatMap(({ shapes }) => shapes)), new Set(world.shapes));
+  assert.ok(stopped.has(world), 'no budget was reached');
+}
+
+/** A generated budget. `totals` is its identity, which it keeps when a policy change renames it. */
+interface Budget {
+  readonly name: string;
+  readonly totals: string;
+  readonly assets: readonly { readonly chain: number | string; readonly asset: string }[];
+  readonly to: string | undefined;
+  readonly perDay: string;
+}
+
+function budgetsOf({ chain, assets, payees }: World, chance: Chance, names: readonly string[]): Budget[] {
+  return names.map((totals) => ({
+    name: totals,
+    totals,
+    assets: chance
+      .shuffle([...assets])
+      .slice(chance.between(0, assets.length))
+      .map((asset) => ({ chain, asset })),
+    to: chance.pick([undefined, undefined, payees[0], 'Acme']),
+    perDay: chance.pick(['3', '10', '30']),
+  }));
 }
 
 async function runDay(world: World, chance: Chance): Promise<Trial[]> {
   const { catalog, rules, next } = world.day(chance);
-  const named = rules.map((rule, at) => ({ name: `rule ${at}`, operation: 'sign', approvals: 0, ...rule }));
-  const file = { ...policyFile(), ...catalog, lists: { payees: world.payees }, rules: named };
-  const policy = parseApprovalPolicy(JSON.stringify(file), 'policy');
-  const totals = new Map<string, bigint>();
-  const spent = (rule: string, name: string): string => formatUnits(totals.get(rule + name) ?? 0n, 18);
+  let named = rules.map((rule, at) => ({ name: `rule ${at}`, operation: 'sign', approvals: 0, ...rule }));
+  // A rule without an asset allows calls whose amounts are not decoded, and `approvals check` warns of it.
+  const hasBudgets = rules.every(({ asset }) => asset !== undefined) && chance.between(0, 3) > 0;
+  let budgets = budgetsOf(world, chance, hasBudgets ? ['rule 0'] : []);
+  const lists = {
+    payees: world.payees.map((address, at) => (at === 0 ? { address, name: 'Acme' } : address)),
+  };
+  const policyNow = (): ApprovalPolicy =>
+    parseApprovalPolicy(
+      JSON.stringify({ ...policyFile(), ...catalog, lists, rules: named, budgets }),
+      'policy',
+    );
+  let policy = policyNow();
+  const [now, groups] = [new Date(1.8e12), new Map<string, ReplacementGroup | string>()];
+  const totals = new OwnTotals(folderInMemory(), undefined, {
+    get: (key) => groups.get(key),
+    put: (key, value) => void groups.set(key, structuredClone(value)),
+    delete: (key) => void groups.delete(key),
+    keys: () => [...groups.keys()],
+  });
+  const spent = (name: string, kind: TotalKind): string => totals.spent(policy, name, now, kind);
   const [executed, today]: [Trial[], Allowed[]] = [[], []];
-  for (const trial of Array.from({ length: REQUESTS_PER_DAY }, next)) {
+  for (const [at, trial] of Array.from({ length: REQUESTS_PER_DAY }, next).entries()) {
+    if (hasBudgets && at === CHANGE_AT) {
+      const changed = { name: 'renamed', perDay: chance.pick(['3', '30']) };
+      budgets = [{ ...budgets[0]!, ...changed }, ...budgetsOf(world, chance, ['added'])];
+      named = named.toReversed();
+      policy = policyNow();
+    }
     const { kind, message, shapes } = trial;
     const decoded = await decodeMessage(kind, message, { ...policy, key: world.key }).catch((error) => {
       if (error.code !== 'CONTENT') throw error;
     });
     if (decoded === undefined) continue;
-    const request = { operation: 'sign', from: 'alice', messages: [{ kind, ...decoded }] } as const;
-    const verdict = evaluatePolicy(policy, request, [], { now: new Date(0), spent });
+    // Each message runs on the same state of the chain. It stands for a new nonce, or for the previous one.
+    const previous = today.findLast(({ nonce }) => nonce !== undefined)?.nonce;
+    const nonce = decoded.consumes && chance.pick([String(at), String(at), previous ?? String(at)]);
+    const messages = [{ kind, ...decoded, consumes: nonce === undefined ? undefined : [nonce] }];
+    const replaced = totals.spending.replacedBy(policy, messages, now.getTime());
+    const request = { operation: 'sign', from: 'alice', messages } as const;
+    const verdict = evaluatePolicy(policy, request, [], { now, spent, replaced });
+    if (verdict.nearest[0]?.failures[0]?.field === 'budget') stopped.add(world);
     const outcome = verdict.decision === 'approved' && (await trial.run(decoded));
     if (!outcome) continue;
-    for (const { rule, sum: name = 'amount', amount } of verdict.counts)
-      totals.set(rule + name, units(spent(rule, name)) + units(amount));
+    const counts = verdict.counts.map((each) => ({ ...each, id: String(at) }));
+    totals.count(policy, counts, now).recorded();
     const changes = outcome.changes.filter(({ gain }) => gain !== 0n);
     const allowed = {
       changes,
       fee: outcome.fee,
+      nonce,
       rules: named.filter(({ name }) => verdict.rules.includes(name)),
+      budgets: budgets.map((each) => each.totals),
     };
     today.push(allowed);
     executed.push(trial);
+    const mined = today.filter((each) => !today.slice(today.indexOf(each) + 1).some(replaces(each)));
     const violations = [
       ...excesses(world, [allowed], 'amount', 'fee'),
-      ...excesses(world, today, 'perDay', 'feesPerDay'),
+      ...excesses(world, mined, 'perDay', 'feesPerDay'),
+      ...budgets.flatMap((budget) => [...overspent(world, budget, today)]),
       ...wrongRecipients(world, allowed),
       ...omissions(world, changes, decoded, shapes.length),
     ];
     if (violations.length > 0)
       assert.fail(
         inspect(
-          { violations, seed: chance.seed, shapes, summary: decoded.summary, ...allowed },
+          { violations, seed: chance.seed, shapes, summary: decoded.summary, ...allowed, budgets },
           { depth: 4, breakLength: 200 },
         ),
       );
@@ -143,7 +211,46 @@ async function runDay(world: World, chance: Chance): Promise<Trial[]> {
   return executed;
 }
 
-type Allowed = Outcome & { readonly rules: readonly Rule[] };
+const replaces =
+  (earlier: Allowed) =>
+  ({ nonce }: Allowed): boolean =>
+    nonce !== undefined && nonce === earlier.nonce;
+
+/**
+ * Of the transactions with one nonce, the chain may take the one that costs most. A budget that was lowered
+ * may be exceeded already, and then the latest message must not raise what can be lost.
+ */
+function* overspent(
+  { accounts, payees }: World,
+  budget: Budget,
+  today: readonly Allowed[],
+): Generator<string> {
+  const costOf = ({ changes }: Allowed): bigint =>
+    sum(
+      budget.assets.map(({ asset }) => {
+        const gainOf = (owners: readonly string[]): bigint =>
+          sum(changes.map((each) => (each.asset === asset && owners.includes(each.owner) ? each.gain : 0n)));
+        const cost = budget.to === undefined ? -gainOf(accounts) : gainOf([payees[0]!]);
+        return cost > 0n ? cost : 0n;
+      }),
+    );
+  const worstOf = (all: readonly Allowed[]): bigint => {
+    const costs = new Map<unknown, bigint>();
+    for (const each of all.filter(({ budgets }) => budgets.includes(budget.totals)))
+      if (costOf(each) > (costs.get(each.nonce ?? each) ?? 0n)) costs.set(each.nonce ?? each, costOf(each));
+    return sum([...costs.values()]);
+  };
+  const worst = worstOf(today);
+  if (worst > units(budget.perDay) && worst > worstOf(today.slice(0, -1)))
+    yield `${formatUnits(worst, 18)} can be lost under the budget ${budget.name}`;
+}
+
+interface Allowed extends Outcome {
+  readonly nonce: string | undefined;
+  readonly rules: readonly Rule[];
+  /** The totals of the budgets that were in force. */
+  readonly budgets: readonly string[];
+}
 
 function* excesses(
   { accounts, coin }: World,

@@ -33,12 +33,13 @@ export const RULES: readonly object[] = [
   { ...PAYS, name: 'large', asset: 'ETH', function: 'transfer', amount: '10', approvals: 2 },
 ];
 
-export const paymentsPolicy = (rules: readonly object[] = RULES): string =>
+export const paymentsPolicy = (rules: readonly object[] = RULES, budgets?: readonly object[]): string =>
   JSON.stringify({
     ...policyFile(),
     tokens: [{ chain: 1, address: TOKEN, symbol: 'USDC', decimals: 6 }],
     lists: { payees: [{ address: ACME, name: 'Acme Ltd' }] },
     rules,
+    budgets,
   });
 
 /** The usual rules, and resharings without approvers. */

@@ -1,0 +1,87 @@
+// Tests payments under a budget, in a cluster.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { assertAgreement, DaemonsWithKey } from '../support/daemons/daemons.js';
+import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
+import { GWEI } from '../support/network/ledger.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+const policyOf = (perMonth: string, rules = RULES): string =>
+  paymentsPolicy(rules, [{ name: 'ether', assets: [{ chain: 1, asset: 'ETH' }], perMonth }]);
+
+function install(cluster: PayingDaemons, policy: string): void {
+  for (const self of PARTIES) cluster.daemons.at(self).context.policyApprovals.install(policy);
+}
+
+test('a used-up budget denies new payments at every party, and an approved row waits for room', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: policyOf('5'), facts: true });
+  const [first, second] = [
+    await cluster.pay('alice', 'first', '4'),
+    await cluster.pay('alice', 'second', '3'),
+  ];
+  cluster.approve(first.request!);
+  await cluster.reaches('alice', 'first', 'paid');
+  await cluster.pay('charlie', 'small', '0.5');
+  await cluster.reaches('charlie', 'small', 'paid');
+  for (const [self, amount] of [
+    ['bob', '0.6'],
+    ['charlie', '2'],
+  ] as const) {
+    await cluster.pay(self, `denied at ${self}`, amount);
+    const { reason } = await cluster.reaches(self, `denied at ${self}`, 'failed');
+    assert.match(reason!, /^Over this month's budget "ether": 0\.5 ETH left\./);
+  }
+  const payments = ['a', 'b'].map((id) => ({ id, amount: '0.3', asset: 'ETH', to: ACME }));
+  await assert.rejects(cluster.run('alice', 'pay', { payments }), {
+    code: 'REJECTED',
+    message: /0\.2 ETH left/,
+  });
+  cluster.approve(second.request!);
+  await cluster.pass(20_000);
+  assert.match(
+    (await cluster.get('alice', 'second')).reason!,
+    /^waits for a limit: Over this month's budget/,
+  );
+  assert.equal(cluster.ledger.paid.length, 2);
+  await assertAgreement(cluster.daemons, true);
+});
+
+test('payments at all parties at once stay within a budget', async () => {
+  const cluster = await PayingDaemons.start(shared, { policy: policyOf('2.5') });
+  await Promise.all(PARTIES.flatMap((self) => [1, 2].map((n) => cluster.pay(self, `${self}-${n}`, '1'))));
+  await cluster.passUntil(() => cluster.ends.length === 6, 'all ends', 5_000);
+  assert.equal(cluster.ledger.paid.length, 2);
+});
+
+test('lowered limits block neither a speed-up nor a cancellation, and a failure says what stays counted', async () => {
+  const limited = (most: string): object[] => [{ ...RULES[2], amount: most, perDay: most }];
+  const cluster = await PayingDaemons.start(shared, { policy: policyOf('9', limited('9')) });
+  const { ledger } = cluster;
+  ledger.isAutomatic = false;
+  const payments = ['a', 'b'].map((id) => ({ id, amount: '4', asset: 'ETH', to: ACME }));
+  cluster.approve((await cluster.run('alice', 'pay', { payments })).payments[0]!.request!);
+  await cluster.passUntil(() => ledger.pool.length === 2, 'the transactions');
+  install(cluster, policyOf('1', limited('1')));
+  ledger.baseFee = 50n * GWEI;
+  await cluster.passUntil(
+    () => ledger.pool.every(({ maxFee }) => maxFee > ledger.baseFee),
+    'speed-ups',
+    5_000,
+  );
+  await cluster.run('alice', 'cancel-payment', { id: 'b' });
+  await cluster.passUntil(() => ledger.pool.some(({ to }) => to !== ACME), 'the cancellation');
+  ledger.mine();
+  await cluster.reaches('alice', 'a', 'paid');
+  ledger.finalise();
+  const { reason } = await cluster.reaches('bob', 'b', 'failed');
+  assert.equal(
+    reason,
+    'it was cancelled; it was signed, so its amount stays counted against limits and budgets',
+  );
+  assert.equal(cluster.daemons.at('charlie').context.policyApprovals.spent('ether', 'budget', 'month'), '8');
+});
