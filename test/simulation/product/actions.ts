@@ -332,6 +332,7 @@ export class Actions {
       const adversary = this.#adversaries.get(step.party)!;
       const misreport = falseTotals(this.#cluster, step);
       adversary.misreport = misreport;
+      if (step.how === 'too much') this.#cluster.note({ type: 'overstates', party: step.party });
       site.running?.context.limits.exchange.announce();
       await this.#during(step);
       if (adversary.misreport === misreport) adversary.misreport = undefined;

@@ -13,14 +13,11 @@ import { settlePayments } from './chain/aftermath.js';
 import type { Cluster } from './cluster.js';
 import { editPolicy, FIRST_KEYS, PASSKEYS, withApprover, withConsoles } from './fixtures.js';
 import {
-  disputedAt,
-  noteDisputes,
   noteFigures,
   overruleFalseTotals,
   payTheRest,
   removeMonthlyLimit,
   restoreOldCopy,
-  waitingAt,
 } from './limits.js';
 import {
   deletionOf,
@@ -247,15 +244,16 @@ async function finishRequests(cluster: Cluster): Promise<void> {
   // Wait only for the requests that exist already, because a refresh schedule keeps creating new ones.
   const earlier = new Set(trace.all('requested').map(({ id }) => id));
   const openAt = async (site: Site): Promise<RequestDescription[]> =>
-    (await site.command('requests', { from: site.name })).requests.filter(({ id }) => earlier.has(id));
-  // A request may wait until it expires if the figures for a limit differ, as after a signing that only one
-  // of its signers has counted.
-  const disputed = async (): Promise<string[]> => (await Promise.all(sites.map(disputedAt))).flat();
-  // An approved request also waits while its key is frozen. Only its initiator's word excuses that.
+    (await site.command('requests', { from: site.name, limits: true })).requests.filter(({ id }) =>
+      earlier.has(id),
+    );
+  // An approved request waits while its key is frozen. Only its initiator's word excuses that.
   const frozen = async (): Promise<string[]> =>
-    (await Promise.all(sites.map((site) => waitingAt(site, /frozen/, true)))).flat();
+    (await Promise.all(sites.map(openAt)))
+      .flat()
+      .flatMap(({ id, waitsBecause = '' }) => (/frozen/.test(waitsBecause) ? id : []));
   const mayFinish = async (): Promise<boolean> => {
-    const excused = [...(await disputed()), ...(await frozen())];
+    const excused = await frozen();
     return (await Promise.all(sites.map(openAt))).flat().some(({ id }) => !excused.includes(id));
   };
   const end = world.time + BACK_OFF_MILLIS;
@@ -263,9 +261,7 @@ async function finishRequests(cluster: Cluster): Promise<void> {
     await approveShown(cluster, round);
     await world.sleep(3 * MINUTE);
   }
-  const excused = await disputed();
-  if (excused.length > 0) for (const site of sites) await noteDisputes(cluster, site);
-  excused.push(...(await frozen()));
+  const excused = await frozen();
   for (const site of sites)
     for (const { id, waitingFor } of await openAt(site)) {
       if (!excused.includes(id)) cluster.note({ type: 'open', party: site.name, id, waitsFor: waitingFor });

@@ -70,7 +70,7 @@ test('a monthly limit is free again when the month ends in its zone', async () =
   assert.equal(paymentsIn(trace).length, 4);
 });
 
-test('a payment waits for a false report until the operators ignore its author', async (t) => {
+test('a denial names the author of a false report, and ignoring that party frees the limit', async (t) => {
   const plan: Plan = {
     ...LIMITED,
     dishonest: ['carol'],
@@ -78,28 +78,40 @@ test('a payment waits for a false report until the operators ignore its author',
       at(0, 'carol', { action: 'misreport', how: 'too much', millis: MINUTE }),
       burst(2, [5], { first: 2 }),
       at(20, 'alice', { action: 'ignore-totals', pause: 0, interruption: undefined }),
+      burst(30, [5], { first: 2 }),
     ],
   };
   const trace = await traceOf(plan);
-  assert.match(trace.all('obstacles')[0]!.problems.join(), /carol reports .* 4, and bob reports 0/);
+  assert.match(
+    trace.all('denied')[0]!.reason,
+    /Over today's limit: 0 ETH left. Of the total, carol reports 4/,
+  );
   assert.deepEqual(paymentsIn(trace), ['0.5 by alice,bob']);
   t.mock.method(ClusterLimits.prototype, 'ignore', () => {});
-  await assertFinds(t, 'G8 contradicted figure', plan);
+  await assertFinds(t, 'G8 fitting payment', plan);
+  const { describe } = ClusterTotals.prototype;
+  t.mock.method(
+    ClusterTotals.prototype,
+    'describe',
+    function (this: ClusterTotals, ...asked: Parameters<typeof describe>) {
+      return { ...describe.apply(this, asked), quorums: [] };
+    },
+  );
+  await assertFinds(t, 'G8 false report', plan);
 });
 
-test('a payment that waits for a false report is not denied when the liar is removed, and all restart', async () => {
+test('the false report of a party that has left can still be ignored', async () => {
   const trace = await traceOf({
     ...LIMITED,
     dishonest: ['carol'],
     steps: [
       at(0, 'carol', { action: 'misreport', how: 'too much', millis: MINUTE }),
-      // The false report is about bob and carol, so only bob's own figure contradicts it.
-      pay('bob', 2 * SECOND, { amount: 5 }),
       at(20, 'carol', { action: 'remove-party', pause: 0, interruption: undefined }),
+      pay('bob', 55 * SECOND, { amount: 4 }),
       at(60, 'alice', { action: 'ignore-totals', pause: 0, interruption: undefined }),
+      pay('bob', 70 * SECOND, { amount: 5 }),
     ],
   });
-  // The operators can ignore the totals of carol, although she has left by then.
   assert.ok(trace.last('left')!.n < trace.all('ignores')[0]!.n);
   assert.deepEqual(paymentsIn(trace), ['0.5 by alice,bob']);
 });

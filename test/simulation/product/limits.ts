@@ -28,23 +28,6 @@ export function turnsOf(
 const problemsAt = async (site: Site): Promise<readonly string[]> =>
   (await site.command('status', { limits: true })).limitProblems ?? [];
 
-/** Returns the ids of the requests that wait at this party because the figures for a limit differ. */
-export const disputedAt = (site: Site): Promise<string[]> => waitingAt(site, /spend totals/);
-
-/** Returns the requests that no approver can help, and that wait for this `reason`. */
-export async function waitingAt(site: Site, reason: RegExp, onlyOwn = false): Promise<string[]> {
-  const { requests } = await site.command('requests', { limits: true });
-  return requests.flatMap(({ id, from, waitsBecause = '' }) =>
-    reason.test(waitsBecause) && (!onlyOwn || from === site.name) ? [id] : [],
-  );
-}
-
-/** Adds the requests of {@link disputedAt} to the trace, with what the party's `status` says about limits. */
-export async function noteDisputes(cluster: Cluster, site: Site): Promise<void> {
-  const [ids, problems] = await Promise.all([disputedAt(site), problemsAt(site)]);
-  cluster.note({ type: 'obstacles', party: site.name, disputed: ids, problems });
-}
-
 /** Runs `approvals ignore-totals` for each dishonest party. */
 export async function ignoreLiars(cluster: Cluster, site: Site): Promise<void> {
   for (const peer of cluster.plan.dishonest.filter((name) => name !== site.name)) {
@@ -59,9 +42,8 @@ export async function ignoreLiars(cluster: Cluster, site: Site): Promise<void> {
 /** Lets the operators deal with false reports, which count for their whole period unless they are ignored. */
 export async function overruleFalseTotals(cluster: Cluster): Promise<void> {
   const { sites, trace } = cluster;
+  if (!trace.actions().includes('misreport')) return;
   for (const site of sites) {
-    await noteDisputes(cluster, site);
-    if (!trace.actions().includes('misreport')) continue;
     await ignoreLiars(cluster, site);
     // A former liar must not believe its own false report, which its peers relay to it.
     const { stored } = site.running!.context.limits.keeper;

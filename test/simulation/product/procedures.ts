@@ -6,7 +6,7 @@ import { approveByTwo, enrol, standing, succeeds } from './approvers.js';
 import { ask, type Call } from './callers.js';
 import type { Cluster } from './cluster.js';
 import { editPolicy, withApprover, withConsoles } from './fixtures.js';
-import { ignoreLiars, noteDisputes } from './limits.js';
+import { ignoreLiars } from './limits.js';
 import { holdersOf, satisfies, sharingOf } from './model/state.js';
 import { APPROVERS, KEYS, MINUTE, type Pace, SECOND, type Step } from './plan.js';
 import { copyBackups, pruneBackups } from './pruning.js';
@@ -314,12 +314,12 @@ export const pruneOldBackups = procedure<Step<'prune-backups'>>(async (operators
   return void (await operators.inTurn(site, (each) => pruneBackups(cluster, each)));
 });
 
-/** Each honest operator reads `status`, and then ignores the spend totals of the dishonest parties. */
+/** Each honest operator ignores the spend totals of the dishonest parties. */
 export const ignoreTotals = procedure<Step<'ignore-totals'>>(async (operators, cluster, site) => {
   if (cluster.plan.dishonest.length === 0) return false;
   await operators.inTurn(site, async (each) => {
     if (!cluster.trace.isHonest(each.name)) return;
-    await operators.run(each, () => noteDisputes(cluster, each).then(() => ignoreLiars(cluster, each)));
+    await operators.run(each, () => ignoreLiars(cluster, each));
   });
   return undefined;
 });

@@ -81,7 +81,7 @@ function dueAt(trace: Trace, invoiced: Fact<'invoiced'>): Fact | undefined {
 }
 
 /** The reasons for which a payment may wait until an operator or its caller acts. */
-const NEEDS_OPERATOR = /frozen|spend totals|repeat it to pay it|no connected party works on it/;
+const NEEDS_OPERATOR = /frozen|repeat it to pay it|no connected party works on it/;
 
 /** The actions during which every party hears of the others' nonces and stops. */
 const CONNECTED = [
@@ -280,11 +280,8 @@ export const INVOICE_CHECKS = {
 
   *'G8 payment without obstacle'(trace) {
     if (!trace.actions().every((action) => HARMLESS.includes(action))) return;
-    // In the end, operators cancel the requests that wait because the figures for a limit differ.
-    const hasDispute = trace.all('obstacles').some(({ disputed }) => disputed.length > 0);
     for (const told of trace.all('told', { state: 'failed' })) {
       const { id, reason = '' } = told;
-      if (hasDispute && /^the operator of \w+ has cancelled it$/.test(reason)) continue;
       if (!/denied by the approval policy|exceed a limit|belongs to a payment/.test(reason))
         yield [told, `${id} fails without a reason to: ${reason}`];
     }

@@ -75,6 +75,28 @@ function isPartOfFile(trace: Trace, { role, party, message, n }: Fact<'requested
 const isIgnored = (trace: Trace, party: string, peer: string, end: number): boolean =>
   trace.all('ignores', { party, peer }, end).some((each) => trace.survives(each, end));
 
+/** Returns the parties that have reported too much, and were not ignored when the request was made. */
+const liarsAt = (trace: Trace, { party, n }: Fact, request: Fact<'requested'>): string[] =>
+  trace
+    .all('overstates', {}, n)
+    .flatMap((liar) => (isIgnored(trace, party, liar.party, request.n) ? [] : liar.party));
+
+/** Yields each case in which a payment fits the limits, and yet is denied or left to approvers. */
+function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'shown'>, Fact<'requested'>]> {
+  for (const fact of [...trace.honest('denied'), ...trace.honest('shown')]) {
+    const request = trace.honest('requested', { id: fact.id, key: 'treasury', operation: 'sign' })[0];
+    if (request === undefined || isPartOfFile(trace, request) || !fits(trace, request, fact)) continue;
+    // A recovered party waits for a report that a liar withholds, until that liar is ignored.
+    const isKeptWaiting =
+      trace.last('lost', { party: fact.party }, fact.n) !== undefined &&
+      (fact.type === 'shown' || fact.reason.includes('has the totals of its peers')) &&
+      trace
+        .all('step', { action: 'misreport' }, fact.n)
+        .some(({ party }) => !isIgnored(trace, fact.party, party, request.n));
+    if (!isKeptWaiting) yield [fact, request];
+  }
+}
+
 /** The actions after which a quorum whose members answer each other must be able to pay at once. */
 const OUTAGES = [
   ...[
@@ -111,41 +133,23 @@ export const LIMIT_CHECKS = {
         yield [gate, `${party} ${text}`];
   },
 
-  /** Reservations and contradicted figures may make a request wait, but must not deny it. */
+  /** Reservations may make a request wait, but must not deny it. */
   *'G8 fitting payment'(trace) {
-    for (const fact of [...trace.honest('denied'), ...trace.honest('shown')]) {
-      const request = trace.honest('requested', { id: fact.id, key: 'treasury', operation: 'sign' })[0];
-      if (request === undefined || isPartOfFile(trace, request) || !fits(trace, request, fact)) continue;
-      // After a loss, a liar can use a limit up until it is ignored. The lost folder contradicts no figure,
-      // and the recovered party waits for a report that the liar withholds. Nor does a party that has left.
-      const hasLiar = trace
-        .all('step', { action: 'misreport' }, fact.n)
-        .some(({ party }) => !isIgnored(trace, fact.party, party, request.n));
-      if (hasLiar && (trace.last('lost', {}, fact.n) ?? trace.last('left', {}, fact.n))) continue;
+    for (const [fact, request] of unfairVerdicts(trace)) {
+      if (liarsAt(trace, fact, request).length > 0) continue;
       const how = fact.type === 'denied' ? `denies it: ${fact.reason}` : 'asks approvers';
       yield [fact, `a payment fits the limits, and ${fact.party} ${how}`];
     }
   },
 
-  /**
-   * A request that fits may wait only for a false report that is not ignored. Whenever a request waits for a
-   * contradicted figure, `status` must name the two parties.
-   */
-  *'G8 contradicted figure'(trace) {
-    for (const fact of trace.honest('obstacles')) {
-      const { party, disputed, problems, n } = fact;
-      const named = problems.flatMap(
-        (text) =>
-          /If one of (.*) reports too much/.exec(text)?.[1]?.split(', ') ??
-          /(\w+) reports .*, and (?!\1 )(\w+) reports/.exec(text)?.slice(1) ??
-          [],
-      );
-      const hasLiar = named.some((peer) => !trace.isHonest(peer) && !isIgnored(trace, party, peer, n));
-      for (const id of disputed)
-        if (named.length === 0)
-          yield [fact, `a request waits at ${party}, and status does not say whose figures differ`];
-        else if (!hasLiar && fits(trace, trace.last('requested', { id })!, fact))
-          yield [fact, `a payment fits the limits, and waits at ${party}: ${problems}`];
+  /** A false report may use a limit up until it is ignored, but the denial must name its author. */
+  *'G8 false report'(trace) {
+    for (const [fact, request] of unfairVerdicts(trace)) {
+      const liars = liarsAt(trace, fact, request);
+      if (fact.type !== 'denied' || liars.length === 0) continue;
+      const [, reporters = ''] = fact.reason.split('Of the total, ');
+      if (!liars.some((liar) => reporters.includes(liar)))
+        yield [fact, `${fact.party} does not name the false report of ${liars}: ${fact.reason}`];
     }
   },
 

@@ -2,6 +2,7 @@
  * Queries on a trace about limits. The model knows only what was signed, so it has two bounds for the used
  * part of a limit: what must count, and what may count.
  */
+import { OWN } from './payment-trace.js';
 import { DAY, EPOCH, gwei, rulesFor, tenths } from './state.js';
 import { type Fact, type Message, partsOf, type Rule, type Trace } from './trace.js';
 
@@ -53,8 +54,23 @@ export interface Payment {
   readonly request: Fact<'requested'>;
   readonly message: Message;
   readonly rule: string;
+  /** The transactions of the message that were signed before with other fees, by whichever quorum. */
+  readonly spedUp: readonly Message[];
   /** The moments at which the honest signers have passed their gates, in order. The list is never empty. */
   readonly gates: readonly Fact<'signing'>[];
+}
+
+function spedUpIn(trace: Trace, { message, n }: Fact<'requested'>): Message[] {
+  const own = partsOf(message).filter(({ transaction }) => transaction);
+  const signed = (own.length > 0 ? trace.all('requested', {}, n) : [])
+    .filter(({ id, role }) => role !== 'payment request' && trace.last('effect', { id }, n))
+    .flatMap((each) => partsOf(each.message));
+  return own.filter(({ transaction, amount, payee }) =>
+    signed.some(
+      (other) =>
+        other.transaction?.nonce === transaction!.nonce && other.amount === amount && other.payee === payee,
+    ),
+  );
 }
 
 /** Returns the payments in the order of their last gates. With `party`, only that party's gates count. */
@@ -69,7 +85,7 @@ export function signedPayments(trace: Trace, party?: string): Payment[] {
       .filter((each) => (party === undefined ? String(each.quorum) === quorum : each.party === party));
     const rule = gates[0]?.rule;
     return message && rule && gates.every((each) => each.rule === rule)
-      ? [{ request, message, rule, gates }]
+      ? [{ request, message, rule, spedUp: spedUpIn(trace, request), gates }]
       : [];
   });
   return payments.toSorted((a, b) => a.gates.at(-1)!.n - b.gates.at(-1)!.n);
@@ -85,7 +101,8 @@ const areAlternatives = (one: Message, other: Message): boolean =>
 
 /**
  * Returns what the `chosen` payments must add to a limit. A message that is signed again, or a replacement,
- * adds only its excess over the earlier ones among `all` payments.
+ * adds only its excess over the earlier ones among `all` payments. A speed-up adds no amount, unless it is so
+ * large that the limit could never have allowed it.
  */
 export function totalOf(limit: Limit, chosen: readonly Payment[], all: readonly Payment[]): number {
   return chosen.reduce((total, payment) => {
@@ -93,7 +110,10 @@ export function totalOf(limit: Limit, chosen: readonly Payment[], all: readonly 
       .slice(0, all.indexOf(payment))
       .filter(({ rule, message }) => rule === limit.rule && areAlternatives(message, payment.message))
       .map(({ message }) => sizeOf(limit, message));
-    return total + Math.max(0, sizeOf(limit, payment.message) - Math.max(0, ...earlier));
+    const free = (limit.sum === 'amount' ? payment.spedUp : [])
+      .filter(({ amount }) => amount <= limit.max)
+      .reduce((sum, part) => sum + sizeOf(limit, part), 0);
+    return total + Math.max(0, sizeOf(limit, payment.message) - Math.max(free, ...earlier));
   }, 0);
 }
 
@@ -174,6 +194,26 @@ export function areJointlyLimited(trace: Trace, earlier: Payment, later: Payment
   return answerEachOther(trace, [...witnesses, ...signers], ended < from ? from : Math.min(began, from), to);
 }
 
+/** Returns the payments that a request certainly replaces by one with other fees. */
+function bumpedBy(trace: Trace, payments: readonly Payment[], { message, n }: Fact<'requested'>): Payment[] {
+  if (message?.transaction === undefined) return [];
+  const earlier = payments.filter(
+    (each) => areAlternatives(message, each.message) && trace.last('tracked', { id: each.request.id }, n),
+  );
+  const isBumped = (each: Payment | undefined): boolean =>
+    each?.message.transaction?.payment === message.transaction?.payment;
+  return isBumped(earlier.at(-1)) ? earlier.filter(isBumped) : [];
+}
+
+/** A limit judges only what raises its total. Neither a cancellation nor a speed-up raises an amount. */
+function addsNothing(trace: Trace, limit: Limit, request: Fact<'requested'>): boolean {
+  const { message } = request;
+  if (limit.sum !== 'amount' || message === undefined) return false;
+  const size = sizeOf(limit, message);
+  if (size === 0 && partsOf(message).every(({ payee }) => payee === OWN)) return true;
+  return size <= limit.max && bumpedBy(trace, signedPayments(trace), request).length > 0;
+}
+
 /** Amounts are stored in slots of ten minutes, and totals are computed once a minute. */
 const EXPIRY_SLACK_MILLIS = 11 * 60_000;
 /** After these actions, a party may count a request for which it has never passed its gate. */
@@ -203,7 +243,7 @@ export function mostCounted(
       ? (trace.last('effect', { id })?.time ?? at.time)
       : trace.last('signing', { id, rule: limit.rule })?.time;
   return requests.reduce((total, request) => {
-    const { message, n } = request;
+    const { message } = request;
     if (message === undefined) return total;
     const isAlternative = (other: { message?: Message | undefined }): boolean =>
       message.transaction !== undefined &&
@@ -215,13 +255,8 @@ export function mostCounted(
         .map(countsFrom)
         .some((time) => time !== undefined && isInPeriod(limit, time + slack, from));
     if (!(mayCount || isAdded(request))) return total;
-    const earlier = payments.filter(
-      (each) => isAlternative(each) && trace.last('tracked', { id: each.request.id }, n),
-    );
-    const isBumped = (each: Payment | undefined): boolean =>
-      each?.message.transaction?.payment === message.transaction?.payment;
-    const bumped = (isBumped(earlier.at(-1)) ? earlier : [])
-      .filter((each) => each.rule === limit.rule && isBumped(each))
+    const bumped = bumpedBy(trace, payments, request)
+      .filter((each) => each.rule === limit.rule)
       .map((each) => sizeOf(limit, each.message));
     return total + Math.max(0, sizeOf(limit, message) - Math.max(0, ...bumped));
   }, 0);
@@ -242,15 +277,15 @@ export function fits(
     facts.filter((each) => !facts.some((next) => next.party === each.party && next.n > each.n && next.n < n));
   const names = inForce(trace.honest('key', { key }, at.n)).map(({ attributes }) => attributes?.name ?? key);
   const isAdded = (other: Fact<'requested'>): boolean => other === request || isRival(other);
+  const hasRoom = (limit: Limit): boolean =>
+    addsNothing(trace, limit, request) || mostCounted(trace, limit, time, at, isAdded) <= limit.max;
   return (
     trace.cast.approval === 'policy' &&
     !trace.actions(at.n).includes('jump-clock') &&
     names.every((name) => name === key) &&
     inForce(trace.honest('policy', {}, at.n)).every(({ file }) =>
       rulesFor(file, request, key, time).some(
-        (rule) =>
-          rule.approvals === 0 &&
-          limitsOf(rule).every((limit) => mostCounted(trace, limit, time, at, isAdded) <= limit.max),
+        (rule) => rule.approvals === 0 && limitsOf(rule).every(hasRoom),
       ),
     )
   );

@@ -10,11 +10,8 @@ export interface LimitObservations {
   slow: { peer?: string | undefined; until: number };
   /** The party's approval policy has denied the request. */
   denied: { id: string; reason: string };
-  /**
-   * The operator has looked at the party. `disputed` are the requests that wait because the figures for a
-   * limit differ, and `problems` is what `status` says about limits.
-   */
-  obstacles: { disputed: readonly string[]; problems: readonly string[] };
+  /** A dishonest party begins to report more than was signed. */
+  overstates: object;
   /** The operator has told the party to ignore the spend totals of `peer`. */
   ignores: { peer: string };
   /** The party runs on an old copy of its state folder, and `status` says this about limits. */

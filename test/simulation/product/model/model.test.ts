@@ -7,6 +7,7 @@ import { type Violation, violationsOf } from './guarantees.js';
 import type { INVOICE_CHECKS } from './invoice-guarantees.js';
 import { pressuresOf } from './limit-guarantees.js';
 import type { PAYMENT_CHECKS } from './payment-guarantees.js';
+import { OWN } from './payment-trace.js';
 import { DAY, EPOCH, intactHolders, quorumOf, satisfies } from './state.js';
 import { type ApprovalPolicy, joined, type Message, type Observation, type Rule, Trace } from './trace.js';
 
@@ -111,10 +112,7 @@ const replaced = (fields: Partial<Message>): Entry[] => [
 
 const link = make('link', { peer: 'bob', isUp: true });
 const denied = make('denied', { id: 'one', reason: '' });
-const obstacles = make('obstacles', {
-  disputed: ['one'],
-  problems: ['mallory reports 4, and bob reports 0'],
-});
+const overstates = make('overstates', {})({ party: 'mallory' });
 const figure = make('figure', { rule: 'small', sum: 'amount', period: 'day', used: 6 });
 
 /** Gives all parties an approval policy in which one rule has other fields. */
@@ -518,6 +516,14 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       [AB, AC].flatMap((quorum, i) =>
         paidBy(`${i}`, quorum, { transaction: { payment: 0, nonce: wrong ? i : 0 } }),
       ),
+    'a speed-up of a payment that the limit could never have allowed': (wrong) => {
+      const message = { ...ROW, amount: wrong ? 11 : 10 };
+      return [
+        ...paidBy('a', AB),
+        ...[requested({ message }), ...byTwo, signing({ rule: 'large' }), effect()],
+        ...paidBy('b', AC, message),
+      ];
+    },
     'spending that a cosigner remembers': (wrong) => [
       ...paidBy('a', AB),
       lost(),
@@ -544,6 +550,18 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       asked({ message: { ...ROW, amount: 4 } }),
       make('shown', { id: 'asked' })(),
     ],
+    'a denial because of a false report that is ignored': (wrong) => [
+      overstates,
+      wrong && make('ignores', { peer: 'mallory' })(),
+      requested(),
+      denied({ reason: 'Of the total, mallory reports 4' }),
+    ],
+    'a denial of a cancellation under a limit that was lowered': (wrong) => [
+      ...paidBy('a', AB),
+      ...withRule('small', { perDay: '0.5', to: ['@payees', OWN] }),
+      requested({ message: { ...PAYMENT, amount: 0, payee: wrong ? OWN : 'shop' } }),
+      denied(),
+    ],
     'a fee bump that is shown to approvers': (wrong) => [
       ...paidBy('a', AB, { transaction: { payment: 0, nonce: 0 } }),
       make('tracked', { id: 'a', hash: '', nonce: 0, state: 'sent' })(),
@@ -551,17 +569,11 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       make('shown', { id: 'one' })(),
     ],
   },
-  'G8 contradicted figure': {
-    'a wait that status does not explain': (wrong) => [
-      requested({ message: { ...PAYMENT, amount: 11 } }),
-      obstacles(wrong ? { problems: [] } : {}),
-    ],
-    'a false report that is ignored': (wrong) => [
-      ...TWO_OF_FIVE,
-      ...paidBy('a', AM, { amount: 1 }),
+  'G8 false report': {
+    'a denial that names only honest parties': (wrong) => [
+      overstates,
       requested(),
-      wrong && make('ignores', { peer: 'mallory' })(),
-      obstacles(),
+      denied({ reason: `Of the total, ${wrong ? 'bob' : 'mallory'} reports 4` }),
     ],
   },
   'G8 old copy': {

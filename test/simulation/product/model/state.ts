@@ -248,7 +248,7 @@ export const rulesFor = (
  * recovered key may be refreshed under the name in its manifest, because a refresh needs all other holders.
  *
  * For a signing of rows, a rule must also allow the sums of the payment request. The rule that covers a
- * replacement needs no approvals.
+ * replacement needs no approvals, and ignores its amount.
  */
 export function rulesAt(trace: Trace, at: Moment, request: Fact<'requested'>): Rule[] {
   const { party, n, time } = at;
@@ -257,9 +257,13 @@ export function rulesAt(trace: Trace, at: Moment, request: Fact<'requested'>): R
   const rows = partsOf(paymentRequestOf(trace, request)?.message);
   const sumOf = (field: 'amount' | 'fee'): number => rows.reduce((sum, row) => sum + row[field]!, 0);
   const covering = coveringRuleAt(trace, at, request);
-  return rulesFor(trace.last('policy', { party }, n)!.file, request, name, time)
-    .filter((rule) => sumOf('amount') <= tenths(rule.amount) && sumOf('fee') <= gwei(rule.fee))
-    .map((rule) => (rule.name === covering ? { ...rule, approvals: 0 } : rule));
+  const { file } = trace.last('policy', { party }, n)!;
+  const rules = file.rules.map((rule) =>
+    rule.name === covering ? { ...rule, approvals: 0, amount: undefined } : rule,
+  );
+  return rulesFor({ ...file, rules }, request, name, time).filter(
+    (rule) => sumOf('amount') <= tenths(rule.amount) && sumOf('fee') <= gwei(rule.fee),
+  );
 }
 
 /** Returns the rules that allow the request at the party, ignoring limits. */

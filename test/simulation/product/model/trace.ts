@@ -15,7 +15,7 @@ export interface Rule {
   readonly kind?: string;
   readonly to?: readonly string[];
   /** Amounts, fees and limits are in ether. */
-  readonly amount?: string;
+  readonly amount?: string | undefined;
   readonly fee?: string;
   readonly perDay?: string;
   readonly feesPerDay?: string;
