@@ -209,7 +209,7 @@ export class Actions {
       if (text === undefined) return false;
       return await this.#ask(step, {
         operation: 'approvals',
-        fields: { text: editPolicy(text, hash!, step.edit) },
+        fields: { text: editPolicy(text, hash!, step.edit, this.#cluster.plan) },
       });
     },
     'change-attributes': (step) =>

@@ -12,13 +12,7 @@ import { ask, type Call, newMessage } from './callers.js';
 import { settlePayments } from './chain/aftermath.js';
 import type { Cluster } from './cluster.js';
 import { editPolicy, FIRST_KEYS, PASSKEYS, withApprover, withConsoles } from './fixtures.js';
-import {
-  noteFigures,
-  overruleFalseTotals,
-  payTheRest,
-  removeMonthlyLimit,
-  restoreOldCopy,
-} from './limits.js';
+import { noteFigures, overruleFalseTotals, payTheRest, removeLongLimits, restoreOldCopy } from './limits.js';
 import {
   deletionOf,
   holdersOf,
@@ -60,7 +54,7 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   // Wait until daily limits have been reset, and until deleted keys have been erased.
   await world.sleep(1.1 * DAY);
   noteFigures(cluster);
-  await removeMonthlyLimit(cluster);
+  await removeLongLimits(cluster);
   await probeApprovers(cluster, ignored);
   if (trace.actions().includes('delete')) {
     // Restart the daemons first. Until a restart, they retry deferred statements every minute, and simulating
@@ -258,6 +252,8 @@ async function finishRequests(cluster: Cluster): Promise<void> {
   };
   const end = world.time + BACK_OFF_MILLIS;
   for (let round = 0; world.time < end && (await mayFinish()); round += 1) {
+    // An approved row waits for room in a budget. An open proposal may have added one in the last round.
+    if (cluster.plan.paysInvoices) await removeLongLimits(cluster);
     await approveShown(cluster, round);
     await world.sleep(3 * MINUTE);
   }

@@ -9,6 +9,7 @@ import { digestOf } from '#src/daemon/limits/report.js';
 import type { Cluster } from './cluster.js';
 import { sha256 } from './fixtures.js';
 import { EPOCH, quorumsOf, sharingOf } from './model/state.js';
+import type { ApprovalPolicy } from './model/trace.js';
 import type { Step } from './plan.js';
 
 const inventedFolderOf = (party: string): string => sha256(party).toString('hex', 0, 8);
@@ -29,10 +30,16 @@ export function falseTotals(
       ? cluster.at(member).running?.context.limits.spending.stored.identity.id
       : inventedFolderOf(member),
   );
-  /** The entries for 4 ETH that the quorum has never signed. That is more than any limit. */
-  const invented = [{ until: now }, { until: monthOf(now, plan.limits?.monthZone).end, period: 'month' }].map(
-    (slot) => JSON.stringify({ rule: 'small', quorum, amount: '4', ...slot }),
-  );
+  const { budgets = [] }: ApprovalPolicy = JSON.parse(cluster.agreedPolicy);
+  const accounts = [
+    { rule: 'small', amount: '4' },
+    ...budgets.map(({ name, totals = name }) => ({ rule: totals, asset: '1 ETH (budget)', amount: '8' })),
+  ];
+  /** The entries for amounts that the quorum has never signed. They are more than any limit. */
+  const invented = [
+    { until: now },
+    { until: monthOf(now, plan.limits?.monthZone).end, period: 'month' },
+  ].flatMap((slot) => accounts.map((account) => JSON.stringify({ ...account, quorum, ...slot })));
   const head = { since: now, number: trace.facts.length, run: folder };
   const lines = signers && how === 'too much' ? invented : [];
   const sessions: LimitsMessage['sessions'] =

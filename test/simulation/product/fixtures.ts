@@ -8,7 +8,7 @@ import { monthOf } from '#src/approvals/limits.js';
 import { Authenticator } from '../../support/approvals/approvals.js';
 import { ed25519KeyOf } from '../certificates.js';
 import { EPOCH, tenths } from './model/state.js';
-import type { ApprovalPolicy, Message } from './model/trace.js';
+import type { ApprovalPolicy, Budget, Message } from './model/trace.js';
 import { APPROVERS, foundersOf, PARTIES, REFRESH_MILLIS, SECOND, type Setup, type Step } from './plan.js';
 
 export const sha256 = (data: string | Uint8Array): Buffer => createHash('sha256').update(data).digest();
@@ -73,6 +73,15 @@ const consolesOf = (parties: readonly string[]): object =>
 
 const secondAfter = (time: number): string => `${new Date(time + 999).toISOString().slice(0, 19)}Z`;
 
+/** Returns the plan's budget as a policy has it, or nothing if the plan has none. */
+function plannedBudgets({ budget, limits }: Partial<Setup>): object[] | undefined {
+  if (budget === undefined) return undefined;
+  const { perDay, perMonth, payee } = budget;
+  const to = payee === undefined ? undefined : [PAYEES[payee]];
+  const monthZone = perMonth && limits?.monthZone;
+  return [{ name: 'ether', assets: [{ chain: 1, asset: 'ETH' }], to, perDay, perMonth, monthZone }];
+}
+
 export function firstPolicy(setup: Setup): string {
   const { limits = { perDay: '1' }, hasLargePayments, including, holdEndsAt, refreshesAllKeys } = setup;
   const held =
@@ -110,6 +119,7 @@ export function firstPolicy(setup: Setup): string {
         approvals: 2,
       })),
     ],
+    budgets: setup.budget?.isLate ? undefined : plannedBudgets(setup),
   });
 }
 
@@ -120,17 +130,27 @@ const without = ({ people, rules }: ApprovalPolicy, approver: string): object =>
 });
 
 /** Returns the next version of an approval policy, with `edit` applied. */
-export function editPolicy(text: string, previous: string, edit: Step<'change-policy'>['edit']): string {
+export function editPolicy(
+  text: string,
+  previous: string,
+  edit: Step<'change-policy'>['edit'],
+  setup: Partial<Setup> = {},
+): string {
   const file: ApprovalPolicy & { tokens: object[] } = JSON.parse(text);
-  const { tokens, lists, rules } = file;
-  const scaled = (factor: number): object => ({
-    rules: rules.map((rule) => {
-      const [perDay, perMonth] = [rule.perDay, rule.perMonth].map(
+  const { tokens, lists, rules, budgets } = file;
+  const scaled = (all: readonly Budget[] | undefined, factor: number): object[] | undefined =>
+    all?.map((each) => {
+      const [perDay, perMonth] = [each.perDay, each.perMonth].map(
         (limit) => limit && String(Math.max(5, Math.floor(factor * tenths(limit))) / 10),
       );
-      return { ...rule, perDay, perMonth };
-    }),
-  });
+      return { ...each, perDay, perMonth };
+    });
+  const renamed = (keepsTotals: boolean): object[] | undefined =>
+    budgets?.map((each) => ({
+      ...each,
+      name: `new ${each.name}`,
+      totals: keepsTotals ? (each.totals ?? each.name) : undefined,
+    }));
   const token = {
     chain: 10,
     address: `0x${String(11 + tokens.length).repeat(20)}`,
@@ -142,8 +162,13 @@ export function editPolicy(text: string, previous: string, edit: Step<'change-po
     'swap the payee': { lists: { payees: PAYEES.filter((each) => each !== lists.payees[0]) } },
     'list a token': { tokens: [...tokens, token] },
     'remove cleo': without(file, 'cleo'),
-    'halve the limit': scaled(0.5),
-    'double the limit': scaled(2),
+    'halve the limit': { rules: scaled(rules, 0.5) },
+    'double the limit': { rules: scaled(rules, 2) },
+    'add the budget': { budgets: plannedBudgets(setup) },
+    'lower the budget': { budgets: scaled(budgets, 0.5) },
+    'rename the budget': { budgets: renamed(false) },
+    'rename the budget, and keep its totals': { budgets: renamed(true) },
+    'remove the budget': { budgets: undefined },
   };
   return JSON.stringify({ ...file, ...changes[edit], previous });
 }
@@ -162,10 +187,12 @@ export function withApprover(text: string, previous: string, approver: string, i
 export const withConsoles = (text: string, previous: string, parties: readonly string[]): string =>
   JSON.stringify({ ...JSON.parse(text), consoles: consolesOf(parties), previous });
 
-/** Returns the approval policy without its monthly limit. */
-export const withoutMonthlyLimit = (text: string): string =>
+/** Returns the approval policy without its monthly limit, and without its budget. */
+export const withoutLongLimits = (text: string): string =>
   JSON.stringify(
-    JSON.parse(text, (name, value) => (['perMonth', 'monthZone'].includes(name) ? undefined : value)),
+    JSON.parse(text, (name, value) =>
+      ['perMonth', 'monthZone', 'budgets'].includes(name) ? undefined : value,
+    ),
   );
 
 /** The fee of each transaction that {@link bytesOf} creates, in gwei. */

@@ -10,7 +10,7 @@ import type { Violation } from './model/guarantees.js';
 import { signedPayments } from './model/limit-state.js';
 import type { Trace } from './model/trace.js';
 import { at, burst, FEE_BUMP, pay, TWO_OF_THREE } from './pinned-plans.js';
-import { MINUTE, type Plan, SECOND } from './plan.js';
+import { MINUTE, type Plan, SECOND, type Step } from './plan.js';
 
 const LIMITED: Omit<Plan, 'steps'> = { ...TWO_OF_THREE, hasLargePayments: false, latency: 40 };
 
@@ -127,6 +127,45 @@ test('a monthly limit stays used when all machines are replaced in turn, twice',
   });
   assert.equal(trace.all('lost').length, 6);
   assert.equal(paymentsIn(trace).length, 1);
+});
+
+test('a budget holds across rules and quorums, and keeps its totals through a renaming', async (t) => {
+  const rename = { action: 'change-policy', approver: 'ann', approveAfter: 500, isDurable: true } as const;
+  const plan: Plan = {
+    ...LIMITED,
+    hasLargePayments: true,
+    budget: { perDay: '3.5', isLate: false },
+    steps: [
+      burst(0, [30], { approveAfter: 500 }),
+      at(10, 'bob', { ...rename, edit: 'rename the budget, and keep its totals' }),
+      burst(20, [4, 4], { first: 1 }),
+    ],
+  };
+  const trace = await traceOf(plan);
+  assert.deepEqual(paymentsIn(trace).map(Number.parseFloat), [3, 0.4]);
+  assert.match(trace.all('denied')[0]!.reason, /Over today's budget "new ether": 0.1 ETH left/);
+  const { used } = ClusterTotals.prototype;
+  t.mock.method(
+    ClusterTotals.prototype,
+    'used',
+    function (this: ClusterTotals, ...asked: Parameters<typeof used>) {
+      return asked[1].sum === 'budget' ? 0n : used.apply(this, asked);
+    },
+  );
+  await assertFinds(t, 'G7 budget', plan);
+});
+
+test('an approved row waits for a used-up budget, and is paid when that is removed', async () => {
+  const invoice = (seconds: number, approveAfter: number): Step =>
+    at(seconds, 'alice', { action: 'invoice', amount: 30, count: 1, approveAfter, repeats: [] });
+  const trace = await traceOf({
+    ...TWO_OF_THREE,
+    paysInvoices: true,
+    budget: { perDay: '4', isLate: false },
+    steps: [invoice(0, 10 * SECOND), invoice(2, 500)],
+  });
+  assert.match(trace.all('still waiting')[0]!.reason, /^waits for a limit: Over today's budget/);
+  assert.deepEqual([...new Set(trace.all('closed books').map(({ state }) => state))], ['paid']);
 });
 
 test('a fee bump by another quorum adds no amount', async () => {

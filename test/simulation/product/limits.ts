@@ -1,8 +1,8 @@
 /** The steps that press on limits, and the part of a run's final phase that concerns limits. */
 import { ask, newMessage } from './callers.js';
 import type { Cluster } from './cluster.js';
-import { PAYMENT_FEE, withoutMonthlyLimit } from './fixtures.js';
-import { limitsOf, mostCounted } from './model/limit-state.js';
+import { PAYMENT_FEE, withoutLongLimits } from './fixtures.js';
+import { allLimitsOf, limitsOf, mostCounted } from './model/limit-state.js';
 import { gwei, holdersOf, quorumsOf, satisfies, sharingOf } from './model/state.js';
 import { SECOND, type Step } from './plan.js';
 import type { Site } from './site.js';
@@ -76,10 +76,10 @@ export function noteFigures(cluster: Cluster): void {
   for (const { name: party, running } of cluster.sites) {
     const approvals = running?.context.policyApprovals;
     if (!approvals?.isInForce) continue;
-    const rules = cluster.trace.last('policy', { party })?.file.rules ?? [];
-    for (const { rule, sum, period } of rules.flatMap(limitsOf)) {
+    const file = cluster.trace.last('policy', { party })?.file;
+    for (const { rule, sum, period, isBudget } of file ? allLimitsOf(file) : []) {
       // Round to whole gwei, because payments through JSON-RPC are a few wei short of their amounts.
-      const used = gwei(approvals.spent(rule, sum, period)) / (sum === 'fee' ? 1 : 1e8);
+      const used = gwei(approvals.spent(rule, isBudget ? 'budget' : sum, period)) / (sum === 'fee' ? 1 : 1e8);
       cluster.note({ type: 'figure', party, rule, sum, period, used });
     }
   }
@@ -88,7 +88,7 @@ export function noteFigures(cluster: Cluster): void {
 /** Returns the largest amount that certainly fits the limits of the agreed approval policy. */
 function roomOf({ trace, world, agreedPolicy }: Cluster): number {
   const now = { n: Infinity, time: world.time };
-  const rooms = limitsOf(JSON.parse(agreedPolicy).rules[0]).map((limit) => {
+  const rooms = allLimitsOf(JSON.parse(agreedPolicy)).map((limit) => {
     const room = limit.max - mostCounted(trace, limit, now.time, now);
     if (limit.sum === 'amount') return room;
     return room < PAYMENT_FEE ? 0 : Infinity;
@@ -121,11 +121,12 @@ export async function payTheRest(cluster: Cluster): Promise<void> {
 }
 
 /**
- * Lets the operators remove the monthly limit, because simulating the rest of the month would take too long.
+ * Lets the operators remove the monthly limit and the budget, because simulating the rest of their periods
+ * would take too long.
  */
-export async function removeMonthlyLimit(cluster: Cluster): Promise<void> {
-  if (cluster.plan.limits?.perMonth === undefined) return;
-  const text = withoutMonthlyLimit(cluster.agreedPolicy);
+export async function removeLongLimits(cluster: Cluster): Promise<void> {
+  const text = withoutLongLimits(cluster.agreedPolicy);
+  if (text === cluster.agreedPolicy) return;
   for (const site of cluster.sites) await site.command('install-approvals', { text });
   await cluster.world.sleep(10 * SECOND);
 }

@@ -20,7 +20,8 @@ interface Outcome {
   readonly pressures: readonly string[];
 }
 
-const USAGE = `make simulate-product [SEEDS=5000] [FROM=1] [ARGS=--processes=2]   tries seeds, and reports overlaps and violations
+const USAGE = `make simulate-product [SEEDS=5000] [FROM=1] [ARGS=--processes=2]   tries seeds, and reports violations
+make simulate-product SEEDS=50 ARGS=--overlaps                     the same, with the table of overlaps that long searches print
 make simulate-product ARGS=--with=new-ca+freeze,add-party          the same, with seeds that have new-ca and freeze, or add-party
 make simulate-product SEED=17 [ARGS="--only=TEXT --log"]           shrinks the violations of one seed, or those with TEXT`;
 
@@ -29,9 +30,15 @@ function refuse(problem: string): never {
   return process.exit(2);
 }
 
+/** After fewer seeds, the large table of overlaps is almost empty. */
+const OVERLAP_SEEDS = 1_000;
+
 type Numeric = 'seed' | 'seeds' | 'from' | 'processes';
 
-function readOptions(): Partial<Record<Numeric | 'only' | 'with', string>> & { log?: boolean } {
+function readOptions(): Partial<Record<Numeric | 'only' | 'with', string>> & {
+  log?: boolean;
+  overlaps?: boolean;
+} {
   const text = { type: 'string' } as const;
   try {
     return parseArgs({
@@ -43,6 +50,7 @@ function readOptions(): Partial<Record<Numeric | 'only' | 'with', string>> & { l
         only: text,
         with: text,
         log: { type: 'boolean' },
+        overlaps: { type: 'boolean' },
       },
     }).values;
   } catch (error) {
@@ -95,7 +103,7 @@ async function replay(seed: number): Promise<boolean> {
   return findings.every(({ known }) => known);
 }
 
-/** Hands the seeds to worker processes, one at a time. */
+/** Hands the seeds to worker processes, one at a time. A worker that crashes is replaced. */
 async function search(seeds: readonly number[], processes: number): Promise<boolean> {
   const count = seeds.length;
   const overlaps = new Map<string, number>();
@@ -119,13 +127,16 @@ async function search(seeds: readonly number[], processes: number): Promise<bool
       worker.send(current);
     });
     const [status] = await once(worker, 'exit');
-    if (status !== 0) throw new Error(`the simulation of seed ${current} has crashed`);
+    if (status === 0) return;
+    if (current === 0 || status === 130) throw new Error('a worker has not started, or was stopped');
+    seedsOf.get('NEW')!.add(current);
+    console.log(`seed ${current}: the simulation has crashed [NEW]`);
+    if (next < count) await work();
   };
   await Promise.all(Array.from({ length: Math.min(processes, count) }, work));
   console.log(
     [
-      ...overlapReport(overlaps),
-      '',
+      ...(values.overlaps || count >= OVERLAP_SEEDS ? [...overlapReport(overlaps), ''] : []),
       'Histories in which a limit was reached:',
       ...[...pressures]
         .sort((a, b) => b[1] - a[1])

@@ -4,6 +4,7 @@
  * removed when a plan is shrunk.
  */
 import { Dice } from '../world.js';
+import { type BUDGET_EDITS, type PlannedBudget, withBudget } from './budgets.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
 import { FIRST_INVOICE_SEED, INVOICE_AREAS, INVOICE_DRAWS } from './invoices/draws.js';
 import { FIRST_MOVE_SEED, movesOf } from './invoices/moves.js';
@@ -42,6 +43,7 @@ export interface Setup {
   readonly approval: 'policy' | 'auto';
   /** The limits of payments without approvers, in a run that presses on them. The default is 1 ETH a day. */
   readonly limits?: Pick<Rule, 'perDay' | 'feesPerDay' | 'perMonth' | 'monthZone'> | undefined;
+  readonly budget?: PlannedBudget | undefined;
   /** The time in the run at which a month ends in `monthZone`. By default, that is weeks away. */
   readonly monthEndsAt?: number | undefined;
   /** Whether two approvers can allow a payment beyond the limits. */
@@ -145,6 +147,15 @@ const pace = (dice: Dice, _: Setup, longest: number): Pace => ({
     : undefined,
 });
 
+const EDITS = [
+  'add a payee',
+  'swap the payee',
+  'list a token',
+  'remove cleo',
+  'halve the limit',
+  'double the limit',
+] as const;
+
 /** All actions, and how their parameters are drawn. */
 const DRAWS = {
   pay: (dice, { parties, holdEndsAt }) => ({
@@ -198,14 +209,7 @@ const DRAWS = {
   unfreeze: (dice) => ({ ...request(dice), ...choice(dice) }),
   'change-policy': (dice) => ({
     ...request(dice),
-    edit: dice.pick([
-      'add a payee',
-      'swap the payee',
-      'list a token',
-      'remove cleo',
-      'halve the limit',
-      'double the limit',
-    ] as const),
+    edit: dice.pick<(typeof EDITS | typeof BUDGET_EDITS)[number]>(EDITS),
   }),
   'change-attributes': (dice) => ({
     ...request(dice),
@@ -495,7 +499,7 @@ export function planOf(seed: number): Plan {
   const endsMonth = setup.limits?.perMonth !== undefined && !dice.oneIn(3);
   const monthEndsAt = endsMonth ? dice.pick(steps).at + dice.pick([-SECOND, 100, 500, SECOND]) : undefined;
   const all = [...steps, ...pruningOf(seed, setup, steps)].sort((a, b) => a.at - b.at);
-  return { seed, ...setup, monthEndsAt, steps: all };
+  return withBudget({ seed, ...setup, monthEndsAt, steps: all }, founders);
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { INVOICE_CHECKS } from './invoice-guarantees.js';
 import { LIMIT_CHECKS } from './limit-guarantees.js';
-import { limitsOf } from './limit-state.js';
+import { budgetsOf, limitsOf } from './limit-state.js';
 import { PAYMENT_CHECKS } from './payment-guarantees.js';
 import {
   allowingAt,
@@ -27,7 +27,7 @@ import {
   satisfies,
   sharingOf,
 } from './state.js';
-import type { Attributes, Fact, Rule, Trace } from './trace.js';
+import type { ApprovalPolicy, Attributes, Fact, Rule, Trace } from './trace.js';
 
 export type Check = (trace: Trace) => Iterable<readonly [Fact, string]>;
 
@@ -115,9 +115,9 @@ function* unopposedPayments(
   }
 }
 
-/** Whether all these requests together are within the limits of the rule. */
-const areWithin = (rule: Rule, requests: readonly Fact<'requested'>[]): boolean =>
-  limitsOf(rule).every(
+/** Whether all these requests together are within the limits of the rule, and the budgets of the policy. */
+const areWithin = (file: ApprovalPolicy, rule: Rule, requests: readonly Fact<'requested'>[]): boolean =>
+  [...limitsOf(rule), ...budgetsOf(file)].every(
     ({ sum, max }) => requests.reduce((total, { message }) => total + (message![sum] ?? 0), 0) <= max,
   );
 
@@ -459,7 +459,7 @@ export const CHECKS = {
       const isAllowed = files
         .slice(files.findIndex(([each]) => each === hash))
         .every(([, file]) =>
-          rulesFor(file, request, 'treasury', request.time).some((rule) => areWithin(rule, used)),
+          rulesFor(file, request, 'treasury', request.time).some((rule) => areWithin(file, rule, used)),
         );
       if (isAllowed) yield [answer, `the rules allow ${titleOf(request)}, and it ends with ${answer.reason}`];
     }
@@ -557,8 +557,9 @@ export const CHECKS = {
       const used = trace
         .all('requested')
         .filter((each) => each === request || trace.last('signing', { id: each.id }, late));
+      const { file } = trace.last('policy', { party: called.party }, called.n)!;
       const isUnattended = rulesAt(trace, called, request).some(
-        (rule) => rule.approvals === 0 && areWithin(rule, used),
+        (rule) => rule.approvals === 0 && areWithin(file, rule, used),
       );
       if (
         isUnattended &&

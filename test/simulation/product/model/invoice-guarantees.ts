@@ -3,6 +3,7 @@
  * payment can be stopped (G3, G5), and that payments end without waiting for each other (G8).
  */
 import type { Check } from './guarantees.js';
+import { mayExceedBudget } from './limit-state.js';
 import { allowingAt, type Moment, paymentRequestOf, rowOf, tenths } from './state.js';
 import { type Fact, partsOf, type Trace } from './trace.js';
 
@@ -78,6 +79,17 @@ function dueAt(trace: Trace, invoiced: Fact<'invoiced'>): Fact | undefined {
   return trace
     .honest('approved', { id: asked.id })
     .find((each) => isApproved(trace, { ...each, n: each.n + 1 }, asked));
+}
+
+/** A row that approvers have allowed waits while a budget has no room for it. */
+function waitsForBudget(trace: Trace, id: string, at: Fact): boolean {
+  return trace.all('invoiced', { id }, at.n).some((invoiced) => {
+    const rows = trace
+      .all('requested', { role: 'payment request' }, at.n)
+      .flatMap(({ message }) => partsOf(message))
+      .filter(({ transaction }) => transaction?.payment === invoiced.payment);
+    return rows.some(({ amount }) => mayExceedBudget(trace, amount, invoiced, at));
+  });
 }
 
 /** The reasons for which a payment may wait until an operator or its caller acts. */
@@ -196,12 +208,14 @@ export const INVOICE_CHECKS = {
     if (trace.cast.approval !== 'policy') return;
     for (const signing of unapprovedSignings(trace)) {
       if (trace.actions(signing.n).some((action) => action.startsWith('cancel-invoice'))) return;
-      // If no rule allows the sum, the daemon may divide the file.
+      // If no rule or no budget allows the sum, the daemon may divide the file.
       const policy = trace.last('policy', { party: signing.party }, signing.n);
       if (policy?.file.rules.every(({ name }) => name !== 'large')) continue;
       const [payment] = paymentsIn(trace.last('requested', { id: signing.id }) ?? {});
       const calls = trace.all('invoiced', { id: `invoice-${payment}` }, signing.n);
-      if (calls.length > 0 && calls.every(({ sum }) => sum > mostAt(trace, signing)))
+      const needsApprovers = (call: Fact<'invoiced'>): boolean =>
+        call.sum > mostAt(trace, signing) && !mayExceedBudget(trace, call.sum, call, signing);
+      if (calls.length > 0 && calls.every(needsApprovers))
         yield [signing, 'a part of a file is signed without the approvers whom the whole file needs'];
     }
   },
@@ -220,7 +234,8 @@ export const INVOICE_CHECKS = {
         trace.last('told', { id, state: 'failed' }, late.n) ??
         trace.all('invoiced', { id }, late.n).find((each) => each.wei !== wei) ??
         trace.last('invoice refused', { wei }, late.n);
-      if (!isOver && trace.all('base fee', {}, late.n).every(({ gwei }) => gwei <= BEARABLE_GWEI))
+      if (isOver || waitsForBudget(trace, id, late)) continue;
+      if (trace.all('base fee', {}, late.n).every(({ gwei }) => gwei <= BEARABLE_GWEI))
         yield [late, `${id} needs nobody, and is not paid after ${PROMPT_MILLIS / 1000} seconds`];
     }
   },
@@ -239,6 +254,7 @@ export const INVOICE_CHECKS = {
       const isUndecided = [...requests, ...withNonce].some((request) =>
         trace.all('shown', { id: request }).some((each) => each.n > n),
       );
+      if (/^waits for a limit: .* budget/.test(reason) && waitsForBudget(trace, id, fact)) continue;
       if (!isUndecided && !NEEDS_OPERATOR.test(reason))
         yield [fact, `${id} needs nobody, and at ${party} it ${reason}`];
     }

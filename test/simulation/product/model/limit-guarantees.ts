@@ -4,8 +4,11 @@
  */
 import type { Check } from './guarantees.js';
 import {
+  accountsAt,
+  allLimitsOf,
   answerEachOther,
   areJointlyLimited,
+  budgetsOf,
   etherOf,
   fallsUnder,
   fits,
@@ -16,18 +19,16 @@ import {
   mostCounted,
   type Payment,
   signedPayments,
+  sizeOf,
   totalOf,
   witnessesOf,
 } from './limit-state.js';
 import { holdersOf, quorumsOf, rulesAt, sharingOf } from './state.js';
 import { type Fact, partsOf, type Trace } from './trace.js';
 
-/** Returns the limits of the payment's rule in the approval policy of one of its signers. */
-const limitsAt = (trace: Trace, { party, n }: Fact<'signing'>, { rule }: Payment): Limit[] =>
-  trace
-    .last('policy', { party }, n)!
-    .file.rules.filter(({ name }) => name === rule)
-    .flatMap(limitsOf);
+/** Returns all limits in the approval policy of a party at this moment. */
+const limitsAt = (trace: Trace, { party, n }: Fact): Limit[] =>
+  allLimitsOf(trace.last('policy', { party }, n)!.file);
 
 /**
  * Yields each limit that a payment exceeds together with earlier `payments`. Two payments are added up only
@@ -37,27 +38,29 @@ function* excesses(
   trace: Trace,
   payments: readonly Payment[],
   areJoint: (earlier: Payment, later: Payment) => boolean,
+  ofBudgets: boolean,
 ): Iterable<readonly [Fact<'signing'>, string]> {
   for (const [i, payment] of payments.entries()) {
     const gate = payment.gates.at(-1)!;
-    for (const limit of limitsAt(trace, gate, payment)) {
+    for (const limit of limitsAt(trace, gate).filter(({ isBudget }) => isBudget === ofBudgets)) {
       if (!fallsUnder(limit, payment, gate.time) || totalOf(limit, [payment], payments) === 0) continue;
       const joint = [payment];
       for (const earlier of payments.slice(0, i).toReversed())
         if (fallsUnder(limit, earlier, gate.time) && joint.every((later) => areJoint(earlier, later)))
           joint.push(earlier);
       // Any signer of a concurrent payment may have been the last to judge, and may have another policy.
-      const isSame = ({ sum, period }: Limit): boolean => sum === limit.sum && period === limit.period;
+      const isSame = ({ account, sum, period }: Limit): boolean =>
+        account === limit.account && sum === limit.sum && period === limit.period;
       const max = Math.max(
         ...joint
           .filter(({ gates }) => gates.at(-1)!.n > payment.request.n)
-          .flatMap((each) => each.gates.map((at) => limitsAt(trace, at, each).find(isSame)?.max ?? Infinity)),
+          .flatMap((each) => each.gates.map((at) => limitsAt(trace, at).find(isSame)?.max ?? Infinity)),
       );
       const total = totalOf(limit, joint, payments);
       if (total > max)
         yield [
           gate,
-          `signs ${etherOf(limit, total)} in a ${limit.period}, under a limit of ${etherOf(limit, max)}`,
+          `signs ${etherOf(limit, total)} in a ${limit.period}, under a ${ofBudgets ? 'budget' : 'limit'} of ${etherOf(limit, max)}`,
         ];
     }
   }
@@ -85,7 +88,10 @@ const liarsAt = (trace: Trace, { party, n }: Fact, request: Fact<'requested'>): 
 function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'shown'>, Fact<'requested'>]> {
   for (const fact of [...trace.honest('denied'), ...trace.honest('shown')]) {
     const request = trace.honest('requested', { id: fact.id, key: 'treasury', operation: 'sign' })[0];
-    if (request === undefined || isPartOfFile(trace, request) || !fits(trace, request, fact)) continue;
+    if (request === undefined || isPartOfFile(trace, request)) continue;
+    // A budget must not be the cause of a denial while it has room, also if the payment needs approvers.
+    const onlyBudgets = fact.type === 'denied' && /Over \S+( month's)? budget/.test(fact.reason);
+    if (!fits(trace, request, fact, { onlyBudgets })) continue;
     // A recovered party waits for a report that a liar withholds, until that liar is ignored.
     const isKeptWaiting =
       trace.last('lost', { party: fact.party }, fact.n) !== undefined &&
@@ -115,23 +121,30 @@ const OUTAGES = [
 ];
 const PROMPT_MILLIS = 60_000;
 
-export const LIMIT_CHECKS = {
-  *'G7 limit of the cluster'(trace) {
-    const areJoint = (earlier: Payment, later: Payment): boolean => areJointlyLimited(trace, earlier, later);
-    for (const [gate, text] of excesses(trace, signedPayments(trace), areJoint))
-      yield [gate, `the cluster ${text}`];
-  },
+function* clusterExcesses(trace: Trace, ofBudgets: boolean): ReturnType<Check> {
+  const areJoint = (earlier: Payment, later: Payment): boolean => areJointlyLimited(trace, earlier, later);
+  for (const [gate, text] of excesses(trace, signedPayments(trace), areJoint, ofBudgets))
+    yield [gate, `the cluster ${text}`];
+}
 
-  /** This bound also holds where the conditions for the limit of the cluster are not met. */
-  *'G7 limit of a party'(trace) {
-    const all = signedPayments(trace);
-    const isRemembered = (earlier: Payment, { gates: [gate] }: Payment): boolean =>
-      trace.survives(earlier.gates[0]!, gate!.n) ||
-      all.some((each) => each.request === earlier.request && witnessesOf(trace, each, gate!.n).length > 0);
-    for (const party of trace.cast.parties)
-      for (const [gate, text] of excesses(trace, signedPayments(trace, party), isRemembered))
-        yield [gate, `${party} ${text}`];
-  },
+/** This bound also holds where the conditions for the limit of the cluster are not met. */
+function* partyExcesses(trace: Trace, ofBudgets: boolean): ReturnType<Check> {
+  const all = signedPayments(trace);
+  const isRemembered = (earlier: Payment, { gates: [gate] }: Payment): boolean =>
+    trace.survives(earlier.gates[0]!, gate!.n) ||
+    all.some((each) => each.request === earlier.request && witnessesOf(trace, each, gate!.n).length > 0);
+  for (const party of trace.cast.parties)
+    for (const [gate, text] of excesses(trace, signedPayments(trace, party), isRemembered, ofBudgets))
+      yield [gate, `${party} ${text}`];
+}
+
+export const LIMIT_CHECKS = {
+  'G7 limit of the cluster': (trace) => clusterExcesses(trace, false),
+
+  'G7 limit of a party': (trace) => partyExcesses(trace, false),
+
+  /** A budget holds for all decoded amounts that were signed since it was added, whichever rule allowed them. */
+  'G7 budget': (trace) => [...clusterExcesses(trace, true), ...partyExcesses(trace, true)],
 
   /** Reservations may make a request wait, but must not deny it. */
   *'G8 fitting payment'(trace) {
@@ -177,7 +190,7 @@ export const LIMIT_CHECKS = {
         .every((action) => OUTAGES.includes(action) || (action === 'lose-and-restore' && isRecovered));
       const isSteady = !trace.all('link', { isUp: false }, late.n).some((each) => each.n > n);
       const isOpen = (other: Fact<'requested'>): boolean => !trace.last('answered', { id: other.id }, n);
-      if (!isCalm || !isSteady || !fits(trace, request, late, isOpen)) continue;
+      if (!isCalm || !isSteady || !fits(trace, request, late, { isRival: isOpen })) continue;
       const { policy } = sharingOf(trace, 'treasury', n)!;
       // The initiator may choose any party that it reaches, so all of those must reach each other.
       const reachable = holdersOf(policy).filter(
@@ -204,10 +217,9 @@ export const LIMIT_CHECKS = {
     const payments = signedPayments(trace);
     for (const figure of trace.honest('figure')) {
       const { party, rule, sum, period, used, time, n } = figure;
-      const { rules } = trace.last('policy', { party }, n)!.file;
-      const limit = rules
-        .flatMap(limitsOf)
-        .find((each) => each.rule === rule && each.sum === sum && each.period === period)!;
+      const limit = limitsAt(trace, figure).find(
+        (each) => each.rule === rule && each.sum === sum && each.period === period,
+      )!;
       const shows = `${party} shows ${etherOf(limit, used)} as used in the ${period}`;
       const remembered = payments.filter(
         (each) =>
@@ -227,9 +239,14 @@ export const LIMIT_CHECKS = {
       // Reports are relayed only on new connections. So a request that no surviving party has counted may be
       // missing from the figures of some parties.
       const isOrphaned = (gate: Fact<'signing'>): boolean =>
-        gate.rule === rule &&
+        accountsAt(trace, gate).includes(limit.account) &&
         !trace.survives(gate, n) &&
-        !payments.some((each) => each.request.id === gate.id && witnessesOf(trace, each, n).length > 0);
+        !payments.some(
+          (each) =>
+            each.request.id === gate.id &&
+            each.accounts.includes(limit.account) &&
+            witnessesOf(trace, each, n).length > 0,
+        );
       if (trace.all('signing', {}, n).some(isOrphaned)) continue;
       const other = trace.honest('figure', { rule, sum, period }, n).find((each) => each.time === time);
       if (other && other.used !== used)
@@ -248,38 +265,35 @@ export function pressuresOf(trace: Trace): string[] {
     const { id, party, message, time, n } = request;
     if (!message || !trace.last('policy', { party }, n)) return [];
     const end = trace.last('answered', { id }) ?? trace.last('unsigned', { id }) ?? request;
-    return rulesAt(trace, request, request)
-      .flatMap(limitsOf)
-      .flatMap((limit) => {
-        const others = payments.filter(
-          (each) => each.request !== request && each.gates[0]!.n < end.n && fallsUnder(limit, each, time),
-        );
-        const [used, size] = [totalOf(limit, others, payments), message[limit.sum] ?? 0];
-        if (size > limit.max || used + size <= limit.max) return [];
-        const quorums = others.map(({ gates }) => gates[0]!.quorum);
-        const circumstances = {
-          [`of ${limit.sum}s per ${limit.period}`]: true,
-          'used in full': used === limit.max,
-          'by several quorums': new Set(quorums.map(String)).size > 1,
-          'by quorums that do not meet': quorums.some((one) =>
-            quorums.some((other) => !one.some((each) => other.includes(each))),
-          ),
-          'by concurrent payments': others.some(({ gates }) => gates.at(-1)!.n > n),
-          'during an outage': !answerEachOther(trace, trace.cast.parties, time, time),
-          'after the loss of a machine': others.some(({ gates }) =>
-            gates.some((at) => !trace.survives(at, n)),
-          ),
-          'with false reports': trace.actions(end.n).includes('misreport'),
-          'with a dishonest signer': quorums.flat().some((each) => !trace.isHonest(each)),
-          [`again in a later ${limit.period}`]: payments.some(
-            (each) => each.rule === limit.rule && !fallsUnder(limit, each, time),
-          ),
-        };
-        return [
-          'any limit',
-          ...Object.keys(circumstances).filter((name) => Reflect.get(circumstances, name)),
-        ];
-      });
+    const budgets = budgetsOf(trace.last('policy', { party }, n)!.file);
+    return [...rulesAt(trace, request, request).flatMap(limitsOf), ...budgets].flatMap((limit) => {
+      const others = payments.filter(
+        (each) => each.request !== request && each.gates[0]!.n < end.n && fallsUnder(limit, each, time),
+      );
+      const [used, size] = [totalOf(limit, others, payments), sizeOf(limit, message)];
+      if (size > limit.max || used + size <= limit.max) return [];
+      const quorums = others.map(({ gates }) => gates[0]!.quorum);
+      const circumstances = {
+        [`of ${limit.sum}s per ${limit.period}`]: true,
+        'of a budget': limit.isBudget,
+        'of a budget, by several rules':
+          limit.isBudget && new Set(others.map(({ gates }) => gates[0]!.rule)).size > 1,
+        'used in full': used === limit.max,
+        'by several quorums': new Set(quorums.map(String)).size > 1,
+        'by quorums that do not meet': quorums.some((one) =>
+          quorums.some((other) => !one.some((each) => other.includes(each))),
+        ),
+        'by concurrent payments': others.some(({ gates }) => gates.at(-1)!.n > n),
+        'during an outage': !answerEachOther(trace, trace.cast.parties, time, time),
+        'after the loss of a machine': others.some(({ gates }) => gates.some((at) => !trace.survives(at, n))),
+        'with false reports': trace.actions(end.n).includes('misreport'),
+        'with a dishonest signer': quorums.flat().some((each) => !trace.isHonest(each)),
+        [`again in a later ${limit.period}`]: payments.some(
+          (each) => each.accounts.includes(limit.account) && !fallsUnder(limit, each, time),
+        ),
+      };
+      return ['any limit', ...Object.keys(circumstances).filter((name) => Reflect.get(circumstances, name))];
+    });
   });
   return [...new Set(pressures)];
 }

@@ -4,37 +4,68 @@
  */
 import { OWN } from './payment-trace.js';
 import { DAY, EPOCH, gwei, rulesFor, tenths } from './state.js';
-import { type Fact, type Message, partsOf, type Rule, type Trace } from './trace.js';
+import {
+  type ApprovalPolicy,
+  type Budget,
+  type Fact,
+  type Message,
+  partsOf,
+  type Rule,
+  type Trace,
+} from './trace.js';
 
-/** A limit of a rule. `max` has the unit of the message's field `sum`. */
+/** A limit of a rule or budget. `max` has the unit of the message's field `sum`. */
 export interface Limit {
+  /** The name of the rule or budget. */
   readonly rule: string;
+  readonly isBudget: boolean;
+  /** Identifies the total. It stays the same in all policies that keep the name of the totals. */
+  readonly account: string;
+  readonly to?: readonly string[] | undefined;
   readonly sum: 'amount' | 'fee';
   readonly period: 'day' | 'month';
   readonly zone: string;
   readonly max: number;
 }
 
-export function limitsOf({
-  name: rule,
-  perDay,
-  feesPerDay,
-  perMonth,
-  monthZone: zone = 'UTC',
-}: Rule): Limit[] {
+export function limitsOf(owner: Budget & Partial<Rule>): Limit[] {
+  const { name: rule, totals = rule, perDay, feesPerDay, perMonth, monthZone: zone = 'UTC' } = owner;
+  const isBudget = owner.operation === undefined;
+  const of = {
+    rule,
+    zone,
+    isBudget,
+    ...(isBudget ? { account: `budget ${totals}`, to: owner.to } : { account: rule }),
+  };
   const all: Limit[] = [
-    { rule, zone, sum: 'amount', period: 'day', max: tenths(perDay) },
-    { rule, zone, sum: 'fee', period: 'day', max: gwei(feesPerDay) },
-    { rule, zone, sum: 'amount', period: 'month', max: tenths(perMonth) },
+    { ...of, sum: 'amount', period: 'day', max: tenths(perDay) },
+    { ...of, sum: 'fee', period: 'day', max: gwei(feesPerDay) },
+    { ...of, sum: 'amount', period: 'month', max: tenths(perMonth) },
   ];
   return all.filter(({ max }) => Number.isFinite(max));
 }
 
+export const budgetsOf = ({ budgets = [] }: ApprovalPolicy): Limit[] => budgets.flatMap(limitsOf);
+
+export const allLimitsOf = (file: ApprovalPolicy): Limit[] => [
+  ...file.rules.flatMap(limitsOf),
+  ...budgetsOf(file),
+];
+
+/** Returns the totals that a party charges at its gate: that of the rule, and those of all its budgets. */
+export const accountsAt = (trace: Trace, { party, rule, n }: Fact<'signing'>): string[] =>
+  rule === undefined
+    ? []
+    : [rule, ...budgetsOf(trace.last('policy', { party }, n)!.file).map(({ account }) => account)];
+
 export const etherOf = ({ sum }: Pick<Limit, 'sum'>, size: number): string =>
   `${size / (sum === 'fee' ? 1e9 : 10)} ETH${sum === 'fee' ? ' of fees' : ''}`;
 
-const sizeOf = ({ sum }: Limit, message: Message): number =>
-  partsOf(message).reduce((total, part) => total + (part[sum] ?? 0), 0);
+export const sizeOf = ({ sum, to }: Limit, message: Message): number =>
+  partsOf(message).reduce(
+    (total, part) => total + (to?.includes(part.payee!) === false ? 0 : (part[sum] ?? 0)),
+    0,
+  );
 
 const calendars = new Map<string, Intl.DateTimeFormat>();
 
@@ -49,11 +80,11 @@ function monthAt(time: number, timeZone: string): string {
 const isInPeriod = ({ period, zone }: Limit, time: number, now: number): boolean =>
   period === 'day' ? time > now - DAY : monthAt(time, zone) >= monthAt(now, zone);
 
-/** A signed request that all its honest signers have allowed by the same rule. */
+/** A signed request that all its honest signers have charged to the same totals. */
 export interface Payment {
   readonly request: Fact<'requested'>;
   readonly message: Message;
-  readonly rule: string;
+  readonly accounts: readonly string[];
   /** The transactions of the message that were signed before with other fees, by whichever quorum. */
   readonly spedUp: readonly Message[];
   /** The moments at which the honest signers have passed their gates, in order. The list is never empty. */
@@ -83,9 +114,10 @@ export function signedPayments(trace: Trace, party?: string): Payment[] {
     const gates = attempts
       .filter((each) => each === attempts.findLast((other) => other.party === each.party))
       .filter((each) => (party === undefined ? String(each.quorum) === quorum : each.party === party));
-    const rule = gates[0]?.rule;
-    return message && rule && gates.every((each) => each.rule === rule)
-      ? [{ request, message, rule, spedUp: spedUpIn(trace, request), gates }]
+    const [first = [], ...others] = gates.map((gate) => accountsAt(trace, gate));
+    const accounts = first.filter((account) => others.every((each) => each.includes(account)));
+    return message && accounts.length > 0
+      ? [{ request, message, accounts, spedUp: spedUpIn(trace, request), gates }]
       : [];
   });
   return payments.toSorted((a, b) => a.gates.at(-1)!.n - b.gates.at(-1)!.n);
@@ -102,24 +134,27 @@ const areAlternatives = (one: Message, other: Message): boolean =>
 /**
  * Returns what the `chosen` payments must add to a limit. A message that is signed again, or a replacement,
  * adds only its excess over the earlier ones among `all` payments. A speed-up adds no amount, unless it is so
- * large that the limit could never have allowed it.
+ * large that the rule could never have allowed it.
  */
 export function totalOf(limit: Limit, chosen: readonly Payment[], all: readonly Payment[]): number {
   return chosen.reduce((total, payment) => {
     const earlier = all
       .slice(0, all.indexOf(payment))
-      .filter(({ rule, message }) => rule === limit.rule && areAlternatives(message, payment.message))
+      .filter(
+        ({ accounts, message }) =>
+          accounts.includes(limit.account) && areAlternatives(message, payment.message),
+      )
       .map(({ message }) => sizeOf(limit, message));
     const free = (limit.sum === 'amount' ? payment.spedUp : [])
-      .filter(({ amount }) => amount <= limit.max)
+      .filter(({ amount }) => limit.isBudget || amount <= limit.max)
       .reduce((sum, part) => sum + sizeOf(limit, part), 0);
     return total + Math.max(0, sizeOf(limit, payment.message) - Math.max(free, ...earlier));
   }, 0);
 }
 
-/** Whether a payment was signed under the limit's rule, and wholly within the period that ends at `time`. */
-export const fallsUnder = (limit: Limit, { rule, gates }: Payment, time: number): boolean =>
-  rule === limit.rule && isInPeriod(limit, gates[0]!.time, time);
+/** Whether a payment was charged to the limit's total, and wholly within the period that ends at `time`. */
+export const fallsUnder = (limit: Limit, { accounts, gates }: Payment, time: number): boolean =>
+  accounts.includes(limit.account) && isInPeriod(limit, gates[0]!.time, time);
 
 /** Returns the honest signers whose machines still belong to the cluster at the trace position `end`. */
 export const witnessesOf = (trace: Trace, { gates }: Payment, end: number): string[] =>
@@ -210,8 +245,9 @@ function addsNothing(trace: Trace, limit: Limit, request: Fact<'requested'>): bo
   const { message } = request;
   if (limit.sum !== 'amount' || message === undefined) return false;
   const size = sizeOf(limit, message);
-  if (size === 0 && partsOf(message).every(({ payee }) => payee === OWN)) return true;
-  return size <= limit.max && bumpedBy(trace, signedPayments(trace), request).length > 0;
+  const isOutside = ({ payee }: Message): boolean => payee === OWN || limit.to?.includes(payee!) === false;
+  if (size === 0 && partsOf(message).every(isOutside)) return true;
+  return (limit.isBudget || size <= limit.max) && bumpedBy(trace, signedPayments(trace), request).length > 0;
 }
 
 /** Amounts are stored in slots of ten minutes, and totals are computed once a minute. */
@@ -241,7 +277,8 @@ export function mostCounted(
   const countsFrom = ({ id }: Fact<'requested'>): number | undefined =>
     isInterrupted
       ? (trace.last('effect', { id })?.time ?? at.time)
-      : trace.last('signing', { id, rule: limit.rule })?.time;
+      : trace.all('signing', { id }).findLast((gate) => accountsAt(trace, gate).includes(limit.account))
+          ?.time;
   return requests.reduce((total, request) => {
     const { message } = request;
     if (message === undefined) return total;
@@ -256,26 +293,46 @@ export function mostCounted(
         .some((time) => time !== undefined && isInPeriod(limit, time + slack, from));
     if (!(mayCount || isAdded(request))) return total;
     const bumped = bumpedBy(trace, payments, request)
-      .filter((each) => each.rule === limit.rule)
+      .filter((each) => each.accounts.includes(limit.account))
       .map((each) => sizeOf(limit, each.message));
     return total + Math.max(0, sizeOf(limit, message) - Math.max(0, ...bumped));
   }, 0);
 }
 
+/** Of these facts, returns the last of each party before the position `start`, and all later ones. */
+const inForceFrom = <T extends Fact>(start: number, facts: readonly T[]): T[] =>
+  facts.filter(
+    (each) => !facts.some((next) => next.party === each.party && next.n > each.n && next.n < start),
+  );
+
+/**
+ * Whether a budget may lack room for this amount at some time from `from` to `at`. Signings that have not
+ * passed a gate yet may have taken the room as well.
+ */
+export const mayExceedBudget = (trace: Trace, amount: number, from: Fact, at: Fact): boolean =>
+  inForceFrom(from.n, trace.all('policy', {}, at.n))
+    .flatMap(({ file }) => budgetsOf(file))
+    .some(
+      (limit) =>
+        amount + mostCounted(trace, limit, from.time, at, ({ role }) => role !== 'payment request') >
+        limit.max,
+    );
+
 /**
  * Whether a rule that needs no approvers certainly allows the request from its creation until `at`, at every
- * honest party. The requests for which `isRival` is true are counted as well.
+ * honest party. The requests for which `isRival` is true are counted as well. With `onlyBudgets`, the rules
+ * do not matter.
  */
 export function fits(
   trace: Trace,
   request: Fact<'requested'>,
   at: Pick<Fact, 'n' | 'time'>,
-  isRival: (other: Fact<'requested'>) => boolean = () => false,
+  { isRival = (_: Fact<'requested'>): boolean => false, onlyBudgets = false } = {},
 ): boolean {
   const { key = '', time, n } = request;
-  const inForce = <T extends Fact>(facts: readonly T[]): T[] =>
-    facts.filter((each) => !facts.some((next) => next.party === each.party && next.n > each.n && next.n < n));
-  const names = inForce(trace.honest('key', { key }, at.n)).map(({ attributes }) => attributes?.name ?? key);
+  const names = inForceFrom(n, trace.honest('key', { key }, at.n)).map(
+    ({ attributes }) => attributes?.name ?? key,
+  );
   const isAdded = (other: Fact<'requested'>): boolean => other === request || isRival(other);
   const hasRoom = (limit: Limit): boolean =>
     addsNothing(trace, limit, request) || mostCounted(trace, limit, time, at, isAdded) <= limit.max;
@@ -283,10 +340,13 @@ export function fits(
     trace.cast.approval === 'policy' &&
     !trace.actions(at.n).includes('jump-clock') &&
     names.every((name) => name === key) &&
-    inForce(trace.honest('policy', {}, at.n)).every(({ file }) =>
-      rulesFor(file, request, key, time).some(
-        (rule) => rule.approvals === 0 && limitsOf(rule).every(hasRoom),
-      ),
+    inForceFrom(n, trace.honest('policy', {}, at.n)).every(
+      ({ file }) =>
+        budgetsOf(file).every(hasRoom) &&
+        (onlyBudgets ||
+          rulesFor(file, request, key, time).some(
+            (rule) => rule.approvals === 0 && limitsOf(rule).every(hasRoom),
+          )),
     )
   );
 }

@@ -9,7 +9,15 @@ import { pressuresOf } from './limit-guarantees.js';
 import type { PAYMENT_CHECKS } from './payment-guarantees.js';
 import { OWN } from './payment-trace.js';
 import { DAY, EPOCH, intactHolders, quorumOf, satisfies } from './state.js';
-import { type ApprovalPolicy, joined, type Message, type Observation, type Rule, Trace } from './trace.js';
+import {
+  type ApprovalPolicy,
+  type Budget,
+  joined,
+  type Message,
+  type Observation,
+  type Rule,
+  Trace,
+} from './trace.js';
 
 const PARTIES = ['alice', 'bob', 'carol'];
 const EVERYBODY = [...PARTIES, 'dave', 'mallory'];
@@ -126,6 +134,17 @@ const withRule = (name: string, fields: Partial<Rule>): Entry[] =>
       },
     }),
   );
+const withBudget = (fields: Partial<Budget> = {}): Entry[] =>
+  PARTIES.map((party) =>
+    policy({ party, file: { ...FILE, budgets: [{ name: 'all', perDay: '3', ...fields }] } }),
+  );
+/** A payment of 3 ETH that approvers allow. */
+const paidLarge: Entry[] = [
+  requested({ message: { ...PAYMENT, amount: 30 } }),
+  ...byTwo,
+  ...['alice', 'bob'].map((party) => signing({ party, rule: 'large' })),
+  effect(),
+];
 /** A payment that the `quorum` signs. Its id also determines the number of its message. */
 const paidBy = (id: string, quorum: readonly string[], message: Partial<Message> = {}): Entry[] => [
   requested({ id, message: { ...PAYMENT, number: Number.parseInt(id, 36), ...message } }),
@@ -531,7 +550,35 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       ...paidBy('b', AC),
     ],
   },
+  'G7 budget': {
+    'payments under two rules': (wrong) => [
+      ...withBudget({ perDay: wrong ? '3.5' : '3.6' }),
+      ...paidLarge,
+      ...paidBy('a', AC),
+    ],
+    'a payment from before the budget': (wrong) => [
+      ...(wrong ? withBudget() : []),
+      ...paidLarge,
+      ...withBudget(),
+      ...paidBy('a', AC),
+    ],
+    'a renamed budget that keeps its totals': (wrong) => [
+      ...withBudget(),
+      ...paidLarge,
+      ...withBudget({ name: 'new', totals: wrong ? 'all' : undefined }),
+      ...paidBy('a', AC),
+    ],
+    'a budget for one recipient': (wrong) => [
+      ...withBudget({ perDay: '2', to: [wrong ? 'shop' : 'mill'] }),
+      ...paidLarge,
+    ],
+  },
   'G8 fitting payment': {
+    'a denial by a budget of a payment that needs approvers': (wrong) => [
+      ...withBudget(),
+      requested({ message: { ...PAYMENT, amount: wrong ? 30 : 31 } }),
+      denied({ reason: "Over today's budget" }),
+    ],
     'a denial after a retry with another quorum': (wrong) => [
       requested({ id: 'a' }),
       signing({ id: 'a', quorum: AC }),
@@ -725,8 +772,9 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
 for (const [check, examples] of Object.entries(EXAMPLES))
   for (const [name, entries] of Object.entries(examples))
     test(`${check}: ${name}`, () => {
-      const checksOf = (wrong: boolean): string[] =>
-        violationsOf(traceOf(entries(wrong))).map((each) => each.check);
+      const checksOf = (wrong: boolean): string[] => [
+        ...new Set(violationsOf(traceOf(entries(wrong))).map((each) => each.check)),
+      ];
       // A party that exceeds a limit by itself also exceeds the limit of the cluster.
       const implied = check === 'G7 limit of a party' ? ['G7 limit of the cluster'] : [];
       assert.deepEqual([checksOf(true), checksOf(false)], [[check, ...implied], []]);

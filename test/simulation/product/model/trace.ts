@@ -23,6 +23,12 @@ export interface Rule {
   readonly monthZone?: string;
 }
 
+/** A ceiling for the ether that all rules together allow. `to` has addresses. */
+export interface Budget extends Pick<Rule, 'name' | 'to' | 'perDay' | 'perMonth' | 'monthZone'> {
+  /** The name under which the totals are kept, if it is not the budget's own. */
+  readonly totals?: string | undefined;
+}
+
 /** The part of approvals.json that the model reads. */
 export interface ApprovalPolicy {
   readonly consoles: Readonly<Record<string, string>>;
@@ -30,6 +36,7 @@ export interface ApprovalPolicy {
   readonly people: Readonly<Record<string, unknown>>;
   readonly lists: { readonly payees: readonly (string | { address: string; notBefore: string })[] };
   readonly rules: readonly Rule[];
+  readonly budgets?: readonly Budget[] | undefined;
 }
 
 /** A message to sign. Each message has a unique `number`, and `amount` is in tenths of an ether. */
