@@ -188,7 +188,8 @@ export class Invoices {
     // The policy may have lost the payee of the earlier payments.
     const [to] = payeesAt(trace.last('policy', { party: site.name })!.file, world.time);
     await this.#pay(site, [this.#add(`invoice-${this.#orders.length}`, 0, undefined)], to);
-    await world.sleep(MINUTE);
+    // The new payment may first wait a minute behind a nonce that a lost machine has claimed.
+    await world.sleep(1.5 * MINUTE);
     const all = await waiting();
     for (const { id, at: party, reason = '' } of all) {
       // A holder that has got no call for the payment only repeats what the others have told it.

@@ -118,6 +118,19 @@ for (const [check, entries] of Object.entries(EXAMPLES))
     );
   });
 
+test('a row may wait for a budget only while that has no room for it', () => {
+  const under = (perDay: string): string[] => {
+    const file = { consoles: {}, previous: null, people: {}, lists: { payees: [] }, rules: [] };
+    const message = { ...row(0), amount: 30 };
+    return failedChecks([
+      make('policy', { hash: '', file: { ...file, budgets: [{ name: 'all', perDay }] } })(),
+      make('requested', { id: 'asked', operation: 'sign', role: 'payment request', message })(),
+      make('still waiting', { id: 'one', reason: "waits for a limit: Over today's budget", requests: [] })(),
+    ]);
+  };
+  assert.deepEqual([under('3'), under('2.9')], [['G8 account moves on'], []]);
+});
+
 test('an approval gives no other content and no higher fee, and only complete signatures count', () => {
   const second = (...between: Observation[]) => [
     ...signed('first', {}),
