@@ -64,7 +64,7 @@ const CAUSES: { readonly [K in ConditionFailure['field']]?: string } = {
   value: 'Too much coin is attached',
   days: 'The lifetime is not allowed',
   minutes: 'The lifetime is not allowed',
-  approvals: 'It cannot get the approvals that it needs',
+  approvals: 'It lacks the approvals that it needs',
   kind: 'No rule covers this message type',
   chain: 'No rule covers this chain',
   asset: 'No rule covers this asset',

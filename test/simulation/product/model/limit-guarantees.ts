@@ -92,13 +92,14 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
     // A budget must not be the cause of a denial while it has room, also if the payment needs approvers.
     const onlyBudgets = fact.type === 'denied' && /Over \S+( month's)? budget/.test(fact.reason);
     if (!fits(trace, request, fact, { onlyBudgets })) continue;
-    // A recovered party waits for a report that a liar withholds, until that liar is ignored.
+    // A recovered party waits for the report of a peer that is cut off, or of a liar until that is ignored.
     const isKeptWaiting =
       trace.last('lost', { party: fact.party }, fact.n) !== undefined &&
       (fact.type === 'shown' || fact.reason.includes('has the totals of its peers')) &&
-      trace
-        .all('step', { action: 'misreport' }, fact.n)
-        .some(({ party }) => !isIgnored(trace, fact.party, party, request.n));
+      (trace.actions(fact.n).some((action) => ['partition', 'kill'].includes(action)) ||
+        trace
+          .all('step', { action: 'misreport' }, fact.n)
+          .some(({ party }) => !isIgnored(trace, fact.party, party, request.n)));
     if (!isKeptWaiting) yield [fact, request];
   }
 }
