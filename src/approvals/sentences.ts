@@ -1,5 +1,5 @@
 /**
- * Describes an approval rule in English, for approvers who do not read JSON. Each condition of a rule has a
+ * Describes rules and budgets in English, for approvers who do not read JSON. Each condition of a rule has a
  * *wording*: a function that turns its value into a phrase. The compiler checks that no wording is missing.
  */
 
@@ -9,6 +9,7 @@ import { CLOCK_TOLERANCE, durationText } from '../content/duration.js';
 import { chainText } from '../content/ethereum/assets.js';
 import { shownName } from '../content/names.js';
 import type { RiskFlag } from '../content/risk-flags.js';
+import { unitOfBudget } from './budgets.js';
 import { ANY } from './call-conditions.js';
 import { approversOf, consolesOf, heldListsOf } from './checks.js';
 import { itemsOf, meansOwn } from './comparisons.js';
@@ -17,7 +18,7 @@ import type { Hours } from './fields.js';
 import { entriesText, seatsOf } from './including.js';
 import { unitOf } from './limit-conditions.js';
 import { isPattern } from './name-patterns.js';
-import type { ApprovalPolicy, Rule } from './policy.js';
+import type { ApprovalPolicy, Budget, Rule } from './policy.js';
 import {
   capital,
   counted,
@@ -99,7 +100,7 @@ const payerOf = ({ rule }: RuleInPolicy): string =>
  */
 const listed = (
   texts: readonly string[],
-  { policy }: RuleInPolicy,
+  { policy }: Pick<RuleInPolicy, 'policy'>,
   item = 'one',
   own = OWN_ADDRESS,
 ): string =>
@@ -308,6 +309,48 @@ export function phrasesOfRule(rule: Rule, policy: ApprovalPolicy): string[] {
     ...wordsIn({ ...LEADING, asset }, context),
     ...wordsIn(CLAUSES, context).map((words) => `only if ${words}`),
     ...wordsIn(WIDENING, context).map((words) => `also allows ${words}`),
-    ...(rule.totals === undefined ? [] : [`has the totals of ${titled(rule.totals)}`]),
+    ...totalsPhrases(rule),
   ];
 }
+
+/** Returns one phrase for each property of a budget: first what it counts, and then its limits. */
+function wordsOfBudget(budget: Budget, policy: ApprovalPolicy): Record<'counts' | 'limits', string[]> {
+  const { assets, key, to, perDay, perMonth, monthZone = 'UTC' } = budget;
+  const most = (limit: string): string => `${withThousandsSeparators(limit)} ${unitOfBudget(budget)}`;
+  const assetText = ({ asset, chain }: Budget['assets'][number]): string =>
+    word(asset) + (chain === undefined ? '' : ` on ${chainText(chain, policy)}`);
+  const listText = (text: string): string => `an address in the list ${text.slice(1)}`;
+  // Holds do not matter to a budget.
+  const recipients = to?.map((text) =>
+    text.startsWith('@') ? listText(text) : listed([text], { policy }, 'an address'),
+  );
+  return {
+    counts: [
+      joined(assets.map(assetText)),
+      key === undefined ? 'with any key' : `with the key ${either(key)}`,
+      `to ${recipients === undefined ? 'anybody' : joined(recipients, 'or')}`,
+    ],
+    limits: [
+      ...(perDay === undefined ? [] : [`${most(perDay)} in 24 hours`]),
+      ...(perMonth === undefined ? [] : [`${most(perMonth)} in a calendar month (${word(monthZone)})`]),
+    ],
+  };
+}
+
+export function textOfBudget(budget: Budget, policy: ApprovalPolicy): string {
+  const { counts, limits } = wordsOfBudget(budget, policy);
+  return `Spending ${counts.join(' ')} is limited to ${joined(limits)}, under all rules together.`;
+}
+
+/** Like {@link phrasesOfRule}, for a budget. */
+export function phrasesOfBudget(budget: Budget, policy: ApprovalPolicy): string[] {
+  const { counts, limits } = wordsOfBudget(budget, policy);
+  return [
+    ...counts.map((words) => `counts ${words === counts[0] ? '' : 'spending '}${words}`),
+    ...limits.map((words) => `at most ${words}`),
+    ...totalsPhrases(budget),
+  ];
+}
+
+const totalsPhrases = ({ totals }: Rule | Budget): string[] =>
+  totals === undefined ? [] : [`has the totals of ${titled(totals)}`];
