@@ -20,9 +20,11 @@ import {
 import { enrolmentId } from './enrolments.js';
 import { holdDifferences, lateHoldWarnings, shortenedHoldWarnings } from './holds.js';
 import { lostSeatWarnings } from './including-warnings.js';
+import { loosenedBudgetWarnings, payeeWarnings, totalsWarnings } from './limit-changes.js';
 import type { ListItem } from './lists.js';
-import type { ApprovalPolicy, approvalPolicySchema, Rule } from './policy.js';
-import { phrasesOfRule, textOfRule } from './sentences.js';
+import { wideningWarnings } from './overlaps.js';
+import type { ApprovalPolicy, approvalPolicySchema, Budget, Rule } from './policy.js';
+import { phrasesOfBudget, phrasesOfRule, textOfBudget, textOfRule } from './sentences.js';
 import { rulesOf } from './summary.js';
 import { type Surroundings, untriedConsoleWarnings } from './surroundings.js';
 import { warningsOf } from './warnings.js';
@@ -40,22 +42,42 @@ const ofItems =
     itemDifferences(plural, itemsOf(before, before), itemsOf(after, before));
 
 /**
- * Returns a function that says in words which rules use a given group or list. A rule refers to one as
- * `@name`. `textsOf` returns the strings of a rule in which to look for `@name`.
+ * Returns a function that names the rules or budgets that have one of some strings, such as `@name` for a
+ * group or list. `textsOf` returns the strings in which to look.
  */
-function usedBy(
-  rules: readonly Rule[],
-  textsOf: (rule: Rule) => readonly string[],
-): (name: string) => string[] {
-  const users = new Map<string, string[]>();
-  for (const rule of rules)
-    for (const text of new Set(textsOf(rule))) users.set(text, [...(users.get(text) ?? []), rule.name]);
-  return (name) => {
-    const titles = users.get(`@${name}`)?.map(titled);
-    return titles
-      ? [`this counts for the rule${titles.length === 1 ? '' : 's'} ${joinedAbridged(titles)}`]
-      : [];
+function usersAmong<T extends Rule | Budget>(
+  noun: 'rule' | 'budget',
+  all: readonly T[],
+  textsOf: (each: T) => readonly string[],
+): (texts: readonly string[]) => string[] {
+  const sets = all.map((each) => [titled(each.name), new Set(textsOf(each))] as const);
+  return (texts) => {
+    const titles = sets.flatMap(([title, own]) => (texts.some((text) => own.has(text)) ? title : []));
+    return titles.length === 0
+      ? []
+      : [`the ${noun}${titles.length === 1 ? '' : 's'} ${joinedAbridged(titles)}`];
   };
+}
+
+const countsFor = (users: string): string => `this counts for ${users}`;
+
+function* listDifferences(before: ApprovalPolicy, after: ApprovalPolicy): Generator<ItemDifference> {
+  const payeeOf = new Map(
+    [before, after].flatMap((policy) =>
+      [...namedLists(policy).values()]
+        .flat()
+        .flatMap((item) => (typeof item === 'string' ? [] : [[itemWords(item), item.name] as const])),
+    ),
+  );
+  const rules = usersAmong('rule', after.rules, (rule) => listedOf(rule).flatMap(([, texts]) => texts));
+  const budgets = usersAmong('budget', after.budgets, ({ to = [] }) => to);
+  yield* setDifferences('list', listsIn(before), listsIn(after), (name, items, is) => {
+    const texts = [`@${name}`, ...items.flatMap((item) => payeeOf.get(item) ?? [])];
+    return is === 'adds'
+      ? [...rules(texts), ...budgets(texts)].map(countsFor)
+      : budgets(texts).map((users) => `this has counted for ${users}`);
+  });
+  yield* holdDifferences(before, after);
 }
 
 /** Returns the lists as they are written in the file, including the display name of each item. */
@@ -153,25 +175,17 @@ const SECTIONS = {
       key: budget.name,
       title: `the budget ${titled(budget.name)}`,
       value: budget,
-      phrases: () => Object.entries(budget).map(([field, value]) => `${field} is ${inQuotes(value)}`),
+      phrases: () => phrasesOfBudget(budget, policy),
+      whole: () => textOfBudget(budget, policy),
     })),
   ),
-  groups: (before, after) =>
-    setDifferences(
-      'group',
-      before.groups,
-      after.groups,
-      usedBy(after.rules, ({ of = [], including = [] }) => [...of, ...including]),
-    ),
-  lists: (before, after) => [
-    ...setDifferences(
-      'list',
-      listsIn(before),
-      listsIn(after),
-      usedBy(after.rules, (rule) => listedOf(rule).flatMap(([, texts]) => texts)),
-    ),
-    ...holdDifferences(before, after),
-  ],
+  groups: (before, after) => {
+    const rules = usersAmong('rule', after.rules, ({ of = [], including = [] }) => [...of, ...including]);
+    return setDifferences('group', before.groups, after.groups, (name, _, is) =>
+      is === 'adds' ? rules([`@${name}`]).map(countsFor) : [],
+    );
+  },
+  lists: listDifferences,
   tokens: ofItems('tokens', (policy) =>
     policy.tokens.map((token) => ({
       key: `${token.chain} ${token.symbol}`,
@@ -265,12 +279,27 @@ export function newWarnings(
 ): readonly string[] {
   const known = new Set(warningsOf(before, surroundings));
   return [
-    ...dangersOf(before, after),
-    ...untriedConsoleWarnings(before, after, surroundings),
+    ...changeWarnings(before, after, surroundings),
     ...suspended.filter((name) => after.people.has(name) && !before.people.has(name)).map(stillSuspended),
     ...[...warningsOf(after, surroundings)].filter((each) => !known.has(each)),
   ];
 }
+
+/** Returns the warnings that only a comparison of the two policies can give. */
+export const changeWarnings = (
+  before: ApprovalPolicy,
+  after: ApprovalPolicy,
+  known: Surroundings,
+): string[] => [
+  ...new Set([
+    ...dangersOf(before, after),
+    ...payeeWarnings(before, after),
+    ...wideningWarnings(before, after),
+    ...loosenedBudgetWarnings(before, after),
+    ...totalsWarnings(before, after, known),
+    ...untriedConsoleWarnings(before, after, known),
+  ]),
+];
 
 function fewerIn(rule: Rule, old: Rule): 'approvers' | 'consoles' | undefined {
   if (rule.approvals < old.approvals) return 'approvers';

@@ -115,13 +115,13 @@ export type NamedSets = ReadonlyMap<string, readonly string[]>;
 
 /**
  * Yields the differences between the groups, or the lists, of two policies. This includes added and removed
- * members. `effects(name)` returns the consequences of adding a member to the group or list `name`.
+ * members. `effects` returns the consequences of adding or removing members of the group or list `name`.
  */
 export function* setDifferences(
   noun: 'group' | 'list',
   before: NamedSets,
   after: NamedSets,
-  effects: (name: string) => readonly string[],
+  effects: (name: string, members: readonly string[], is: 'adds' | 'removes') => readonly string[],
 ): Generator<ItemDifference> {
   const items = (sets: NamedSets): PolicyItem[] =>
     Array.from(sets, ([key, members]) => ({
@@ -129,7 +129,7 @@ export function* setDifferences(
       title: `the ${noun} ${key}`,
       value: undefined,
       phrases: () => (members.length === 0 ? [`the ${noun} is empty`] : members),
-      effects: () => effects(key),
+      effects: () => effects(key, members, 'adds'),
     }));
   const many = (members: readonly string[]): string =>
     members.length === 1 ? members[0]! : counted(members.length, noun === 'list' ? 'item' : 'member');
@@ -141,10 +141,14 @@ export function* setDifferences(
       yield {
         is: 'adds',
         headline: `adds ${many(added)} to ${title}`,
-        details: [...each(added), ...effects(name)],
+        details: [...each(added), ...effects(name, added, 'adds')],
       };
     if (removed.length > 0)
-      yield { is: 'removes', headline: `removes ${many(removed)} from ${title}`, details: each(removed) };
+      yield {
+        is: 'removes',
+        headline: `removes ${many(removed)} from ${title}`,
+        details: [...each(removed), ...effects(name, removed, 'removes')],
+      };
     if (!isSame(without(old, removed), without(next, added)))
       yield { headline: `changes the order in ${title}`, details: next };
   }

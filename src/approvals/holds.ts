@@ -142,11 +142,14 @@ export function* shortenedHoldWarnings(
   after: ApprovalPolicy,
   now: Date,
 ): Generator<string> {
+  const named = new Set(after.rules.flatMap(({ to = [] }) => to));
   for (const [address, old] of heldIn(before)) {
     const entry = entriesOf(after).get(address)?.get(old.list) ?? earliestOf(address, after);
     if (entry === undefined || old.until <= Math.max(entry.until, now.getTime())) continue;
-    // If the address has only left this list, its other entries allow no more than they did.
-    if (entriesOf(before).get(address)!.get(entry.list)?.until === entry.until) continue;
+    // If the address has only left this list, its other entries allow no more than they did. But a rule that
+    // names the payee has waited for all its holds.
+    const isNamed = named.has(after.names.get(address)!);
+    if (!isNamed && entriesOf(before).get(address)!.get(entry.list)?.until === entry.until) continue;
     const from = entry.until <= now.getTime() ? 'at once' : `from ${holdEndText(entry.until)}`;
     yield `${payeeText(address, entry, after)} can be paid ${from}, although it is on hold until ${holdEndText(old.until)}`;
   }

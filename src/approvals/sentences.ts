@@ -294,6 +294,7 @@ export function textOfRule(rule: Rule, policy: ApprovalPolicy): string {
     sentence,
     ...(onlyIf.length > 0 ? [`Only if ${onlyIf.join('; ')}.`] : []),
     ...(also.length > 0 ? [`The rule also allows ${also.join('; ')}.`] : []),
+    ...totalsPhrases(rule).map((words) => `It ${words}.`),
   ].join(' ');
 }
 
@@ -313,12 +314,13 @@ export function phrasesOfRule(rule: Rule, policy: ApprovalPolicy): string[] {
   ];
 }
 
+export const textOfAsset = ({ asset, chain }: Budget['assets'][number], policy: ApprovalPolicy): string =>
+  word(asset) + (chain === undefined ? '' : ` on ${chainText(chain, policy)}`);
+
 /** Returns one phrase for each property of a budget: first what it counts, and then its limits. */
 function wordsOfBudget(budget: Budget, policy: ApprovalPolicy): Record<'counts' | 'limits', string[]> {
   const { assets, key, to, perDay, perMonth, monthZone = 'UTC' } = budget;
   const most = (limit: string): string => `${withThousandsSeparators(limit)} ${unitOfBudget(budget)}`;
-  const assetText = ({ asset, chain }: Budget['assets'][number]): string =>
-    word(asset) + (chain === undefined ? '' : ` on ${chainText(chain, policy)}`);
   const listText = (text: string): string => `an address in the list ${text.slice(1)}`;
   // Holds do not matter to a budget.
   const recipients = to?.map((text) =>
@@ -326,7 +328,7 @@ function wordsOfBudget(budget: Budget, policy: ApprovalPolicy): Record<'counts' 
   );
   return {
     counts: [
-      joined(assets.map(assetText)),
+      joined(assets.map((each) => textOfAsset(each, policy))),
       key === undefined ? 'with any key' : `with the key ${either(key)}`,
       `to ${recipients === undefined ? 'anybody' : joined(recipients, 'or')}`,
     ],
@@ -339,7 +341,10 @@ function wordsOfBudget(budget: Budget, policy: ApprovalPolicy): Record<'counts' 
 
 export function textOfBudget(budget: Budget, policy: ApprovalPolicy): string {
   const { counts, limits } = wordsOfBudget(budget, policy);
-  return `Spending ${counts.join(' ')} is limited to ${joined(limits)}, under all rules together.`;
+  return [
+    `Spending ${counts.join(' ')} is limited to ${joined(limits)}, under all rules together.`,
+    ...totalsPhrases(budget).map((words) => `It ${words}.`),
+  ].join(' ');
 }
 
 /** Like {@link phrasesOfRule}, for a budget. */

@@ -49,7 +49,10 @@ function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
  * the policy's `contracts`, or from built-in support for the function. Also true for a function that only
  * wraps other calls, and so needs no asset.
  */
-function hasAsset({ name, listed, contract }: ListedContractFunction, context: ApprovalPolicy): boolean {
+export function hasAsset(
+  { name, listed, contract }: ListedContractFunction,
+  context: ApprovalPolicy,
+): boolean {
   const { chain, address } = contract;
   if (listed.asset !== undefined || WRAPPERS.has(signatureOf(listed).selector)) return true;
   const token = tokenAt(context.tokens, chain, address);

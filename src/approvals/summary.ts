@@ -3,14 +3,15 @@ import { memoized } from '../core/memoized.js';
 import { approversOf } from './checks.js';
 import { holdLinesOf } from './holds.js';
 import type { ApprovalPolicy } from './policy.js';
-import { textOfRule } from './sentences.js';
+import { textOfBudget, textOfRule } from './sentences.js';
 
 /**
- * Returns lines for a terminal: two for each rule, one for each approver, and one for each payee that is on
- * hold. `mark` is put before the name of each rule.
+ * Returns lines for a terminal: two for each rule and budget, one for each approver, and one for each payee
+ * that is on hold. `mark` is put before the name of each rule.
  */
 export const summaryOf = (policy: ApprovalPolicy, mark = ''): string[] => [
   ...policy.rules.flatMap((rule) => [mark + rule.name, `  ${textOfRule(rule, policy)}`]),
+  ...policy.budgets.flatMap((budget) => [`budget: ${budget.name}`, `  ${textOfBudget(budget, policy)}`]),
   ...Array.from(
     policy.people.keys(),
     (person) => `${person} can approve: ${rulesOf(person, policy).join('; ') || 'nothing'}`,

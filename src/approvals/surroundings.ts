@@ -9,6 +9,7 @@ import type { PartyName } from '../core/errors.js';
 import { similarNames } from '../core/similar.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { evaluateApprovals } from './rules.js';
+import type { TotalKey } from './spend-entries.js';
 import { counted, joined, joinedAbridged, titled } from './wording.js';
 
 /** What is known about the cluster where a policy is read. Each field is undefined if it is not known. */
@@ -19,6 +20,10 @@ export interface Surroundings {
   readonly suspended?: ReadonlySet<string> | undefined;
   /** The party that reads the policy. It knows only the keys that it holds, and only its own clients. */
   readonly own?: OwnNames | undefined;
+  /** The policy in force, if a command has learnt it from the daemon. */
+  readonly inForce?: ApprovalPolicy | undefined;
+  /** Returns how much is used of a total of `policy`, which need not be in force. */
+  readonly used?: ((policy: ApprovalPolicy, key: TotalKey) => bigint) | undefined;
 }
 
 export interface OwnNames {
@@ -106,7 +111,7 @@ export function* untriedConsoleWarnings(
     yield `nobody can change the policy again unless the new console addresses of ${joinedAbridged(parties.filter((party) => !tried.includes(party)))} work`;
 }
 
-/** A name that a rule, a test or an approver mentions. */
+/** A name that a rule, a budget, a test or an approver mentions. */
 interface Mention {
   readonly by: string;
   readonly what: 'party' | 'key' | 'client';
@@ -116,7 +121,7 @@ interface Mention {
   readonly isTest: boolean;
 }
 
-function* mentionsIn({ rules, people, tests }: ApprovalPolicy): Generator<Mention> {
+function* mentionsIn({ rules, budgets, people, tests }: ApprovalPolicy): Generator<Mention> {
   type Names = readonly string[] | string | undefined;
   function* of(by: string, fields: { from?: Names; key?: Names; client?: Names }, isTest = false) {
     const listOf = (names: Names = []): readonly string[] => [...new Set([names].flat())];
@@ -126,6 +131,7 @@ function* mentionsIn({ rules, people, tests }: ApprovalPolicy): Generator<Mentio
       for (const name of listOf(fields[what])) yield { by, what, name, from, isTest };
   }
   for (const rule of rules) yield* of(titled(rule.name), rule);
+  for (const budget of budgets) yield* of(`the budget ${titled(budget.name)}`, budget);
   for (const [person, { asks }] of people) yield* of(`asks of ${person}`, { from: asks });
   for (const { name, request } of tests) yield* of(`the test ${titled(name)}`, request, true);
 }
@@ -144,8 +150,10 @@ const MAX_SUGGESTED = 100;
 const MAX_CANDIDATES = 1000;
 
 function* nameWarnings(policy: ApprovalPolicy, known: Surroundings): Generator<string> {
-  const inRules = (what: 'key' | 'client') => new Set(policy.rules.flatMap((rule) => rule[what] ?? []));
-  const ofRules = { key: inRules('key'), client: inRules('client') };
+  const ofRules = {
+    key: new Set([...policy.rules, ...policy.budgets].flatMap(({ key = [] }) => key)),
+    client: new Set(policy.rules.flatMap(({ client = [] }) => client)),
+  };
   let [warnings, suggested] = [0, 0];
   for (const mention of mentionsIn(policy)) {
     const { by, what, name, isTest } = mention;

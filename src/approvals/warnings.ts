@@ -2,6 +2,7 @@
 
 import { OPERATION_ROWS } from '../config/operations.js';
 import { warningsOfAuthority } from './authority-warnings.js';
+import { warningsOfBudgets } from './budget-warnings.js';
 import { warningsOfCalls } from './call-warnings.js';
 import { approversOf, consolesOf, isForBitcoin, listedOf } from './checks.js';
 import { itemsOf, meansOwn } from './comparisons.js';
@@ -10,6 +11,7 @@ import { warningsOfHolds } from './holds.js';
 import { coversSeats, warningsOfIncluding } from './including-warnings.js';
 import { freesOwnNames, mayShareKey } from './key-names.js';
 import { hasLiteralAsterisk } from './name-patterns.js';
+import { addedLimitWarnings, isForOtherMessages, strictnessWarningOf } from './overlaps.js';
 import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { startWarningsOf } from './start-warnings.js';
@@ -55,7 +57,13 @@ export function* warningsOf(policy: ApprovalPolicy, known: Surroundings = {}): G
     );
     if (wider !== undefined)
       yield `${titled(rule.name)} is redundant: ${titled(wider.name)} allows the same requests with no more approvals`;
+    else {
+      const warning = strictnessWarningOf(rule, policy);
+      if (warning !== undefined) yield warning;
+    }
   }
+  yield* addedLimitWarnings(policy);
+  yield* warningsOfBudgets(policy);
   if (hasApprovers) yield* warningsOfChanges(policy);
 }
 
@@ -193,8 +201,7 @@ function* warningsWithoutApprovers(rule: Rule): Generator<string> {
   if (operation !== 'sign' || (perDay ?? perMonth) !== undefined) return;
   if (asset !== undefined) yield 'pays without human approval or a daily limit: add perDay';
   else if (!hasContent(rule)) yield 'lets everything be signed without human approval';
-  else if (!CONTENT_ROWS.some(({ field, narrowsUse }) => narrowsUse && rule[field] !== undefined))
-    yield 'has no limit, and needs no human approval';
+  else if (!isForOtherMessages(rule)) yield 'has no limit, and needs no human approval';
 }
 
 /**

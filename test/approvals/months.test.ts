@@ -1,7 +1,7 @@
 /** Tests the rule fields `perMonth` and `monthZone`, and the bounds of calendar months. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changesOf, newWarnings } from '#src/approvals/changes.js';
+import { changesOf } from '#src/approvals/changes.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { monthOf } from '#src/approvals/limits.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
@@ -60,23 +60,6 @@ test('a fee bump of a transaction that is larger than a limit does not pass unde
     'rejected',
     'approved',
   ]);
-});
-
-test('warns if the total of a month passes to other rules', () => {
-  const [pay, payroll] = [
-    { name: 'pay', perMonth: '100' },
-    { name: 'payroll', perMonth: '5' },
-  ];
-  const warned = (...rules: object[]): string[] =>
-    newWarnings(policyWith([pay, payroll]), policyWith(rules)).filter((each) => /until the month/.test(each));
-  assert.deepEqual(warned({ ...pay, name: 'renamed' }, payroll), [
-    'what "pay" has used this month counts against "renamed" and "payroll" until the month ends',
-  ]);
-  assert.equal(warned({ name: 'pay', perDay: '1' }, payroll).length, 1);
-  assert.deepEqual(
-    [warned({ ...pay, perMonth: '50' }, payroll), warned({ name: 'other', perDay: '1' })],
-    [[], []],
-  );
 });
 
 test('the limits per day and per month each have their own total, and a payment is counted once', () => {

@@ -21,6 +21,7 @@ const rules = [
     chain: 'solana',
     asset: 'SOL',
     amount: '1',
+    perDay: '10',
     approvals: 0,
   },
 ];
@@ -66,6 +67,19 @@ test('what no rule allows is denied', async () => {
   const key = await service.key('solana');
   await key.sign({ message: solanaPayment('1') });
   await assert.rejects(key.sign({ message: solanaPayment('2') }), { code: 'REJECTED', message: /"small"/ });
+});
+
+test('approvals check compares a draft with the policy in force, and with what is used', async () => {
+  const { folder: cwd } = cluster;
+  const approvals = (...args: string[]) => command(['approvals', ...args, '--self', 'alice'], { cwd });
+  await (await service.key('solana')).sign({ message: solanaPayment('0.7') });
+  await approvals('init', 'next.json');
+  const draft = JSON.parse(readFileSync(join(cwd, 'next.json'), 'utf8'));
+  Object.assign(draft.rules[1], { perDay: '0.5', perMonth: '9' });
+  writeFileSync(join(cwd, 'next.json'), JSON.stringify(draft));
+  const { warnings } = JSON.parse((await approvals('check', 'next.json', '--json')).stdout);
+  assert.match(warnings[0], /^perDay of "small" is 0\.5, and \d\.7 is used already/);
+  assert.match(warnings[1], /^"small" starts at zero: .* perMonth$/);
 });
 
 test('mistakes in a test get clear errors', async () => {

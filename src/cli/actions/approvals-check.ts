@@ -3,6 +3,7 @@
  * what it would do with given messages. The command needs no daemon.
  */
 
+import { changeWarnings } from '../../approvals/changes.js';
 import { readApprovalPolicy } from '../../approvals/flaws.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { summaryOf } from '../../approvals/summary.js';
@@ -27,7 +28,11 @@ export async function checkFile(file: string, options: TryOptions, context: Comm
   // after a policy is installed.
   const isFirst = previous === null && policy.people.size === 0;
   const known = await surroundingsOf(options, context);
-  const warnings = [...warningsOf(policy, known)].filter((each) => !(isFirst && each === NO_APPROVERS));
+  const { inForce } = known;
+  const warnings = [
+    ...(inForce?.hash === previous ? changeWarnings(inForce, policy, known) : []),
+    ...warningsOf(policy, known),
+  ].filter((each) => !(isFirst && each === NO_APPROVERS));
   if (options.json) printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
   else {
     printLine(`hash ${hash}, ${tests.length === 1 ? '1 test passes' : `${tests.length} tests pass`}`);

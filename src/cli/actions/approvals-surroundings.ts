@@ -1,11 +1,18 @@
 /** Finds out what this machine knows about the parties, keys and clients that an approval policy names. */
+
+import { carriedOver } from '../../approvals/limit-changes.js';
+import type { Period } from '../../approvals/limits.js';
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import { APPROVALS_FILE } from '../../approvals/policy.js';
+import type { TotalKey } from '../../approvals/spend-entries.js';
 import { LOCKED_OUT, type OwnNames, type Surroundings } from '../../approvals/surroundings.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
+import { unitsOf } from '../../content/amount.js';
 import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { SSH_AGENT } from '../../service/clients/clients-file.js';
 import type { KeyDescription } from '../../service/schemas.js';
-import { askDaemon } from '../daemon.js';
+import { askDaemon, withLimits } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { fetchPolicyReport } from './approvals-drafts.js';
 
@@ -15,11 +22,33 @@ export async function surroundingsOf(options: SharedOptions, context: CommandCon
   const report = await ifAvailable(() => fetchPolicyReport(options, context));
   if (report === undefined) return { parties };
   const suspended = report.people.flatMap(({ name, suspended }) => (suspended ? name : []));
+  const { text } = report;
+  const inForce = text === undefined ? undefined : parseAcceptedPolicy(text, APPROVALS_FILE);
+  const figures = await ifAvailable(() =>
+    withLimits((param) => askDaemon('approval-policy', param, options, context)),
+  );
   return {
+    inForce,
+    used: inForce && figures && carriedOver(inForce, (key) => usedIn(figures, key)),
     parties: [report.party, ...report.peers.map(({ peer }) => peer)],
     suspended: new Set([...suspended, ...(report.unnamedSuspended ?? [])]),
     own: await ifAvailable(() => ownNames(options, context)),
   };
+}
+
+interface Figures {
+  readonly limits?: readonly (TotalKey & { readonly used: string })[] | undefined;
+  readonly budgets?:
+    | readonly { readonly budget: string; readonly period: Period; readonly used: string }[]
+    | undefined;
+}
+
+function usedIn({ limits = [], budgets = [] }: Figures, { rule, sum, period }: TotalKey): bigint {
+  const figures =
+    sum === 'budget'
+      ? budgets.filter(({ budget }) => budget === rule)
+      : limits.filter((each) => each.rule === rule && each.sum === sum);
+  return unitsOf(figures.find((each) => each.period === period)?.used ?? '0');
 }
 
 /** Returns the daemon's warning, if it has one, that no proposal can get enough approvals at present. */

@@ -1,4 +1,4 @@
-/** Compares approval policies with this party's cluster file, keys, clients and suspensions. */
+/** Compares approval policies with this party's cluster file, keys, clients, suspensions and totals. */
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { clusterWarningsOf, type Surroundings } from '../../approvals/surroundings.js';
 import { partiesOf } from '../../config/cluster.js';
@@ -9,7 +9,10 @@ import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { MAX_WARNING, type PolicyFile } from './policy-file.js';
 import type { PolicyContext } from './policy-state.js';
 
-type WarningsContext = Pick<PolicyContext, 'self' | 'cluster' | 'store' | 'statements' | 'emit'>;
+type WarningsContext = Pick<
+  PolicyContext,
+  'self' | 'cluster' | 'store' | 'statements' | 'emit' | 'limits' | 'clock'
+>;
 
 export class ClusterWarnings {
   /** Returns the names of this party's clients. The service sets this, because it owns the clients. */
@@ -34,6 +37,8 @@ export class ClusterWarnings {
     return {
       parties,
       suspended: new Set([...suspended, ...[...people.keys()].filter(isSuspended)]),
+      used: (policy, key) =>
+        this.#context.limits.totals.used(policy, key, this.#context.clock.now().getTime()),
       own: {
         party: self,
         // A damaged key exists, too.
