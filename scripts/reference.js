@@ -6,7 +6,13 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Help } from 'commander';
 import { z } from 'zod';
-import { approvalPolicySchema, approverSchema, ruleSchema, testSchema } from '../dist/approvals/policy.js';
+import {
+  approvalPolicySchema,
+  approverSchema,
+  budgetSchema,
+  ruleSchema,
+  testSchema,
+} from '../dist/approvals/policy.js';
 import { buildProgram } from '../dist/cli/program.js';
 import { clusterSchema } from '../dist/config/cluster.js';
 import { OPERATION_NAMES } from '../dist/config/operations.js';
@@ -217,12 +223,13 @@ const PAGES = {
   },
   'develop/control-socket.md': { orders },
   'approvals/approvers.md': {
-    file: () => fieldTable(approvalPolicySchema, ['tokens', 'rules', 'tests']),
+    file: () => fieldTable(approvalPolicySchema, ['tokens', 'rules', 'budgets', 'tests']),
     people: () => fieldTable(approverSchema),
   },
   'approvals/rules.md': {
     grave,
     rules: () => fieldTable(ruleSchema),
+    budgets: () => fieldTable(budgetSchema),
     tests: () => fieldTable(testSchema, ['request']),
   },
 };

@@ -5,10 +5,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { warningsOf } from '#src/approvals/warnings.js';
 import { allMutants } from './mutation/mutant.js';
-import { policyFile } from './support/approvals/approvals.js';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -66,38 +63,6 @@ test("docs/approvals/hooks.md lists every field of an approval hook's input", ()
   const given = section('docs/approvals/hooks.md', '## Who approves');
   for (const field of matches(request, /^ {2}readonly (\w+)/gm))
     assert.ok(given.includes(`\`${field}\``), field);
-});
-
-test('the recipes in docs/approvals/rules.md form a policy that passes its tests and has no warning', () => {
-  const blocks = ['## Recipes', '## Tests'].flatMap((title) =>
-    matches(section('docs/approvals/rules.md', title), /^```json\n(.*?)^```/gms),
-  );
-  const rules = blocks.filter((json) => json.startsWith('{')).map((json) => json.replaceAll('}\n{', '},{'));
-  const fields = blocks.filter((json) => json.startsWith('"'));
-  const file = { ...policyFile(), ...JSON.parse(`{ "rules": [${rules}], ${fields} }`) };
-  const policy = readApprovalPolicy(JSON.stringify(file), 'approvals.json');
-  assert.ok(policy.rules.length > 10 && policy.tests.length > 0);
-  assert.deepEqual([...warningsOf(policy)], []);
-});
-
-test('the example rules in the guides cause no warnings', () => {
-  const { lists, tokens } = policyFile();
-  const mint = {
-    chain: 'solana',
-    address: 'EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v',
-    symbol: 'USDC',
-    decimals: 6,
-  };
-  for (const page of ['releases', 'smart-accounts', 'solana', 'ssh', 'x509']) {
-    const text = readFileSync(new URL(`../../docs/integrations/${page}.md`, import.meta.url), 'utf8');
-    const rules = text.match(/^\{ "name": "[^"]+", "operation".*?\}$/gms)!.map((rule) => JSON.parse(rule));
-    const file = { ...policyFile(), lists: { ...lists, staff: ['ann'] }, tokens: [...tokens, mint], rules };
-    const warnings = [...warningsOf(readApprovalPolicy(JSON.stringify(file), page))];
-    assert.deepEqual(
-      warnings.filter((warning) => warning.startsWith('"')),
-      [],
-    );
-  }
 });
 
 test('docs/operate/monitoring.md lists every metric, and the alert rules use no others', () => {

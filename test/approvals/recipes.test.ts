@@ -1,0 +1,410 @@
+// Adds each recipe of the manual to the default rules, and tests what its title promises and what it must not
+// allow. The JSON is read from the pages. A section that shows a rule or a budget must have an entry here.
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { firstDraft } from '#src/approvals/draft.js';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { evaluateTest } from '#src/approvals/samples.js';
+import { warningsOf } from '#src/approvals/warnings.js';
+import { CONSOLES, policyFile } from '../support/approvals/approvals.js';
+
+const DOCS = new URL('../../../docs/', import.meta.url);
+const RULES = 'approvals/rules.md';
+
+/** The text of each section, by its page and heading. */
+const SECTIONS = new Map<string, string>(
+  readdirSync(DOCS, { recursive: true, encoding: 'utf8' })
+    .filter((page) => page.endsWith('.md'))
+    .flatMap((page) =>
+      readFileSync(new URL(page, DOCS), 'utf8')
+        .split(/^##+ /m)
+        .map((text) => [`${page}: ${text.split('\n')[0]}`, text] as const),
+    ),
+);
+
+const addressOf = (byte: string): string => `0x${byte.repeat(20)}`;
+const [ACME, STRANGER] = [addressOf('35'), addressOf('66')];
+const [BITCOIN_PAYEE, BITCOIN_STRANGER] = [
+  'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4',
+  'bc1qar0srrr7xfkvy5l643lydnw9re59gtzzwf5mdq',
+];
+const [SOLANA_PAYEE, MINT] = [
+  '9WzDXwBbmkg8ZTbNMqUxvQRAyrZzDsGYdLVL9zYtAWWM',
+  'EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v',
+];
+const SAFE = '0x849D52316331967b6fF1198e5E32A0eB168D039d';
+/** The shell variables of the guides. */
+const VARIABLES = { ACME, SAFE, WETH: addressOf('41'), DAI: addressOf('42'), ROUTER: addressOf('43') };
+
+type Fields = Record<string, unknown>;
+type Draft = Fields & { rules: Fields[]; lists: Record<string, unknown[]> };
+
+/** Returns the objects that a section shows: rules, or other parts of a policy in an object around them. */
+function objectsIn(section: string): Fields[] {
+  const blocks = SECTIONS.get(section)!.matchAll(/^```json\n(.*?)^```|^cat >rules\.json <<END\n(.*?)^END/gms);
+  return [...blocks].flatMap(([, json, file]) => {
+    if (json === undefined) {
+      const text = file!.replace(/\$(\w+)/g, (_, name: keyof typeof VARIABLES) => VARIABLES[name]);
+      const { rules, lists = {}, chains = [], tokens = [], contracts = [] } = JSON.parse(text);
+      return [{ lists, chains, tokens, contracts }, ...rules];
+    }
+    return JSON.parse(json.startsWith('{') ? `[${json.replaceAll('}\n{', '},{')}]` : `[{${json}}]`);
+  });
+}
+
+function add(draft: Draft, section: string): void {
+  for (const [at, fields] of objectsIn(section).entries())
+    if ('operation' in fields || 'kind' in fields) {
+      // Some pages show only the conditions of a rule.
+      const rule = { name: `conditions ${at}`, operation: 'sign', approvals: 2, ...fields };
+      draft.rules = [...draft.rules.filter(({ name }) => name !== rule.name), rule];
+    } else if ('including' in fields) {
+      const named = draft.rules.filter(({ name }) => SECTIONS.get(section)!.includes(`\`${name}\``));
+      for (const rule of named) Object.assign(rule, fields);
+    } else Object.assign(draft, fields, { lists: { ...draft.lists, ...(fields.lists as object) } });
+}
+
+function defaultDraft(): Draft {
+  const { people, tokens } = policyFile();
+  const draft = JSON.parse(firstDraft(new Map(Object.entries(CONSOLES)), {}));
+  const payees = [{ address: ACME, name: 'Acme Ltd' }, BITCOIN_PAYEE, SOLANA_PAYEE];
+  const mint = { chain: 'solana', address: MINT, symbol: 'USDC', decimals: 6 };
+  return { ...draft, people, tokens: [...tokens, mint], lists: { payees, staff: ['ann'] } };
+}
+
+const NOBODY = { approvals: {} };
+const ONE = { approvals: { ann: 'alice' } };
+const TWO = { approvals: { ann: 'alice', bea: 'bob' } };
+const WITH_CFO = { approvals: { ann: 'alice', cleo: 'bob' } };
+const ALL = { approvals: { ann: 'alice', bea: 'bob', cleo: 'charlie' } };
+
+/** A sample request, and further fields of its test. */
+type Sample = readonly [request: object, more?: object];
+
+interface Recipe {
+  /** Other sections that the recipe tells its reader to apply. */
+  readonly needs?: readonly string[];
+  readonly edit?: (draft: Draft, text: string) => void;
+  /** What is approved, by default by two approvers. */
+  readonly allows: readonly Sample[];
+  /** What waits for more approvers. */
+  readonly waits?: readonly Sample[];
+  /** What is denied, although everybody approves. */
+  readonly denies: readonly Sample[];
+}
+
+/** Returns one sample for each change of a request. */
+const each = (request: object, ...changes: object[]): Sample[] =>
+  changes.map((change) => [{ ...request, ...change }]);
+
+const ETHER = {
+  kind: 'ethereum',
+  chain: 1,
+  asset: 'ETH',
+  function: 'transfer',
+  to: ACME,
+  amount: '1',
+  fee: '0.01',
+};
+const USDC = { ...ETHER, asset: 'USDC', amount: '250000' };
+const SHOP = { ...ETHER, client: 'shop', to: STRANGER, amount: '0.1' };
+const BITCOIN = { kind: 'bitcoin', asset: 'BTC', to: BITCOIN_PAYEE, amount: '0.05', fee: '0.001' };
+const LARGE = { ...BITCOIN, amount: '10' };
+const VAULT = '0x83F20F44975D03b1b09e64809B757c47f942BEeA';
+const DEPOSIT = {
+  ...USDC,
+  signer: ACME,
+  grave: ['calls'],
+  contract: VAULT,
+  function: 'deposit',
+  amount: '100000',
+  arguments: { receiver: ACME },
+};
+const TYPED = { ...USDC, kind: 'ethereum-typed-data', fee: null, amount: '1000' };
+const SAFE_PAYMENT = { ...TYPED, type: 'SafeTx', account: SAFE, amount: '5000' };
+const PAYROLL = { ...SAFE_PAYMENT, grave: ['calls', 'delegatecalls'], amount: '50000' };
+const ORDER = {
+  kind: 'ethereum-typed-data',
+  chain: 1,
+  type: 'Order',
+  contract: '0x9008D19f58AAbD9eD0D60971565AA8510560ab41',
+  signer: ACME,
+  arguments: { receiver: ACME },
+};
+const SOL = {
+  kind: 'solana',
+  asset: 'SOL',
+  function: 'transfer',
+  to: SOLANA_PAYEE,
+  amount: '1',
+  fee: '0.001',
+};
+const SOLANA_USDC = { ...SOL, asset: 'USDC', amount: '250000', grave: ['durable-nonces'] };
+const lasting = (days: number) => ({ days, minutes: days * 24 * 60 });
+const SERVER = { kind: 'certificate', names: 'web.example.com', purposes: 'serverAuth', ...lasting(90) };
+const API_SERVER = { ...SERVER, names: ['kubernetes', '10.96.0.1'], ...lasting(366) };
+const CRL = { kind: 'crl', key: 'issuing', statuses: ['good', 'revoked'], ...lasting(7) };
+const OCSP = { ...CRL, kind: 'ocsp', statuses: 'good', client: 'pkcs11', ...lasting(1) };
+const LOGIN = { kind: 'ssh', user: 'deploy', host: 'web.example.com' };
+const PUSH = { kind: 'ssh', grave: ['unbound-logins'], user: 'git', claimedHost: 'forge.example.com' };
+const SSH = { kind: 'ssh-certificate', type: 'user', days: 1, minutes: 480 };
+const WORK = {
+  ...SSH,
+  names: 'ann',
+  criticalOptions: 'source-address',
+  sourceAddress: '10.1.0.0/16',
+  extensions: 'permit-pty',
+};
+const BACKUP = {
+  ...SSH,
+  names: 'backup',
+  criticalOptions: 'force-command',
+  forceCommand: '/usr/local/bin/backup',
+  extensions: [],
+};
+const HOST = { ...SSH, type: 'host', names: 'web.example.com', extensions: [], ...lasting(90) };
+const PROVENANCE = {
+  kind: 'dsse',
+  key: 'attestations',
+  type: 'https://slsa.dev/provenance/v1',
+  names: 'shop.tar',
+};
+const IMAGE = { kind: 'dsse', key: 'images' };
+const SUPPLIER = { ...USDC, chain: 31337, grave: ['calls'], account: SAFE, asset: 'DAI', amount: '10000' };
+const SWAP = {
+  ...ETHER,
+  chain: 31337,
+  grave: ['calls'],
+  signer: ACME,
+  contract: VARIABLES.ROUTER,
+  function: 'swapExactETHForTokens',
+  value: '1',
+  arguments: { to: ACME, path: [VARIABLES.WETH, VARIABLES.DAI], amountOutMin: '1' },
+};
+const MANAGEMENT = ['keygen', 'reshare', 'terms', 'delete', 'approvals'].map((operation) => ({
+  operation,
+  key: 'other',
+}));
+const HOLD_ENDS = { at: '2026-03-02T09:30:00Z' };
+
+const RECIPES: Readonly<Record<string, Recipe>> = {
+  [`${RULES}: Pay an allowlist of recipients`]: {
+    needs: [`${RULES}: Tests`],
+    allows: [[USDC]],
+    waits: [[USDC, ONE]],
+    denies: each(
+      USDC,
+      { to: STRANGER },
+      { amount: '250001' },
+      { function: 'approve' },
+      { fee: '1' },
+      { key: 'other' },
+    ),
+  },
+  [`${RULES}: Approve small payments automatically`]: {
+    allows: [
+      [SHOP, NOBODY],
+      [ETHER, { spent: '4' }],
+    ],
+    waits: [[{ ...SHOP, to: ACME, amount: '0.2' }, NOBODY]],
+    denies: [
+      ...each(SHOP, { amount: '0.2' }, { client: 'other' }, { from: 'bob' }),
+      [SHOP, { spent: '2' }],
+      [SHOP, { feesSpent: '0.1' }],
+    ],
+  },
+  [`${RULES}: Require more approvers for larger amounts`]: {
+    needs: [`${RULES}: Manage keys and the policy`],
+    allows: [[BITCOIN], [LARGE, ALL]],
+    waits: [[{ ...BITCOIN, amount: '0.06' }], [BITCOIN, { spent: '0.25' }], [{ operation: 'approvals' }]],
+    denies: each(LARGE, { amount: '10.1' }, { to: BITCOIN_STRANGER }),
+  },
+  [`${RULES}: Set a monthly budget`]: {
+    allows: [
+      [BITCOIN, { spentInMonth: '1.95' }],
+      [ETHER, { spentInMonth: '2' }],
+    ],
+    denies: [
+      [BITCOIN, { spentInMonth: '1.96' }],
+      ...each(BITCOIN, { amount: '0.06' }, { to: BITCOIN_STRANGER }),
+    ],
+  },
+  [`${RULES}: Require the CFO`]: {
+    allows: [
+      [BITCOIN, WITH_CFO],
+      [ETHER, WITH_CFO],
+    ],
+    waits: [[BITCOIN], [ETHER], [{ operation: 'approvals' }], [{ operation: 'reshare' }]],
+    denies: each(BITCOIN, { amount: '0.06' }, { to: BITCOIN_STRANGER }),
+  },
+  [`${RULES}: Hold a new payee`]: {
+    edit: ({ lists }, text) =>
+      lists.payees!.push({ address: STRANGER, ...JSON.parse(`{${/`("notBefore".*?)`/.exec(text)![1]}}`) }),
+    allows: [[{ ...ETHER, to: STRANGER }, HOLD_ENDS], [ETHER]],
+    denies: [[{ ...ETHER, to: STRANGER }]],
+  },
+  [`${RULES}: Call a contract`]: {
+    needs: ['integrations/ethereum.md: Contracts'],
+    allows: [[DEPOSIT]],
+    denies: [
+      ...each(
+        DEPOSIT,
+        { arguments: { receiver: STRANGER } },
+        { function: 'withdraw' },
+        { contract: STRANGER },
+        { value: '1' },
+      ),
+      [DEPOSIT, { spent: '1' }],
+    ],
+  },
+  [`${RULES}: Pay from a Safe`]: {
+    needs: ['integrations/smart-accounts.md: What to list'],
+    allows: [[SAFE_PAYMENT]],
+    denies: each(
+      SAFE_PAYMENT,
+      { to: STRANGER },
+      { amount: '5001' },
+      { account: STRANGER },
+      { grave: ['delegatecalls'] },
+    ),
+  },
+  [`${RULES}: Issue TLS certificates`]: {
+    allows: [[SERVER]],
+    denies: each(
+      SERVER,
+      { names: 'example.org' },
+      { names: '*.example.com' },
+      { ca: true },
+      { purposes: 'codeSigning' },
+      lasting(91),
+    ),
+  },
+  [`${RULES}: Allow SSH logins during office hours`]: {
+    allows: [[LOGIN]],
+    denies: [
+      ...each(LOGIN, { user: 'root' }, { host: 'db.example.com' }),
+      [LOGIN, { at: '2026-03-02T17:00:00Z' }],
+      [LOGIN, { at: '2026-03-01T09:00:00Z' }],
+    ],
+  },
+  [`${RULES}: Manage keys and the policy`]: {
+    allows: [
+      ...MANAGEMENT.map((request) => [request, ALL] as const),
+      [{ operation: 'delete', key: 'test' }],
+      [{ operation: 'refresh' }, NOBODY],
+    ],
+    waits: MANAGEMENT.map((request) => [request]),
+    denies: [[{ operation: 'import' }]],
+  },
+  'integrations/authority.md: 2 Write the rules and enrol two approvers': {
+    allows: [[{ ...SERVER, key: 'issuing' }], [{ ...SERVER, key: 'root', ca: true }], [CRL]],
+    denies: each({ ...SERVER, key: 'issuing' }, { ca: true }, { names: 'example.org' }, lasting(91)),
+  },
+  'integrations/releases.md: Rules': {
+    allows: [[PROVENANCE, NOBODY], [IMAGE]],
+    waits: [[{ ...PROVENANCE, ...IMAGE }, NOBODY]],
+    denies: each(PROVENANCE, { names: 'other.tar' }, { type: 'https://spdx.dev/Document' }, { key: 'other' }),
+  },
+  'integrations/smart-accounts.md: Write a rule': {
+    needs: ['integrations/smart-accounts.md: What to list'],
+    allows: [[PAYROLL]],
+    denies: each(
+      PAYROLL,
+      { to: STRANGER },
+      { amount: '50001' },
+      { grave: ['self-calls'] },
+      { asset: null, function: null },
+    ),
+  },
+  'integrations/solana.md: Rules': {
+    allows: [[SOL, NOBODY], [SOLANA_USDC]],
+    waits: [[SOLANA_USDC, ONE]],
+    denies: [
+      ...each(SOL, { amount: '1.1' }, { to: MINT }, { grave: ['durable-nonces'] }),
+      [SOL, { spent: '10' }],
+      ...each(SOLANA_USDC, { amount: '250001' }),
+      [USDC],
+    ],
+  },
+  'integrations/ssh.md: Logins that name no server': {
+    allows: [[PUSH]],
+    denies: each(PUSH, { user: 'root' }, { claimedHost: 'web.example.com' }),
+  },
+  'integrations/ssh.md: Rules for certificates': {
+    allows: [[WORK], [BACKUP, NOBODY], [HOST]],
+    denies: [
+      ...each(WORK, { names: 'root' }, { minutes: 600 }, { sourceAddress: '0.0.0.0/0' }),
+      ...each(BACKUP, { forceCommand: '/bin/sh' }, { extensions: 'permit-port-forwarding' }),
+      ...each(HOST, { names: 'example.org' }, { type: 'user' }),
+    ],
+  },
+  'integrations/treasury.md: 4 Write the rules': {
+    allows: [[SWAP], [SUPPLIER]],
+    denies: [
+      ...each(SUPPLIER, { to: STRANGER }, { amount: '10001' }),
+      ...each(SWAP, { arguments: { ...SWAP.arguments, to: STRANGER } }, { value: '3' }),
+    ],
+  },
+  'integrations/typed-data.md: Rules': {
+    allows: [[TYPED], [ORDER]],
+    denies: [
+      ...each(TYPED, { to: STRANGER }, { amount: '1001' }, { function: 'permit' }),
+      ...each(ORDER, { arguments: { receiver: STRANGER } }, { contract: STRANGER }),
+    ],
+  },
+  'integrations/typed-data.md: Messages and logins': {
+    allows: [[{ kind: 'ethereum-message', domain: 'app.example.com' }]],
+    denies: each({ kind: 'ethereum-message' }, {}, { domain: 'example.org' }),
+  },
+  'integrations/x509.md: Rules for certificates': {
+    allows: [[API_SERVER, NOBODY]],
+    denies: each(API_SERVER, { names: 'control-2' }, { ca: true }, { weakKey: true }, lasting(367)),
+  },
+  'integrations/x509.md: Rules for revocation': {
+    allows: [[CRL], [OCSP, NOBODY], [{ ...CRL, kind: 'ocsp', statuses: 'revoked' }, NOBODY]],
+    waits: [[CRL, NOBODY]],
+    denies: [...each(OCSP, { client: 'other' }, lasting(2)), ...each(CRL, lasting(8), { key: 'root' })],
+  },
+};
+
+test('every recipe of the manual has a test', () => {
+  const listed = readFileSync(new URL(RULES, DOCS), 'utf8')
+    .split(/^## /m)
+    .find((text) => text.startsWith('Recipes'))!;
+  const hasRule =
+    /^(\{\s*("name": .*"operation"|"kind": "[^"]+", "(?!message))|\s+\{ "name": .*"operation"|"(budgets|including)":)/m;
+  const shown = [...SECTIONS].flatMap(([name, text]) => (hasRule.test(text) ? name : []));
+  const titled = Array.from(listed.matchAll(/^### (.+)/gm), ([, title]) => `${RULES}: ${title}`);
+  assert.deepEqual([...new Set([...shown, ...titled])].sort(), Object.keys(RECIPES).sort());
+});
+
+for (const [section, { needs = [], edit, allows, waits = [], denies }] of Object.entries(RECIPES))
+  test(`${section}, on top of the default rules`, () => {
+    const draft = defaultDraft();
+    for (const name of [section, ...needs]) add(draft, name);
+    edit?.(draft, SECTIONS.get(section)!);
+    const warnings = [...warningsOf(readApprovalPolicy(JSON.stringify(draft), section))];
+    // The guides have a rule for policy changes of their own, since they do not begin with the default rules.
+    assert.deepEqual(
+      warnings.filter((warning) => !warning.includes('"change this file"')),
+      [],
+    );
+
+    const testsOf = (expect: string, samples: readonly Sample[], given: object) =>
+      samples.map(([request, more]) => ({
+        ...{ name: expect, expect, at: '2026-03-02T09:00:00Z', ...given, ...more },
+        request: { operation: 'sign', from: 'alice', key: 'treasury', ...request },
+      }));
+    const tests = [
+      ...testsOf('approved', allows, TWO),
+      ...testsOf('waiting', waits, TWO),
+      ...testsOf('rejected', denies, ALL),
+    ];
+    const policy = parseApprovalPolicy(JSON.stringify({ ...draft, tests }), section);
+    for (const sample of policy.tests) {
+      const { decision, nearest } = evaluateTest(policy, sample);
+      assert.equal(decision, sample.expect, JSON.stringify([sample, nearest[0]]));
+    }
+  });
