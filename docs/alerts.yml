@@ -80,7 +80,7 @@ groups:
       - alert: TransactionsStuck
         expr: ecdsa_mpc_outbox_problems > 0
         for: 5m
-      # Parties report different spend totals, some are missing after a recovery, or this party runs on an old copy of
+      # A party keeps a limit reserved, spend totals are missing after a recovery, or this party runs on an old copy of
       # its state folder. `ecdsa-mpc status` names the parties and the remedy.
       - alert: LimitProblems
         expr: ecdsa_mpc_limit_problems > 0

@@ -75,6 +75,30 @@ export const WORKLOADS: readonly Workload[] = [
   },
 ];
 
+/** Compares two clusters that differ only in a budget. They take turns. */
+async function compareBudget(): Promise<void> {
+  const budgets = [{ name: 'ether', assets: [{ chain: 1, asset: 'ETH' }], perMonth: '100000000' }];
+  // A pool that changes its size would move the cost of presignatures from one sample to another.
+  const setting = { ...LIMITED, presignatures: MAX_POOL_SIZE.ot };
+  await using plain = await Daemons.start(setting);
+  await using capped = await Daemons.start({
+    ...setting,
+    policy: JSON.stringify({ ...JSON.parse(LIMITED.policy!), budgets }),
+  });
+  const [both, samples] = [[plain, capped] as const, new Samples()];
+  for (const daemons of both) await prepareLimited(daemons);
+  const cpuOf = async (daemons: Daemons): Promise<number> => {
+    await daemons.refilled();
+    const before = daemons.cpu;
+    await daemons.sign(4 * loadAt(), loadAt());
+    await daemons.refilled();
+    return (daemons.cpu - before) / (4 * loadAt());
+  };
+  for (let turn = 0; turn < 5 * TURNS; turn += 1)
+    samples.add(`${loadAt()} at a time`, await inTurns(turn, (which) => cpuOf(both[which])));
+  samples.print('CPU of a payment under a daily limit', duration, ['without a budget', 'with one']);
+}
+
 export async function benchEveryday(): Promise<void> {
   const rows: Row[] = [];
   for (const { name, setting, prepare, measure } of WORKLOADS) {
@@ -88,4 +112,5 @@ export async function benchEveryday(): Promise<void> {
     ['workload', 'CPU of a signature', 'of it in the busiest main thread'],
     rows,
   );
+  await compareBudget();
 }

@@ -23,7 +23,7 @@ const PROBE = ['--expose-gc', '--import', new URL('./heap-probe.js', import.meta
 const IDLE_MILLIS = QUICK ? 100 : 2_000;
 
 /** Sizes are in MB, and times in milliseconds. */
-type Start = Readonly<Record<'heap' | 'resident' | 'time' | 'cpu', number>>;
+type Start = Readonly<Record<'heap' | 'resident' | 'time' | 'cpu' | 'settled', number>>;
 
 /** Adds copies of the newest payment to the journal, each with its own id and nonce, and compacts it. */
 async function addIds(folder: string): Promise<void> {
@@ -61,11 +61,16 @@ async function measureStart(daemons: Daemons): Promise<Start> {
   try {
     await prints(/"event":"serving"/);
     const [time, cpu] = [performance.now() - began, cpuOfProcess(child.pid!)];
-    await pause(IDLE_MILLIS);
+    // The daemon goes on reading its payments after it has begun to serve.
+    let settled = 0;
+    for (let before = -Infinity; settled - before > IDLE_MILLIS / 10; settled = cpuOfProcess(child.pid!)) {
+      before = cpuOfProcess(child.pid!);
+      await pause(IDLE_MILLIS);
+    }
     const resident = memoryOfProcess(child.pid!);
     child.kill('SIGUSR2');
     await prints(/heap \d+ bytes/);
-    return { heap: Number(/heap (\d+) bytes/.exec(stdout())![1]) / 1e6, resident, time, cpu };
+    return { heap: Number(/heap (\d+) bytes/.exec(stdout())![1]) / 1e6, resident, time, cpu, settled };
   } finally {
     child.kill();
     await ended;
@@ -77,7 +82,7 @@ async function rowOf(name: string, daemons: Daemons): Promise<Row> {
   for (let turn = 0; turn < TURNS; turn += 1) starts.push(await measureStart(daemons));
   const median = (figure: keyof Start): number => middle(starts.map((each) => each[figure]));
   const sizes = [median('heap'), median('resident')].map((megabytes) => `${Math.round(megabytes)} MB`);
-  return [name, ...sizes, duration(median('time')), duration(median('cpu'))];
+  return [name, ...sizes, ...(['time', 'cpu', 'settled'] as const).map((each) => duration(median(each)))];
 }
 
 /** Stops `daemons`, which must have made one payment. */
@@ -86,5 +91,5 @@ export async function measureKeptIds(daemons: Daemons): Promise<void> {
   const rows = [await rowOf('1', daemons)];
   await addIds(daemons.stateFolderOf(PARTY));
   rows.push(await rowOf((IDS + 1).toLocaleString('en-US'), daemons));
-  printTable('Kept ids', ['kept ids', 'heap', 'resident memory', 'time to start', 'CPU to start'], rows);
+  printTable('Kept ids', ['kept ids', 'heap', 'resident memory', 'time to start', 'CPU to start', 'CPU until idle'], rows);
 }

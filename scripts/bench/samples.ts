@@ -17,7 +17,7 @@ export class Samples {
   }
 
   /** Prints both medians and their ratio. The range of the ratios of individual turns shows the noise. */
-  print(title: string, format = duration): void {
+  print(title: string, format = duration, columns: Both<string> = ['earlier version', 'this version']): void {
     const rows = [...this.#samples].map(([name, samples]) => {
       const [before, now] = [
         middle(samples.map(([first]) => first)),
@@ -27,7 +27,7 @@ export class Samples {
       const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
       return [name, format(before), format(now), (now / before).toFixed(2), range];
     });
-    printTable(title, ['', 'earlier version', 'this version', 'ratio', 'single ratios'], rows);
+    printTable(title, ['', ...columns, 'ratio', 'single ratios'], rows);
   }
 }
 

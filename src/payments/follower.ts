@@ -41,8 +41,8 @@ const BACKOFF = 1 / 8;
 /** Few calls at a time leave the node to new payments, even while a recovered party reads thousands. */
 const PARALLEL_READS = 4;
 
-/** After a start, this many claims are read before other work gets a turn. */
-const SCANNED_AT_ONCE = 256;
+/** The first reading pauses after this many claims, for long enough that the daemon's start gets on. */
+const [SCANNED_AT_ONCE, PAUSE_MILLIS] = [256, 20];
 
 interface Followed {
   readonly name: string;
@@ -123,7 +123,7 @@ export class Follower {
         } catch (cause) {
           warn(cause);
         }
-      if (names.length > 0) return void clock.after(0, () => scan(names));
+      if (names.length > 0) return void clock.after(PAUSE_MILLIS, () => scan(names));
       this.#maySave = true;
       this.#saveSoon();
     };

@@ -2,7 +2,7 @@
  * Warns of payments that may be paid twice under different ids, and of ids that several requests have. The
  * warnings decide nothing. Each party finds duplicates among its own claims, through an index in memory.
  */
-import { setImmediate } from 'node:timers/promises';
+import { setTimeout } from 'node:timers/promises';
 import { decimal } from '../content/amount.js';
 import { HashIndex, quickHash } from '../core/hash-index.js';
 import type { Duplicate, Payment } from '../core/payment.js';
@@ -18,8 +18,8 @@ import type { ListedRequest } from './open-requests.js';
 
 const WINDOW_MILLIS = 30 * 86_400_000;
 
-/** After a start, other work gets a turn each time that this many claims have been read. */
-const CLAIMS_PER_TURN = 500;
+/** The first reading pauses after this many claims, for long enough that the daemon's start gets on. */
+const [CLAIMS_PER_TURN, PAUSE_MILLIS] = [500, 20];
 
 /** Bounds a search that meets only equal payments that have failed, or are rows of the same call. */
 const MAX_READ = 3_000;
@@ -133,7 +133,7 @@ export class Duplicates {
 
   async #readClaims(): Promise<void> {
     for (const [at, name] of this.#store.names().reverse().entries()) {
-      if (at > 0 && at % CLAIMS_PER_TURN === 0) await setImmediate();
+      if (at > 0 && at % CLAIMS_PER_TURN === 0) await setTimeout(PAUSE_MILLIS);
       if (this.#context.signal.aborted) return;
       const order = unlessFileFails(() => this.#store.get(name))?.order;
       if (order !== undefined) this.#add(name, order);

@@ -51,6 +51,25 @@ test('a used-up budget denies new payments at every party, and an approved row w
   await assertAgreement(cluster.daemons, true);
 });
 
+test('a budget beside a limit costs no further question to the peers', async () => {
+  const rules = [{ ...RULES[0], perDay: '9' }];
+  const counts = [];
+  for (const policy of [paymentsPolicy(rules), policyOf('9', rules)]) {
+    const cluster = await PayingDaemons.start(shared, { policy });
+    const before = cluster.sent.length;
+    await cluster.pay('alice', 'one');
+    await cluster.reaches('alice', 'one', 'paid');
+    // Delayed reports depend on the timing, so only the questions are counted.
+    const bodies = cluster.sent.slice(before).flatMap(({ from, to, frame }) => {
+      if (!('subject' in frame) || frame.subject !== 'limits') return [];
+      const { asked, sessions } = decodeControl('limits', frame.body).body as LimitsMessage;
+      return sessions.some(({ state }) => state === 'asking') ? `${from} ${to} ${asked}` : [];
+    });
+    counts.push(new Set(bodies).size);
+  }
+  assert.ok(counts[0]! > 0 && counts[1] === counts[0], counts.join());
+});
+
 test('payments at all parties at once stay within a budget', async () => {
   const cluster = await PayingDaemons.start(shared, { policy: policyOf('2.5') });
   await Promise.all(PARTIES.flatMap((self) => [1, 2].map((n) => cluster.pay(self, `${self}-${n}`, '1'))));
