@@ -8,7 +8,7 @@ import type { DecodedFields } from '../content/message-type.js';
 import { allows, asAddress } from './comparisons.js';
 import type { ConditionContext } from './condition.js';
 import { periodText } from './limit-conditions.js';
-import { limitsOf } from './limits.js';
+import { limitsOf, type Period } from './limits.js';
 import { partsOf, type ReplacedTotals, type RequestPart } from './parts.js';
 import type { ApprovalPolicy, Budget } from './policy.js';
 import type { ConditionFailure } from './refusals.js';
@@ -146,3 +146,29 @@ export const budgetCounts = (policy: ApprovalPolicy, request: Judged['request'])
       return [consumes === undefined ? count : Object.assign({}, count, { message, consumes })];
     }),
   );
+
+/** A limit of a budget, the `amount` that a request would add to its total, and what would then be `left`. */
+export interface BudgetUse {
+  readonly budget: string;
+  readonly period: Period;
+  readonly unit: string;
+  readonly limit: string;
+  readonly amount: string;
+  readonly left: string;
+}
+
+export const budgetUses = (policy: ApprovalPolicy, judged: Judged): BudgetUse[] =>
+  policy.budgets.flatMap((budget) => {
+    const raise = raiseOf(budget, chargesOf(budget, policy, judged.request), judged);
+    return (raise > 0n ? limitsOf(budget) : []).map(({ period, limit }) => {
+      const left = unitsOf(limit) - unitsOf(judged.spent(budget.name, 'budget', period)) - raise;
+      return {
+        budget: budget.name,
+        period,
+        unit: unitOfBudget(budget),
+        limit,
+        amount: decimal(raise, MAX_DECIMALS),
+        left: decimal(larger(0n, left), MAX_DECIMALS),
+      };
+    });
+  });

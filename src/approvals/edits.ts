@@ -11,17 +11,17 @@
 import { show } from '../config/json-file.js';
 import { normalizedAddress } from '../content/addresses.js';
 import type { ChainId, Token } from '../content/catalog.js';
-import { hasWrongChecksum } from '../content/checksums.js';
-import { normalName } from '../core/display-name.js';
-import { MpcError, type PartyName } from '../core/errors.js';
+import type { PartyName } from '../core/errors.js';
+import { namedLists } from './changes.js';
 import { approversOf, consolesOf, listedOf } from './checks.js';
 import { itemsOf } from './comparisons.js';
 import { enrolmentId, SHORT_FINGERPRINT, shortFingerprint } from './enrolments.js';
 import { readApprovalPolicy } from './flaws.js';
 import { seatsAmong, seatsOf, unfillableText } from './including.js';
 import { appendAt, type JsonEditPath, removeAt, setAt } from './json-edits.js';
+import { assetsNamed, checkAddress, isSameName, recipientNamed, refusal } from './lookups.js';
 import { parseAcceptedPolicy } from './parse.js';
-import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
+import type { ApprovalPolicy, Budget, Passkey, Rule } from './policy.js';
 import { titled } from './wording.js';
 
 /**
@@ -33,8 +33,6 @@ import { titled } from './wording.js';
 export type EditBase = 'in force' | 'draft';
 
 export type PolicyTextEdit<Change> = (text: string, change: Change, base?: EditBase) => string;
-
-export const refusal = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
 
 function listing(what: string, names: Iterable<string>): string {
   const text = [...names].join(', ');
@@ -260,19 +258,6 @@ function listNamed({ lists }: ApprovalPolicy, text: string): string {
   throw refusal(`there is no list ${show(list)}`, listing('lists', lists.keys()));
 }
 
-function checkAddress(address: string): void {
-  if (normalizedAddress(address) === undefined)
-    throw refusal(
-      `${show(address)} is not an Ethereum, Bitcoin or Solana address`,
-      'write the address in full',
-    );
-  if (hasWrongChecksum(address))
-    throw refusal(
-      `${show(address)} has a wrong checksum`,
-      'a character is probably wrong: copy the address again from its source',
-    );
-}
-
 const isSameAddress = (one: string, other: string): boolean =>
   (normalizedAddress(one) ?? one) === (normalizedAddress(other) ?? other);
 
@@ -309,9 +294,6 @@ export const addPayee: PolicyTextEdit<NewPayee> = edit(
   },
 );
 
-const isSameName = (one?: string, other?: string): boolean =>
-  one !== undefined && other !== undefined && normalName(one) === normalName(other);
-
 /**
  * Removes a recipient, which is given by its address or name. If `list` is omitted, the recipient is removed
  * from all {@link payeeLists}.
@@ -324,6 +306,13 @@ export const removePayee: PolicyTextEdit<{ readonly payee: string; readonly list
     let { text } = policy;
     for (const list of lists)
       text = without(text, ['lists', list], policy.lists.get(list) ?? [], shouldRemove);
+    const kept = [...namedLists(policy)].flatMap(([list, items]) =>
+      items.flatMap((item) =>
+        typeof item === 'string' || (lists.includes(list) && shouldRemove(item.address)) ? [] : item.name,
+      ),
+    );
+    for (const name of policy.lists.payees?.keys() ?? [])
+      if (!kept.includes(name)) checkUnused(policy, titled(name), ({ to }) => to?.includes(name) === true);
     if (text !== policy.text) return text;
     throw refusal(
       `${show(payee)} is ${named === undefined ? 'in no allowlist' : `not in the list ${lists[0]}`}`,
@@ -386,7 +375,18 @@ function indexIn(entries: readonly CatalogEntry[], what: string, { name, chain }
     : refusal(`${show(name)} can mean ${titles(found).join(' or ')}`, 'name the chain and the address');
 }
 
-function checkUnused(rules: readonly Rule[], { name }: CatalogEntry, uses: (rule: Rule) => boolean): void {
+/** `uses` sees a budget once for each of its assets, in the form of a rule. */
+function checkUnused(
+  { rules, budgets }: ApprovalPolicy,
+  name: string,
+  uses: (rule: Partial<Rule>) => boolean,
+): void {
+  const budget = budgets.find(({ assets, to }) => assets.some((asset) => uses({ ...asset, to })));
+  if (budget !== undefined)
+    throw refusal(
+      `the budget ${titled(budget.name)} names ${name}`,
+      'change or remove the budget first, in a draft from `ecdsa-mpc approvals init FILE`',
+    );
   const rule = rules.find(uses);
   if (rule !== undefined)
     throw refusal(`a rule could never be met: ${titled(rule.name)} names ${name}`, 'change the rule first');
@@ -401,7 +401,7 @@ export const removeToken: PolicyTextEdit<CatalogEntryName> = edit((policy, named
   const tokens = tokensOf(policy);
   const index = indexIn(tokens, 'token', named);
   const token = tokens[index]!;
-  checkUnused(policy.rules, token, ({ chain, asset }) => chain === token.chain && asset === token.name);
+  checkUnused(policy, token.name, ({ chain, asset }) => chain === token.chain && asset === token.name);
   return removeAt(policy.text, ['tokens', index]);
 });
 
@@ -415,12 +415,35 @@ export const addContract: PolicyTextEdit<NewContract> = edit(
 export const removeContract: PolicyTextEdit<CatalogEntryName> = edit((policy, named) => {
   const index = indexIn(policy.contracts, 'contract', named);
   const gone = policy.contracts[index]!;
-  checkUnused(policy.rules, gone, ({ allow, chain = gone.chain, contract = [] }) => {
+  checkUnused(policy, gone.name, ({ allow, chain = gone.chain, contract = [] }) => {
     const addresses = itemsOf(contract, policy.lists);
     const isOnly = addresses.length > 0 && addresses.every((each) => isSameAddress(each, gone.address));
     return allow !== undefined && chain === gone.chain && isOnly;
   });
   return removeAt(policy.text, ['contracts', index]);
+});
+
+// Budgets
+
+/** `symbols` and `chains` are those of {@link assetsNamed}. */
+export interface NewBudget extends Omit<Budget, 'assets' | 'totals'> {
+  readonly symbols: readonly string[];
+  readonly chains: readonly ChainId[];
+}
+
+export const addBudget: PolicyTextEdit<NewBudget> = edit((policy, budget) => {
+  const { name, symbols, chains, key, perDay, perMonth, monthZone } = budget;
+  const old = policy.budgets.find((each) => isSameName(each.name, name));
+  if (old !== undefined)
+    throw refusal(
+      `there is a budget ${titled(old.name)} already`,
+      'choose another name, or change the budget in a draft from `ecdsa-mpc approvals init FILE`',
+    );
+  const assets = assetsNamed(policy, symbols, chains);
+  const to = budget.to?.map((text) =>
+    text.startsWith('@') ? `@${listNamed(policy, text)}` : recipientNamed(policy, text),
+  );
+  return appendAt(policy.text, ['budgets'], { name, assets, to, key, perDay, perMonth, monthZone });
 });
 
 // Parties

@@ -12,8 +12,9 @@ import type { PartyName } from '../core/errors.js';
 import { isOriginOf } from './checks.js';
 import { consoleOrigin, passkeyDomain } from './console-addresses.js';
 import type { NewPasskey } from './draft.js';
-import { checkParty, edit, type PolicyTextEdit, refusal } from './edits.js';
+import { checkParty, edit, type PolicyTextEdit } from './edits.js';
 import { removeAt, setAt } from './json-edits.js';
+import { refusal } from './lookups.js';
 import type { ApprovalPolicy, PasskeySite } from './policy.js';
 
 const START = 'ecdsa-mpc approvals move-consoles PARTY=URL…';

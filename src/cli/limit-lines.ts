@@ -1,27 +1,33 @@
-/** Builds the lines on the cluster's limits that `approvals show` prints. */
+/** Builds the lines on the cluster's limits and budgets that `approvals show` prints. */
 import { withThousandsSeparators } from '../approvals/wording.js';
-import type { LimitFigure } from '../service/limit-schemas.js';
+import type { TotalFigure } from '../service/limit-schemas.js';
 import type { CommandResult } from '../service/schemas.js';
 
 export function limitLines({
   limits = [],
+  budgets = [],
   ignoredTotals,
   unreached,
-}: Pick<CommandResult<'approval-policy'>, 'limits' | 'ignoredTotals' | 'unreached'>): string[] {
-  const lines = limits.flatMap(figureLines);
+}: Pick<CommandResult<'approval-policy'>, 'limits' | 'budgets' | 'ignoredTotals' | 'unreached'>): string[] {
+  const lines = [
+    ...limits.flatMap((each) =>
+      figureLines(`limit "${each.rule}"`, each, each.sum === 'fee' ? ' of fees' : ''),
+    ),
+    ...budgets.flatMap((each) => figureLines(`budget "${each.budget}"`, each)),
+  ];
   if (ignoredTotals !== undefined) lines.push(`ignored: the spend totals of ${ignoredTotals.join(', ')}`);
-  if (limits.length > 0 && unreached !== undefined)
+  if (limits.length + budgets.length > 0 && unreached !== undefined)
     lines.push(`warning: not connected to ${unreached.join(', ')}, whose latest payments may be missing`);
   return lines;
 }
 
-function figureLines(figure: LimitFigure): string[] {
-  const { rule, sum, period, unit, limit, used, left, awaitsReports, next, quorums } = figure;
+function figureLines(owner: string, figure: TotalFigure, what = ''): string[] {
+  const { period, unit, limit, used, left, awaitsReports, next, quorums } = figure;
   const money = (amount: string): string => `${withThousandsSeparators(amount)} ${unit}`;
-  const title = `"${rule}", ${money(limit)}${sum === 'fee' ? ' of fees' : ''} per ${period}`;
+  const title = `${owner}, ${money(limit)}${what} per ${period}`;
   const later = next === undefined ? '' : `; ${money(next.left)} left from ${next.at}`;
   return [
-    `limit ${title}: ${money(used)} used, ${money(left)} left${later}`,
+    `${title}: ${money(used)} used, ${money(left)} left${later}`,
     ...(awaitsReports
       ? [
           '  counts as used up while this party waits for spend totals after a recovery: see `ecdsa-mpc status`',

@@ -76,7 +76,7 @@ export function buildProgram(context: CommandContext): Command {
     rejectCommand(context),
     approvalsCommand(context),
     notificationsCommand(context),
-    contractsCommand(),
+    contractsCommand(context),
     consoleCommand(context),
     clientsCommand(context),
     backupCommand(context),

@@ -25,6 +25,8 @@ export interface ClusterOptions extends ClusterLists {
    * every request that they do not allow.
    */
   readonly rules?: readonly object[] | undefined;
+  /** The ceilings for what the rules together allow, as in approvals.json. */
+  readonly budgets?: readonly object[] | undefined;
   /** The names of the approvers. The default is ann, bea and cleo. */
   readonly approvers?: readonly string[] | undefined;
   /** The groups of approvers and the lists of payees that the rules name, as in approvals.json. */
@@ -61,22 +63,22 @@ export interface Cluster extends ClusterDetails {
 
 /**
  * Starts three daemons. They approve every request, unless `rules` are given. By default, the cluster has at
- * least one key on each curve. Throws `CONFIG` if the rules or one of the lists are invalid, and
+ * least one key on each curve. Throws `CONFIG` if the rules, the budgets or one of the lists are invalid, and
  * `UNREACHABLE` if a node that is given by its URL does not name its chain.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   checkOptions(options, [
     ...['keys', 'tokens', 'contracts', 'chains', 'nodes', 'signal'],
-    ...['rules', 'approvers', 'groups', 'lists'],
+    ...['rules', 'budgets', 'approvers', 'groups', 'lists'],
   ]);
-  const { keys = KEY_NAMES, tokens, contracts, chains, nodes, rules, groups, lists } = options;
+  const { keys = KEY_NAMES, tokens, contracts, chains, nodes, rules, budgets, groups, lists } = options;
   const areKnown = Array.isArray(keys) && keys.every((name) => KEY_NAMES.includes(name));
   checkArgument(areKnown, 'keys is not a list of known keys', `choose from ${KEY_NAMES.join(', ')}`);
   const passkeys = passkeysFor(options);
   const people = Object.fromEntries(
     Array.from(passkeys, ([name, { listed }]) => [name, { passkeys: [listed] }]),
   );
-  const policy = rules === undefined ? undefined : { people, groups, lists, rules };
+  const policy = rules === undefined ? undefined : { people, groups, lists, rules, budgets };
   const signal = signalOf(options);
   const plan = await withChains({ keys, tokens, contracts, chains, nodes, policy }, signal);
   const { details, stop, unref } = await launch(plan, signal);
@@ -93,10 +95,16 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
 }
 
 /** Creates a passkey for each approver. Without rules, there are no approvers. */
-function passkeysFor({ rules, approvers, groups, lists }: ClusterOptions): Map<string, SoftwarePasskey> {
+function passkeysFor({
+  rules,
+  budgets,
+  approvers,
+  groups,
+  lists,
+}: ClusterOptions): Map<string, SoftwarePasskey> {
   checkArgument(
-    rules !== undefined || (approvers ?? groups ?? lists) === undefined,
-    'approvers, groups and lists have no effect without rules',
+    rules !== undefined || (budgets ?? approvers ?? groups ?? lists) === undefined,
+    'budgets, approvers, groups and lists have no effect without rules',
     'add `rules`; see docs/approvals/rules.md',
   );
   const names = rules === undefined ? [] : (approvers ?? DEFAULT_APPROVERS);

@@ -3,9 +3,10 @@
  * some of the daemon's work stops. `docs/operate/monitoring.md` lists the resources.
  */
 import { totalmem } from 'node:os';
-import { limitsOf } from '../approvals/limits.js';
 import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';
+import { limitOf, totalKeysOf } from '../approvals/spend-entries.js';
 import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending-file.js';
+import { decimal, MAX_DECIMALS } from '../content/amount.js';
 import type { ResourceUsage } from '../core/usage.js';
 import { FREEZE_LIMITS, freezesOf } from '../party/freezes/freezes.js';
 import { MAX_INTERRUPTED_REFRESHES } from '../party/operations/refresh.js';
@@ -34,7 +35,7 @@ export async function capacityOf({
   clients,
 }: Pick<PublicParts, 'context' | 'daemon' | 'clients'>): Promise<Capacity> {
   const { store, policyApprovals, backups } = context;
-  const rules = policyApprovals.file.policy?.rules ?? [];
+  const { policy } = policyApprovals.file;
   const capacity: Capacity = {
     ...daemon.durable.usage(),
     ...daemon.initiator.usage(),
@@ -49,18 +50,19 @@ export async function capacityOf({
       store.list().map(({ sharings }) => sharings.length - 1),
       MAX_INTERRUPTED_REFRESHES,
     ),
-    rules: { used: rules.length, limit: MAX_RULES },
+    rules: { used: policy?.rules.length ?? 0, limit: MAX_RULES },
+    budgets: { used: policy?.budgets.length ?? 0, limit: MAX_RULES },
     descriptors: descriptorUsage(),
     memory: {
       used: process.memoryUsage.rss(),
       limit: Math.min(process.constrainedMemory() || Infinity, totalmem()),
     },
   };
-  for (const rule of rules)
-    for (const { sum, period, limit } of limitsOf(rule))
-      capacity[`${period === 'day' ? 'daily' : 'monthly'}_${sum}:${rule.name}`] = {
-        used: Number(policyApprovals.spent(rule.name, sum, period)),
-        limit: Number(limit),
+  if (policy !== undefined)
+    for (const { rule, sum, period } of totalKeysOf(policy))
+      capacity[`${period === 'day' ? 'daily' : 'monthly'}_${sum}:${rule}`] = {
+        used: Number(policyApprovals.spent(rule, sum, period)),
+        limit: Number(decimal(limitOf(policy, { rule, sum, period }), MAX_DECIMALS)),
       };
   const [state, backup = {}] = await Promise.all([
     folderUsage(store.folder, FILE_LIMITS),

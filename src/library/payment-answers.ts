@@ -33,9 +33,19 @@ const rule = z.looseObject({
   description: text,
   reasons: z.array(text),
 });
+const budget = z.looseObject({
+  budget: text,
+  period: z.enum(['day', 'month']),
+  unit: text,
+  limit: text,
+  amount: text,
+  left: text,
+});
 const verdict = z.looseObject({
   decision: z.enum(['approved', 'waiting', 'rejected']),
   summary: text,
+  cause: text.optional(),
+  budgets: z.array(budget).optional(),
   rules: z.array(rule),
 });
 

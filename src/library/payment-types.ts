@@ -72,6 +72,19 @@ export interface PaymentDryRun {
       readonly decision: 'approved' | 'waiting' | 'rejected';
       /** The decision as a sentence. */
       readonly summary: string;
+      /** For a denial: its nearest cause, with which `summary` begins. */
+      readonly cause?: string | undefined;
+      /** The limits of budgets that the request would use. `left` is after it and the requests before it. */
+      readonly budgets?:
+        | readonly {
+            readonly budget: string;
+            readonly period: 'day' | 'month';
+            readonly unit: string;
+            readonly limit: string;
+            readonly amount: string;
+            readonly left: string;
+          }[]
+        | undefined;
       readonly rules: readonly {
         readonly rule: string;
         readonly state: 'allows' | 'waits' | 'refuses';

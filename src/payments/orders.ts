@@ -9,6 +9,7 @@ import { didYouMean } from '../core/similar.js';
 import { legible, quoted } from '../core/untrusted.js';
 import type { Order } from '../daemon/claims/claim.js';
 import type { OrderParams } from '../service/payment-schemas.js';
+import { unitsOfAmount } from '../service/sample-payment.js';
 import { type Account, ADD_NODE_HINT, idText, nodeOf, type PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';
 
@@ -62,22 +63,6 @@ function assetOf(parts: PaymentParts, { asset, chain }: OrderParams): Asset {
       ? unlistedChainHint(unlisted)
       : `${didYouMean(asset, symbols)}pay in ${symbols.slice(0, 10).join(', ')}, or ${addTokenHint(cluster, chains.length === 1 ? chains[0]! : 'CHAIN', 'ADDRESS', symbol)}`,
   );
-}
-
-/** Returns the amount in the asset's smallest unit. Nothing is rounded. */
-function unitsOfAmount(amount: string, { asset, decimals }: Pick<Asset, 'asset' | 'decimals'>): bigint {
-  const [, whole, fraction = ''] = /^(\d+)(?:\.(\d+))?$/.exec(amount) ?? [];
-  if (whole === undefined)
-    throw usage(
-      `${quoted(amount, 40)} is not an amount`,
-      'write digits with a decimal point and nothing else, such as 1250.5',
-    );
-  if (/[1-9]/.test(fraction.slice(decimals)))
-    throw usage(`${amount} has more than the ${decimals} decimal places of ${asset}`, 'round the amount');
-  const units = BigInt(whole + fraction.slice(0, decimals).padEnd(decimals, '0'));
-  if (units === 0n || units >= 2n ** 256n)
-    throw usage(`a payment cannot have the amount ${amount}`, 'pay more than 0, and no more than exists');
-  return units;
 }
 
 /** Returns the address and name of each Ethereum payee that the approval policy names. */

@@ -2,14 +2,13 @@
  * Checks the payments of one call before anything is created. It tells known ids from new ones, and tries the
  * new ones against the account's balances, the node's estimate of their gas and, for several, the rules.
  */
-import { decimal } from '../content/amount.js';
+import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import { fromHex, toHex } from '../core/bytes.js';
 import { Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError } from '../core/errors.js';
-import { whyNot } from '../daemon/approvals/refusal.js';
-import type { Verdict } from '../daemon/approvals/verdict.js';
+import { type Refusal, reasonOf } from '../daemon/approvals/refusal.js';
 import { isSameOrder, nameOf, type Order } from '../daemon/claims/claim.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { checkEnabled } from '../party/choose-key.js';
@@ -124,6 +123,7 @@ export class Submission {
     const { requests, free } = requestsFor(this.#pieces, ({ verdict }) => isUnasked && isAllowed(verdict));
     const nonces = new Map(this.#chains.map(({ orders, latest }) => [orders[0]!.order.chain, latest]));
     const described: PaymentResult<'pay-dry-run'>['requests'] = [];
+    const charged = new Map<string, bigint>();
     for (const pieces of [...requests, ...free.map((piece) => [piece])]) {
       const drafts = pieces.flatMap(({ ceilings }) =>
         Array.from(ceilings, ([row, fees]) => {
@@ -157,6 +157,13 @@ export class Submission {
         };
       });
       const verdict = await parts.service.dryRunAfter(pieces[0]!.ahead, request, user);
+      // What is left of a budget also depends on the earlier requests of the call.
+      for (const use of verdict.budgets ?? []) {
+        const name = `${use.period} ${use.budget}`;
+        const before = charged.get(name) ?? 0n;
+        use.left = decimal(larger(0n, unitsOf(use.left) - before), MAX_DECIMALS);
+        charged.set(name, before + unitsOf(use.amount));
+      }
       // A client must not learn the rules, nor who approves.
       const rules = verdict.rules
         .filter(({ state }) => state !== 'refuses')
@@ -231,8 +238,10 @@ export class Submission {
     if (this.#params.length === 1 && !isDryRun) return;
     this.#pieces = await planPieces(this.#parts, this.fresh, this.#payer.client?.name);
     const { verdict, rows, ahead } = (!isDryRun && this.#pieces.find(isDenied)) || {};
-    if (verdict)
-      await this.#about(rows![0]!.order, () => Promise.reject(deniedError(verdict, ahead!.length > 0)));
+    if (verdict?.is === 'deny')
+      await this.#about(rows![0]!.order, () =>
+        Promise.reject(deniedError(verdict.refusal, ahead!.length > 0)),
+      );
   }
 
   async #readChain(orders: readonly Order[]): Promise<OnChain> {
@@ -304,11 +313,7 @@ export class Submission {
   }
 }
 
-const deniedError = (verdict: Verdict, isLater: boolean): MpcError =>
-  new MpcError(
-    'REJECTED',
-    `the rules deny it${isLater ? ', after the other payments' : ''}: ${whyNot(verdict)}`,
-    {
-      hint: 'nothing was submitted; correct the payment, or leave it out',
-    },
-  );
+const deniedError = (refusal: Refusal, isLater: boolean): MpcError =>
+  new MpcError('REJECTED', `${reasonOf(refusal)}${isLater ? ', after the other payments' : ''}`, {
+    hint: 'nothing was submitted; correct the payment, or leave it out',
+  });

@@ -11,7 +11,7 @@ import { approverField, firstUse, passkeyField } from '../approvals/approver-fie
 import { receivedDecisionSchema } from '../approvals/assertion.js';
 import { requestIdField as id } from './durable-schemas.js';
 import { earlierRejections, paymentWarnings } from './history-schemas.js';
-import { limitFigure, limitsParam, waitsBecause } from './limit-schemas.js';
+import { budgetFigure, limitFigure, limitsParam, waitsBecause } from './limit-schemas.js';
 
 const party = z.string();
 const parties = z.array(party);
@@ -91,8 +91,9 @@ export const APPROVAL_COMMANDS = {
       unreached,
       /** The names of the rules. */
       rules: z.array(z.string()),
-      /** The cluster's figure for each limit. Sent only with `limits`, as is `ignoredTotals`. */
+      /** The cluster's figure for each limit. Sent only with `limits`, as are the next two fields. */
       limits: z.array(limitFigure).optional(),
+      budgets: z.array(budgetFigure).optional(),
       /** The parties whose spend totals are ignored at this party. */
       ignoredTotals: parties.optional(),
       /**

@@ -11,7 +11,7 @@ import type { Daemon } from '../daemon/daemon.js';
 import { notOpenError } from '../daemon/statements/decisions.js';
 import { approvalRequest } from '../daemon/validate-request.js';
 import { clampedDate } from '../storage/audit/fields.js';
-import { limitFiguresOf } from './limits.js';
+import { budgetFiguresOf, limitFiguresOf } from './limits.js';
 import { findRequest, waitReasonOf } from './open-requests.js';
 import { paymentWarningsOf } from './payment-duplicates.js';
 import type { CommandParams, CommandResult } from './schemas.js';
@@ -62,6 +62,9 @@ export function describeApprovalPolicy(
     warnings: policyApprovals.warnings.all,
     rules: policy?.rules.map(({ name }) => name) ?? [],
     limits: limits ? policy?.rules.flatMap((rule) => limitFiguresOf(context, policy, rule)) : undefined,
+    budgets: limits
+      ? unlessEmpty(policy?.budgets.flatMap((each) => budgetFiguresOf(context, policy, each)) ?? [])
+      : undefined,
     voids: limits ? unlessEmpty(voidedByChange({ context, daemon })) : undefined,
     ignoredTotals: limits ? unlessEmpty([...context.limits.ignored]) : undefined,
     peers: partiesOf(cluster)

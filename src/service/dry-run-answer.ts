@@ -3,6 +3,7 @@
  * here, so that they say the same about the same policy.
  */
 
+import type { BudgetUse } from '../approvals/budgets.js';
 import type { ApprovalPolicy } from '../approvals/policy.js';
 import { textOfRule } from '../approvals/sentences.js';
 import { type ApprovalRequest, riskFlagsIn } from '../daemon/approvals/approval-request.js';
@@ -13,7 +14,7 @@ import type { CommandResult } from './schemas.js';
 export type DryRunAnswer = CommandResult<'dry-run'>;
 export type DryRunOutcome = Pick<
   DryRunAnswer,
-  'policy' | 'decision' | 'summary' | 'rules' | 'people' | 'hint'
+  'policy' | 'decision' | 'summary' | 'cause' | 'budgets' | 'rules' | 'people' | 'hint'
 >;
 
 /** The maximum number of refusing rules in an answer. */
@@ -26,7 +27,12 @@ const WAITS = {
   'caught up': 'The request would wait, because this party may have missed a policy change.',
 } as const satisfies Record<Extract<Verdict, { is: 'wait' }>['until'], string>;
 
-export function outcomeOf(verdict: Verdict, policy: ApprovalPolicy, request: ApprovalRequest): DryRunOutcome {
+export function outcomeOf(
+  verdict: Verdict,
+  policy: ApprovalPolicy,
+  request: ApprovalRequest,
+  uses: BudgetUse[],
+): DryRunOutcome {
   const { rules: allowing, verdicts, nearest, people } = verdict.judgement;
   const describe = (
     name: string,
@@ -49,12 +55,13 @@ export function outcomeOf(verdict: Verdict, policy: ApprovalPolicy, request: App
     .filter(({ state }) => state === 'refuses')
     .slice(0, MAX_NEAREST)
     .map(({ rule, reasons }) => describe(rule, 'refuses', reasons));
-  const common = { policy: policy.hash, rules: [...matching, ...refusing], people: [...people] };
+  const budgets = verdict.is !== 'deny' && uses.length > 0 ? uses : undefined;
+  const common = { policy: policy.hash, rules: [...matching, ...refusing], people: [...people], budgets };
   if (verdict.is === 'allow')
     return { ...common, decision: 'approved', summary: 'The request would be allowed without approvers.' };
   if (verdict.is === 'wait') return { ...common, decision: 'waiting', summary: WAITS[verdict.until] };
   const { from, key, messages } = request;
-  const cause = verdict.refusal.type === 'policy' && refusing.length > 0 ? `${verdict.refusal.cause}. ` : '';
+  const cause = verdict.refusal.type === 'policy' && refusing.length > 0 ? verdict.refusal.cause : undefined;
   const why =
     nearest[0]?.failures[0]?.field === 'budget'
       ? 'a budget does not allow it'
@@ -62,7 +69,8 @@ export function outcomeOf(verdict: Verdict, policy: ApprovalPolicy, request: App
   return {
     ...common,
     decision: 'rejected',
-    summary: `${cause}The request would be denied: ${why}.`,
+    cause,
+    summary: `${cause === undefined ? '' : `${cause}. `}The request would be denied: ${why}.`,
     hint: refusalError(from, verdict.refusal, { from, facts: { key }, messages }).hint,
   };
 }

@@ -12,11 +12,13 @@ import { didYouMean } from '../core/similar.js';
 import { quoted } from '../core/untrusted.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import { chooseKey } from '../party/choose-key.js';
+import type { DecodedItem } from '../party/operation.js';
 import { kindOf, requestItemOf } from '../party/operations/sign.js';
 import { inForce } from '../party/sharings.js';
 import { type DecodingKey, decodeItems } from '../party/signing/messages.js';
 import { printId } from '../protocol/key-share.js';
 import type { PublicStore } from '../storage/keystore/keystore.js';
+import type { SamplePayment } from './sample-payment.js';
 import type { CommandParams } from './schemas.js';
 
 /** The key that would sign. A stand-in for a real key has no `id` and no `holders`. */
@@ -31,15 +33,20 @@ export interface TriedKey {
 export interface DraftTrial {
   readonly draft: ApprovalPolicy;
   readonly key: TriedKey;
+  /** One of `items` and `sample` is set. */
   readonly items: CommandParams<'dry-run'>['items'];
+  readonly sample: SamplePayment | undefined;
   readonly from: PartyName;
   readonly client: string | undefined;
   /** Undefined if there is no cluster file. */
   readonly cluster: Pick<ClusterConfig, 'parties' | 'hosts'> | undefined;
 }
 
-export function triedKeyIn(store: PublicStore, wanted: string | undefined): TriedKey {
-  const stored = chooseKey(store, wanted);
+/** The key need not be named if it is the only one that signs `kind`. */
+export function triedKeyIn(store: PublicStore, wanted: string | undefined, kind?: string): TriedKey {
+  const [only, other] =
+    kind === undefined ? [] : store.list().filter(({ terms }) => terms.kinds.includes(kind));
+  const stored = chooseKey(store, wanted ?? (only && !other ? printId(only.keyId) : undefined));
   const { name, kinds } = stored.terms;
   const { sharing } = inForce(stored);
   return { id: printId(stored.keyId), name: name ?? undefined, holders: sharing.parties, kinds, sharing };
@@ -51,23 +58,29 @@ export function triedKeyIn(store: PublicStore, wanted: string | undefined): Trie
  * {@link decodeItems}.
  */
 export async function requestUnder(trial: DraftTrial): Promise<ApprovalRequest> {
-  const { draft, key, items, from, client, cluster } = trial;
+  const { draft, key, items, sample, from, client, cluster } = trial;
   const requesters = key.holders ?? (cluster && partiesOf(cluster));
   if (requesters?.includes(from) === false)
     throw new MpcError('USAGE', `${quoted(from, 40)} is not a party that could ask for this signature`, {
       hint: `${didYouMean(from, requesters)}choose among ${requesters.join(', ')}`,
     });
-  const messages = await decodeItems(
-    items.map((item) => requestItemOf(item, kindOf(item, key.kinds, key.sharing.curve.name))),
-    key.sharing,
-    {
-      ...catalogOf(draft),
-      names: labelsAt(draft, new Date()),
-      payees: draft.payees,
-      hosts: cluster?.hosts ?? new Map(),
-    },
-    { isDryRun: true },
-  );
+  const decode = (some: NonNullable<typeof items>): Promise<readonly DecodedItem[]> =>
+    decodeItems(
+      some.map((item) => requestItemOf(item, kindOf(item, key.kinds, key.sharing.curve.name))),
+      key.sharing,
+      {
+        ...catalogOf(draft),
+        names: labelsAt(draft, new Date()),
+        payees: draft.payees,
+        hosts: cluster?.hosts ?? new Map(),
+      },
+      { isDryRun: true },
+    );
+  const kind =
+    sample && kindOf({ kind: sample.kind, message: new Uint8Array() }, key.kinds, key.sharing.curve.name);
+  const messages = sample
+    ? [await sample.messageFor(key.sharing, async (message) => (await decode([{ kind, message }]))[0]!)]
+    : await decode(items!);
   // The request needs no id, because nobody can have approved or rejected it.
   return {
     id: '',

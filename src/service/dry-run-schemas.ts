@@ -6,16 +6,32 @@ import { signParams } from '../party/operations/sign-schemas.js';
 
 const texts = z.array(z.string());
 
+/** A payment in a user's words. `to` is an address, or the name of a payee. */
+const triedPayment = z.strictObject({
+  amount: z.string().max(160),
+  asset: z.string().max(64),
+  to: z.string().max(200),
+  chain: z.union([z.int().min(1), z.literal('solana')]).optional(),
+});
+export type TriedPayment = z.output<typeof triedPayment>;
+
 export const DRY_RUN_COMMANDS = {
   /** Says what would become of a `sign` call with these fields, without creating a request. */
   'dry-run': {
     params: signParams.extend({
+      /** Required, unless `draft` has a `payment` to try instead. */
+      items: signParams.shape.items.optional(),
       /**
        * The text of an approval policy to use instead of the active one, with the party and the client that
        * would ask. Only the draft's rules are tried, so `quorum` and `receiver` have no effect.
        */
       draft: z
-        .strictObject({ text: z.string(), from: z.string().optional(), client: approverField.optional() })
+        .strictObject({
+          text: z.string(),
+          from: z.string().optional(),
+          client: approverField.optional(),
+          payment: triedPayment.optional(),
+        })
         .optional(),
     }),
     result: z.strictObject({
@@ -32,6 +48,21 @@ export const DRY_RUN_COMMANDS = {
       decision: z.enum(['approved', 'waiting', 'rejected']),
       /** The decision as a sentence. */
       summary: z.string(),
+      /** For a denial: its nearest cause, with which `summary` begins. */
+      cause: z.string().optional(),
+      /** Unless the request is denied: each limit of a budget that it would use, and what would be left. */
+      budgets: z
+        .array(
+          z.strictObject({
+            budget: z.string(),
+            period: z.enum(['day', 'month']),
+            unit: z.string(),
+            limit: z.string(),
+            amount: z.string(),
+            left: z.string(),
+          }),
+        )
+        .optional(),
       /**
        * The rules that allow the request. If there are none, the rules that would wait for approvals, and
        * then the closest rules that refuse it.

@@ -21,6 +21,7 @@ import { answerOf, type DryRunAnswer, type DryRunOutcome, outcomeOf } from './dr
 import { requestUnder, triedKeyIn } from './dry-run-draft.js';
 import { requesterContextOf } from './handle-request.js';
 import type { ServiceParts, User } from './parts.js';
+import { sampleOf } from './sample-payment.js';
 import type { CommandParams } from './schemas.js';
 
 type DryRunParams = CommandParams<'dry-run'>;
@@ -34,16 +35,19 @@ export async function dryRunCommand(
   { draft, ...params }: DryRunParams,
   { signal, client }: User,
 ): Promise<DryRunAnswer> {
+  const { items } = params;
+  if ((items === undefined) === (draft?.payment === undefined))
+    throw new MpcError('USAGE', 'a dry run needs either items, or a draft with a payment');
   if (draft !== undefined) return await tryDraft(parts, params, draft);
   const { context, daemon } = parts;
-  const content = sign.requestOf(params, requesterContextOf(parts, client));
+  const content = sign.requestOf({ ...params, items: items! }, requesterContextOf(parts, client));
   // `validate` would count a message that cannot be decoded, which raises an alert. So decode first.
   const { sharing } = inForce(context.store.key(content.key)!);
   await decodeItems(content.items, sharing, context.cluster, { isDryRun: true });
   return await dryRunOf(parts, approvalRequest(await daemon.validate(content)), signal);
 }
 
-/** `ahead` is what earlier requests of the same plan add to the totals. */
+/** `ahead` is what earlier requests of the same plan add to the totals. `budgets` omits it. */
 export async function dryRunOf(
   parts: ServiceParts,
   request: ApprovalRequest,
@@ -66,7 +70,12 @@ export async function dryRunOf(
   }
   const others = daemon.exchange.peersWithOtherPolicy();
   return answer(
-    outcomeOf(currentVerdict(context, request, ahead), policy, request),
+    outcomeOf(
+      currentVerdict(context, request, ahead),
+      policy,
+      request,
+      policyApprovals.budgetUsesOf(request, policy),
+    ),
     others.length === 0
       ? []
       : [`the other signers agree, although another approval policy, or none, is at ${others.join(', ')}`],
@@ -122,13 +131,24 @@ async function outcomeWithoutRules(
 }
 
 async function tryDraft(
-  { context: { self, store, cluster, policyApprovals } }: ServiceParts,
+  { context }: ServiceParts,
   { key: wanted, items }: DryRunParams,
-  { text, from = self, client }: NonNullable<DryRunParams['draft']>,
+  { text, from = context.self, client, payment }: NonNullable<DryRunParams['draft']>,
 ): Promise<DryRunAnswer> {
   const draft = readApprovalPolicy(text, 'the draft');
-  const key = triedKeyIn(store, wanted);
-  const request = await requestUnder({ draft, key, items, from, client, cluster });
-  const outcome = outcomeOf(policyApprovals.verdictOn(request, draft), draft, request);
-  return answerOf(request, outcome, { party: self, keyName: key.name, assumptions: [] });
+  const { self, store, cluster, policyApprovals } = context;
+  const sample = payment && sampleOf(draft, payment);
+  const key = triedKeyIn(store, wanted, sample?.kind);
+  const request = await requestUnder({ draft, key, items, sample, from, client, cluster });
+  const outcome = outcomeOf(
+    policyApprovals.verdictOn(request, draft),
+    draft,
+    request,
+    policyApprovals.budgetUsesOf(request, draft),
+  );
+  return answerOf(request, outcome, {
+    party: self,
+    keyName: key.name,
+    assumptions: sample?.assumptions ?? [],
+  });
 }

@@ -44,6 +44,13 @@ export const limitFigure = z.strictObject({
 });
 export type LimitFigure = z.output<typeof limitFigure>;
 
+/** The same for one limit of a budget. */
+export const budgetFigure = limitFigure.omit({ rule: true, sum: true }).extend({ budget: z.string() });
+export type BudgetFigure = z.output<typeof budgetFigure>;
+
+/** What the figures of rules and of budgets have in common. */
+export type TotalFigure = Omit<BudgetFigure, 'budget'>;
+
 export const LIMIT_COMMANDS = {
   /** Starts or stops ignoring the spend totals and reservations that a party reports, at this party only. */
   'ignore-totals': {

@@ -177,6 +177,61 @@ test('tokens, contracts and parties cannot be listed twice', () => {
   assert.throws(() => edits.addParty(text, { name: 'eve', console: 'https://example.com' }), /on localhost/);
 });
 
+const BUDGETED = {
+  lists: { payees: [{ address: OTHER, name: 'Müller GmbH' }] },
+  tokens: [USDC, { ...USDC, chain: 8453 }, { ...USDC, address: OTHER, symbol: 'USDT' }],
+};
+const addBudget = (more: Partial<edits.NewBudget>, text = fileWith(BUDGETED)): string =>
+  edits.addBudget(text, { name: 'Büro', symbols: ['USDT'], chains: [], perMonth: '5', ...more });
+
+test('a new budget has each asset on the given chains, or on the only chain that has it', () => {
+  for (const [symbols, chains, expected] of [
+    [['usdt', 'USDT'], [], '1 USDT'],
+    [['USDC', 'USDT'], [1, 8453], '1 USDC,8453 USDC,1 USDT'],
+    [['ETH', 'BTC'], [10], '10 ETH,undefined BTC'],
+    [['SOL', 'POL'], [], 'solana SOL,137 POL'],
+  ] as const) {
+    const { assets } = read(addBudget({ symbols, chains })).budgets[0]!;
+    assert.equal(assets.map(({ chain, asset }) => `${chain} ${asset}`).join(), expected);
+  }
+  const { to } = read(addBudget({ to: ['müller gmbh', '@payees', PAYEE] })).budgets[0]!;
+  assert.deepEqual(to, ['Müller GmbH', '@payees', PAYEE]);
+});
+
+test('a new budget needs a new name, and assets and payees that the policy has', () => {
+  for (const [wrong, message] of [
+    [{ symbols: ['USDC'] }, /"USDC" is on several chains: Ethereum \(chain 1\) and Base/],
+    [{ symbols: ['ETH'] }, /"ETH" is on several chains/],
+    [{ symbols: ['DAI'] }, /has no coin or token "DAI"$/],
+    [{ chains: [8453] }, /has no coin or token "USDT" on Base/],
+    [{ chains: [1, 8453] }, /has no "USDT" on Base/],
+    [{ to: ['Bolt'] }, /there is no payee "Bolt"/],
+    [{ to: ['@staff'] }, /there is no list "staff"/],
+    [{ to: [OTHER.replace('F', 'f')] }, /wrong checksum/],
+  ] as const)
+    assert.throws(() => addBudget(wrong as object), { code: 'USAGE', message });
+  assert.throws(() => addBudget({}, addBudget({})), { message: /there is a budget "Büro" already/ });
+});
+
+test('a payee or token stays while a budget or rule names it, and other edits keep the budget', () => {
+  const text = addBudget({ to: ['Müller GmbH'] });
+  for (const payee of ['Müller GmbH', OTHER])
+    assert.throws(() => edits.removePayee(text, { payee }), {
+      message: 'the budget "Büro" names "Müller GmbH"',
+    });
+  assert.throws(() => edits.removeToken(text, { name: 'USDT' }), { message: 'the budget "Büro" names USDT' });
+  const named = fileWith({ ...BUDGETED, rules: [{ ...PAY, to: 'Müller GmbH' }, CHANGES] });
+  assert.throws(() => edits.removePayee(named, { payee: OTHER }), {
+    message: /never be met: "pay" names "Müller/,
+  });
+  const twice = setAt(text, ['lists', 'more'], BUDGETED.lists.payees);
+  for (const next of [
+    edits.removeToken(text, { name: 'USDC', chain: 1 }),
+    edits.removePayee(twice, { payee: OTHER, list: 'more' }),
+  ])
+    assert.deepEqual(read(next).budgets, read(text).budgets);
+});
+
 test('editing a JSON text gives the same result as editing its value, in every layout', () => {
   const values = fc.jsonValue({ maxDepth: 2, stringUnit: 'binary' });
   const parsed = (value: unknown) => JSON.parse(JSON.stringify(value));

@@ -94,11 +94,17 @@ test('refuses invalid files and flags, and gives the reason', async () => {
     [abi, ['--address', VAULT.replace('F', 'f')], /--address .* has a wrong checksum/],
     [abi, ['--address', '0x12'], /--address "0x12" is not an address/],
     [abi, ['--name', ''], /--name "" is not a name/],
-    [abi, ['--chain', 'mainnet'], /the id of the chain/],
+    [abi, ['--chain', 'mainnet'], /no chain "mainnet".*the id of the chain, or one of ethereum, op-mainnet/s],
+    [abi, ['--chain', 'solana'], /Solana cannot be used here/],
   ];
   for (const [file, flags, why] of cases) {
     const ended = await entryOf(file, ...flags);
     assert.deepEqual([ended.status, ended.stdout], [2, ''], String(why));
     assert.match(unfolded(ended), why);
   }
+});
+
+test('--chain takes a name, and an id in hex', async () => {
+  for (const chain of ['Base', '0x2105'])
+    assert.equal(JSON.parse((await entryOf(abi, '--chain', chain)).stdout).chain, 8453);
 });

@@ -115,7 +115,7 @@ test('all wrong rows are reported at once, by their number in the spreadsheet', 
       '1.23E+11,x,1,ETH',
       'b,7.09E+47,1,ETH',
       'Total,,5',
-      'c,x,1,ETH,Base',
+      'c,x,1,ETH,Bose',
       'é,x,1,ETH',
       'd,x,1,ETH,1,rent, March',
     ].join('\n'),
@@ -126,7 +126,7 @@ test('all wrong rows are reported at once, by their number in the spreadsheet', 
     /^6: the spreadsheet has damaged "1.23E\+11" in the column id/,
     /^7: .* in the column to/,
     /^8: there is nothing in the column to, asset/,
-    /^9: the chain "Base" is not a chain id/,
+    /^9: there is no chain "Bose": did you mean base\?/,
     /^10: the column id cannot be used/,
     /^11: the row has more cells than the header/,
   ];
@@ -202,9 +202,30 @@ test('a row with more cells than the others is refused, even if its last is empt
 test('a column for the chain is read under its usual names', () => {
   for (const header of ['Blockchain', 'Network', 'Chain ID']) {
     const text = `id,to,amount,asset,${header}\na,x,1,ETH,10\nb,x,1,ETH,Base`;
-    assert.equal(read(text).rows[0]!.order.chain, 10, header);
-    assert.match(problemsOf(text).join(), /^3: the chain "Base" is not a chain id/);
+    assert.deepEqual(
+      read(text).rows.map(({ order }) => order.chain),
+      [10, 8453],
+      header,
+    );
   }
+});
+
+test('a chain is named by its built-in or listed name, unless two chains have it', () => {
+  const names = ['OP Mainnet', 'arbitrum-one', 'SEPOLIA', 'our-chain', 'Base', 'solana', '0'];
+  const text = ['id,to,amount,asset,chain', ...names.map((name, at) => `${at},x,1,ETH,${name}`)].join('\n');
+  const chains = [
+    { chain: 7, name: 'Our Chain', coin: 'OUR' },
+    { chain: 8, name: 'base', coin: 'ETH' },
+  ];
+  const { rows, problems } = readPaymentFile(Buffer.from(text), 'payroll.csv', {}, { chains });
+  assert.deepEqual(
+    rows.map(({ order }) => order.chain),
+    [10, 42161, 11155111, 7],
+  );
+  assert.deepEqual(
+    problems.map(({ message }) => message.split(':')[0]),
+    ['the chain "Base" can mean 8453 or 8', 'Solana cannot be used here', 'there is no chain "0"'],
+  );
 });
 
 test('a quote inside a cell without quotes is text', () => {

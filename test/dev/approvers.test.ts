@@ -88,6 +88,7 @@ test('mistakes in a test get clear errors', async () => {
   await assert.rejects(cluster.approve(id, 'ann'), { code: 'USAGE', message: /no request with this id/ });
   await assert.rejects(cluster.nextRequest({ signal: AbortSignal.timeout(1) }), { name: 'TimeoutError' });
   await assert.rejects(startCluster({ approvers: ['ann'] }), { code: 'USAGE', message: /without rules/ });
+  await assert.rejects(startCluster({ budgets: [] }), { code: 'USAGE', message: /without rules/ });
   await assert.rejects(startCluster({ rules }), { code: 'CONFIG', message: /finance/ });
 });
 
@@ -108,7 +109,13 @@ test('sign --dry-run and approvals check give the same answer, and record nothin
       '--message=hi',
     ],
     [0, /would be allowed without approvers/, '--key=solana', ...payment],
-    [4, /would be denied.*"small" does not apply.*1\.2/s, '--key=solana', ...payment, ...payment],
+    [
+      4,
+      /^Over the limit for one request: at most 1 SOL\. .*would be denied.*"small" does not apply.*1\.2/s,
+      '--key=solana',
+      ...payment,
+      ...payment,
+    ],
   ] as const) {
     const dry = await run('sign', '--dry-run', ...args);
     const checked = await run('approvals', 'check', 'draft.json', ...args);

@@ -182,12 +182,24 @@ test('measures open requests, clients, daily limits and system resources, and th
       approvals: 0,
     },
   ];
+  const budgets = [{ name: 'ether', assets: [{ chain: 1, asset: 'ETH' }], perDay: '1.5', perMonth: '20' }];
   const consoles = { alice: `https://localhost:${page}`, bob: 'https://localhost:1' };
   await daemons.call('alice', 'install-approvals', {
-    text: JSON.stringify({ version: 1, previous: null, rpId: 'localhost', consoles, people: {}, rules }),
+    text: JSON.stringify({
+      version: 1,
+      previous: null,
+      rpId: 'localhost',
+      consoles,
+      people: {},
+      rules,
+      budgets,
+    }),
   });
   assert.deepEqual(await usage('daily_amount:ether'), [0, 2.5]);
   assert.deepEqual(await usage('monthly_amount:ether'), [0, 30]);
+  assert.deepEqual(await usage('daily_budget:ether'), [0, 1.5]);
+  assert.deepEqual(await usage('monthly_budget:ether'), [0, 20]);
+  assert.deepEqual(await usage('budgets'), [1, 100]);
   for (const resource of [
     'state:disk',
     'state:clients',

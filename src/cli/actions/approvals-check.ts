@@ -1,6 +1,6 @@
 /**
  * `ecdsa-mpc approvals check`: validates an approval policy file, and summarises what it allows, or says
- * what it would do with given messages. The command needs no daemon.
+ * what it would do with given messages or a payment. The command needs no daemon.
  */
 
 import { changeWarnings } from '../../approvals/changes.js';
@@ -10,19 +10,28 @@ import { summaryOf } from '../../approvals/summary.js';
 import { NO_APPROVERS, warningsOf } from '../../approvals/warnings.js';
 import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
+import type { TriedPayment } from '../../service/dry-run-schemas.js';
 import { readText } from '../../storage/files/files.js';
 import { reportDryRun } from '../dry-run.js';
+import { chainIn } from '../listed-chains.js';
 import type { CommandContext } from '../options.js';
 import { printFolded, printJson, printLine } from '../ui.js';
 import { surroundingsOf } from './approvals-surroundings.js';
 import type { TryOptions } from './approvals-try.js';
 
-export async function checkFile(file: string, options: TryOptions, context: CommandContext): Promise<void> {
+export async function checkFile(
+  file: string,
+  words: readonly [amount?: string | undefined, asset?: string | undefined],
+  options: TryOptions,
+  context: CommandContext,
+): Promise<void> {
   const policy = readPolicyFile(file);
   noteStrayWhiteSpace(file, policy);
-  const answer = hasMessages(options)
-    ? await (await import('./approvals-try.js')).tryDraft(policy, options, context)
-    : undefined;
+  const payment = paymentOf(policy, words, options);
+  const answer =
+    payment !== undefined || hasMessages(options)
+      ? await (await import('./approvals-try.js')).tryDraft(policy, payment, options, context)
+      : undefined;
   const { hash, previous, tests } = policy;
   // Do not warn that the first policy has no approvers. Approvers can enrol (create their passkeys) only
   // after a policy is installed.
@@ -43,13 +52,33 @@ export async function checkFile(file: string, options: TryOptions, context: Comm
   if (answer !== undefined) reportDryRun(answer, options);
 }
 
+function paymentOf(
+  { text }: ApprovalPolicy,
+  [amount, asset]: readonly (string | undefined)[],
+  options: TryOptions,
+): TriedPayment | undefined {
+  const { to, chain } = options;
+  if ((amount ?? to ?? chain) === undefined) return undefined;
+  const hint = 'say for example: ecdsa-mpc approvals check FILE 250 USDC --to "Acme Ltd"';
+  if (amount === undefined || asset === undefined || to === undefined)
+    throw new MpcError('USAGE', 'a payment to try needs an amount, an asset and --to', { hint });
+  const other = (['message', 'messageFile', 'digest', 'kind', 'derive'] as const).find(
+    (name) => name in options,
+  );
+  if (other !== undefined)
+    throw new MpcError('USAGE', `--${other.replace('F', '-f')} is for a message, and not for a payment`, {
+      hint,
+    });
+  return { amount, asset, to, chain: chain === undefined ? undefined : chainIn(options, text, chain) };
+}
+
 /** Throws `USAGE` for an option that would have no effect without a message. */
 function hasMessages(options: TryOptions): boolean {
   if ((options.message ?? options.messageFile ?? options.digest) !== undefined) return true;
   const given = (['key', 'kind', 'derive', 'from', 'client'] as const).find((name) => name in options);
   if (given === undefined) return false;
   throw new MpcError('USAGE', `--${given} needs a message to try`, {
-    hint: 'add --message, --message-file or --digest',
+    hint: 'add --message, --message-file or --digest, or a payment such as: 250 USDC --to "Acme Ltd"',
   });
 }
 

@@ -18,6 +18,7 @@ import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { displayPath, exists, PUBLIC, putInPlace, readText } from '../../storage/files/files.js';
 import { askDaemon, noDaemon } from '../daemon.js';
+import { chainIn } from '../listed-chains.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { givenSubmitFlag } from '../submit-flags.js';
@@ -100,9 +101,36 @@ export const removeApprover = commandOf(edits.removeApprover);
 export const removePasskey = commandOf(edits.removePasskey);
 export const addPayee = commandOf(edits.addPayee);
 export const removePayee = commandOf(edits.removePayee);
-export const addToken = commandOf<Token>(edits.addToken);
-export const removeToken = commandOf(edits.removeToken);
 export const removeParty = commandOf(edits.removeParty);
+
+export const addToken = (
+  token: Omit<Token, 'chain'>,
+  options: EditOptions & { readonly chain: string },
+  context: CommandContext,
+): Promise<void> =>
+  change(options, context, (text) =>
+    edits.addToken(text, { ...token, chain: chainIn(options, text, options.chain) }, 'draft'),
+  );
+
+export const removeToken = (
+  name: string,
+  options: EditOptions & { readonly chain?: string },
+  context: CommandContext,
+): Promise<void> =>
+  change(options, context, (text) => {
+    const chain = options.chain === undefined ? undefined : chainIn(options, text, options.chain);
+    return edits.removeToken(text, { name, chain }, 'draft');
+  });
+
+export const addBudget = (
+  budget: Omit<edits.NewBudget, 'chains'>,
+  options: EditOptions & { readonly chain?: readonly string[] },
+  context: CommandContext,
+): Promise<void> =>
+  change(options, context, (text) => {
+    const chains = (options.chain ?? []).map((each) => chainIn(options, text, each));
+    return edits.addBudget(text, { ...budget, chains }, 'draft');
+  });
 
 export interface ApproverOptions extends EditOptions {
   readonly group?: string[];

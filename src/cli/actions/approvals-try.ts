@@ -1,9 +1,11 @@
 /**
  * `ecdsa-mpc approvals check FILE --message …`: says what a draft of the approval policy would do with the
- * messages. Some messages can be decoded only with the key that signs them. The key comes from the daemon, or
- * from the state folder if there is a passphrase file. Otherwise a stand-in takes its place.
+ * messages, or with a payment. Some messages can be decoded only with the key that signs them. The key comes
+ * from the daemon, or from the state folder if there is a passphrase file. Otherwise a stand-in takes its
+ * place.
  */
 
+import { budgetUses } from '../../approvals/budgets.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { loadCluster } from '../../config/cluster.js';
 import { curvesOf, guessMessageType, MESSAGE_TYPES } from '../../content/content.js';
@@ -15,6 +17,8 @@ import { type CurveName, curveByName } from '../../crypto/curve/curve.js';
 import { verdictOf } from '../../daemon/approvals/verdict.js';
 import { answerOf, type DryRunAnswer, outcomeOf } from '../../service/dry-run-answer.js';
 import { type DraftTrial, requestUnder, type TriedKey, triedKeyIn } from '../../service/dry-run-draft.js';
+import type { TriedPayment } from '../../service/dry-run-schemas.js';
+import { sampleOf } from '../../service/sample-payment.js';
 import { exists } from '../../storage/files/files.js';
 import { isKeyName } from '../../storage/keystore/attributes.js';
 import { findDaemon } from '../daemon.js';
@@ -29,38 +33,48 @@ import { withStore } from '../store.js';
 export interface TryOptions extends SharedOptions, SigningOptions {
   readonly from?: string;
   readonly client?: string;
+  readonly to?: string;
+  readonly chain?: string;
 }
 
 export async function tryDraft(
   draft: ApprovalPolicy,
+  payment: TriedPayment | undefined,
   options: TryOptions,
   context: CommandContext,
 ): Promise<DryRunAnswer> {
   const { self, client } = options;
   const { signal } = context;
-  const { params } = await SignCommandRequest.of(options, signal, async () => true);
-  await checkParams('sign', params);
+  const sample = payment && sampleOf(draft, payment);
+  const params = sample
+    ? { key: options.key, items: undefined }
+    : (await SignCommandRequest.of(options, signal, async () => true)).params;
+  if (params.items !== undefined) await checkParams('sign', params);
   // An author may have nothing but the draft. Then `--self` only names the party that asks.
   const mayRun = self !== undefined && (exists(options.config) || hasStateFolder(options, self));
   const socket = mayRun ? await findDaemon(options, self) : undefined;
   if (socket !== undefined)
     return await askDryRun(
       { socket, signal },
-      { ...params, draft: { text: draft.text, from: options.from, client } },
+      { ...params, draft: { text: draft.text, from: options.from, client, payment } },
     );
 
   const cluster = exists(options.config) ? loadCluster(options.config) : undefined;
   const from = options.from ?? self ?? cluster?.parties[0]?.name ?? [...draft.consoles.keys()][0];
   if (from === undefined)
     throw new MpcError('USAGE', 'the draft names no party', { hint: 'name the party that asks with --from' });
-  const trial = { draft, items: params.items, from, client, cluster };
+  const trial = { draft, items: params.items, sample, from, client, cluster };
   const why =
     self === undefined ? 'no daemon was asked (name one with --self)' : `no daemon of ${self} runs here`;
-  const assumptions = [`no limit has been used and no approver is suspended, because ${why}`];
+  const used = draft.budgets.length > 0 ? 'limit or budget' : 'limit';
+  const assumptions = [
+    ...(sample?.assumptions ?? []),
+    `no ${used} has been used and no approver is suspended, because ${why}`,
+  ];
   if ((options.from ?? self) === undefined) assumptions.push(`${from} asks (name another party with --from)`);
   if (options.passphraseFile === undefined) return await withStandIn(trial, params.key, assumptions);
   return await withStore(options, { self: requireSelf(options), tellsDue: false, ...context }, (store) =>
-    answerFor({ ...trial, key: triedKeyIn(store, params.key) }, assumptions),
+    answerFor({ ...trial, key: triedKeyIn(store, params.key, sample?.kind) }, assumptions),
   );
 }
 
@@ -78,7 +92,11 @@ async function answerFor(trial: DraftTrial, assumptions: string[]): Promise<DryR
     spentOrReserved: undefined,
     now: systemClock.now(),
   });
-  const outcome = outcomeOf(verdict, trial.draft, request);
+  const uses = budgetUses(trial.draft, {
+    request: { ...request, keyName: trial.key.name },
+    spent: () => '0',
+  });
+  const outcome = outcomeOf(verdict, trial.draft, request, uses);
   return answerOf(request, outcome, { keyName: trial.key.name, assumptions });
 }
 
@@ -88,12 +106,15 @@ async function withStandIn(
   wanted: string | undefined,
   assumptions: string[],
 ): Promise<DryRunAnswer> {
-  const { kind: givenKind, message } = trial.items[0]!;
-  const kind = givenKind ?? guessMessageType(message) ?? 'text';
+  const { kind: givenKind } = trial.sample ?? trial.items![0]!;
+  const kind = givenKind ?? guessMessageType(trial.items![0]!.message) ?? 'text';
   if (givenKind === undefined) assumptions.push(`the message type is ${kind} (name another with --kind)`);
-  const named = new Set(
-    trial.draft.rules.flatMap(({ operation, key = [] }) => (operation === 'sign' ? key : [])),
-  );
+  const { draft, sample } = trial;
+  const naming = [
+    ...draft.rules.filter(({ operation }) => operation === 'sign'),
+    ...draft.budgets.filter(({ assets }) => !sample || assets.some(({ asset }) => asset === sample.asset)),
+  ];
+  const named = new Set(naming.flatMap(({ key = [] }) => key));
   if (wanted === undefined && named.size > 1)
     throw new MpcError('USAGE', 'the rules name several keys: which one? --key is missing', {
       hint: `choose among ${[...named].join(', ')}, or name any other key`,

@@ -7,15 +7,19 @@
 import { declarationsIn } from '../../config/abi-file.js';
 import { contractProblems, contractSchema } from '../../config/contract-list.js';
 import { parseJson, show } from '../../config/json-file.js';
+import type { Contract } from '../../content/catalog.js';
+import { evmChainNamed } from '../../content/ethereum/assets.js';
 import { MpcError } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
-import type { SharedOptions } from '../options.js';
+import { isChainName, listedChains } from '../listed-chains.js';
+import type { CommandContext, SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
+import { fetchPolicyReport } from './approvals-drafts.js';
 
 interface EntryOptions extends SharedOptions {
-  readonly chain: number;
+  readonly chain: string;
   readonly address: string;
   readonly name: string;
 }
@@ -29,7 +33,19 @@ const MAX_ARTIFACT_MIB = 64;
 const LIMITS_NOTE =
   'note: rules can limit what a function pays only if its entry has "asset", "amount" and "to"; see "Say what a function pays" in docs/integrations/ethereum.md';
 
-export function printEntry(file: string, { chain, address, name, json }: EntryOptions): void {
+async function chainOf(options: EntryOptions, context: CommandContext): Promise<number> {
+  const text = /^0x[\da-f]+$/i.test(options.chain) ? String(BigInt(options.chain)) : options.chain;
+  if (!isChainName(text)) return evmChainNamed(text);
+  return evmChainNamed(text, listedChains(options, (await fetchPolicyReport(options, context))?.text));
+}
+
+export async function printEntry(
+  file: string,
+  options: EntryOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { address, name, json } = options;
+  const chain = await chainOf(options, context);
   checkFlags({ chain, address, name });
   const shown = displayPath(file);
   const hint = `${READ_HINT}; an artifact has at most ${MAX_ARTIFACT_MIB} MiB`;
@@ -43,7 +59,7 @@ export function printEntry(file: string, { chain, address, name, json }: EntryOp
 }
 
 /** Throws `USAGE` unless these values would be valid in an entry of the `contracts` list. */
-function checkFlags(flags: Pick<EntryOptions, 'chain' | 'address' | 'name'>): void {
+function checkFlags(flags: Pick<Contract, 'chain' | 'address' | 'name'>): void {
   const parsed = contractSchema.safeParse(flags, { reportInput: true });
   if (!parsed.success) {
     const issue = parsed.error.issues[0]!;

@@ -1,6 +1,7 @@
 /** `ecdsa-mpc pay`: submits one payment or a file of them, and follows them to their end. */
 
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../content/amount.js';
+import { evmChainNamed } from '../../content/ethereum/assets.js';
 import { Semaphore } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
@@ -15,7 +16,8 @@ import {
 } from '../../service/payment-schemas.js';
 import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
 import { warn } from '../backup-warnings.js';
-import { dryRunLines } from '../dry-run.js';
+import { denialLines, dryRunLines } from '../dry-run.js';
+import { isChainName } from '../listed-chains.js';
 import type { CommandContext } from '../options.js';
 import type { PaymentFile, RowProblem } from '../payments/file.js';
 import {
@@ -39,7 +41,7 @@ import { printJson, printLine } from '../ui.js';
 export interface PayOptions extends AccountOptions {
   readonly id?: string;
   readonly to?: string;
-  readonly chain?: number;
+  readonly chain?: string;
   readonly file?: string;
   readonly dryRun?: boolean;
   readonly retry?: boolean;
@@ -54,6 +56,9 @@ const MAX_DRY_RUNS = 10;
 
 const PARALLEL_LOOKUPS = 16;
 
+const chainOf = async (run: PaymentRun, { chain }: PayOptions): Promise<number | undefined> =>
+  chain === undefined ? undefined : evmChainNamed(chain, isChainName(chain) ? await run.chains() : {});
+
 export const payOne = (
   amount: string,
   asset: string,
@@ -61,7 +66,8 @@ export const payOne = (
   context: CommandContext,
 ): Promise<void> =>
   withPayments(options, context, async (run) => {
-    const { id, to, chain, note, maxFee, tip } = options;
+    const { id, to, note, maxFee, tip } = options;
+    const chain = await chainOf(run, options);
     const orders = [
       parseFlags(orderSchema, { id, amount, asset, to, chain, note: note || undefined, maxFee, tip }),
     ];
@@ -126,7 +132,10 @@ export const payFile = (path: string, options: PayOptions, context: CommandConte
     const hint = `${READ_HINT}; it may have 4 MiB, and ${MAX_PAYMENTS} payments`;
     const name = displayPath(path);
     const fees = feesOf(options);
-    const file = readPaymentFile(readBytes(path, { hint }, MAX_PAYMENT_FILE_BYTES), name, options);
+    const bytes = readBytes(path, { hint }, MAX_PAYMENT_FILE_BYTES);
+    const defaults = { chain: await chainOf(run, options), note: options.note };
+    let file = readPaymentFile(bytes, name, defaults);
+    if (file.namesChains) file = readPaymentFile(bytes, name, defaults, await run.chains());
     const orders = file.rows.map(({ order }) => Object.assign(order, fees));
     if (file.ignored.length > 0)
       run.say([`Ignored columns: ${file.ignored.map((title) => quotedText(title, 40)).join(', ')}`]);
@@ -224,15 +233,19 @@ type PlannedRequest = DryRun['requests'][number];
 
 const isDenied = ({ verdict }: PlannedRequest): boolean => verdict.decision === 'rejected';
 
-function denialOf({ payments: [first], verdict }: PlannedRequest): string {
+function denialOf({ payments: [first], verdict }: PlannedRequest, when = ''): string {
   const reasons = verdict.rules.flatMap(({ rule, reasons }) => reasons.map((why) => `"${rule}": ${why}`));
-  return `payment ${quotedId(first!.id)} would be denied: ${reasons.join('; ') || verdict.summary}`;
+  const denied = `payment ${quotedId(first!.id)} would be denied${when}`;
+  if (verdict.cause === undefined) return `${denied}: ${reasons.join('; ') || verdict.summary}`;
+  return `${verdict.cause}. The ${denied}: ${reasons.join('; ')}`;
 }
 
 function checkVerdicts({ requests }: DryRun): void {
   const denied = requests.find(isDenied);
-  if (denied !== undefined)
-    throw new MpcError('REJECTED', `${denialOf(denied)}; nothing was sent`, { hint: denied.verdict.hint });
+  if (denied === undefined) return;
+  // `checkRows` has refused the rows that are denied by themselves.
+  const denial = denialOf(denied, requests.length > 1 ? ' after the other payments' : '');
+  throw new MpcError('REJECTED', `${denial}; nothing was sent`, { hint: denied.verdict.hint });
 }
 
 /** Says which payments are new, with their totals, and what has become of the others. */
@@ -257,7 +270,9 @@ function showDryRun(run: PaymentRun, dryRun: DryRun): void {
   else {
     const isSingle = planned.length + dryRun.known.length === 1;
     if (isSingle) run.say(dryRun.known.flatMap(paymentLines));
-    for (const { payments, verdict } of dryRun.requests) {
+    const denied = dryRun.requests.filter(isDenied);
+    for (const { payments, verdict } of new Set([...denied, ...dryRun.requests])) {
+      run.say(denialLines(verdict));
       for (const payment of payments) {
         const { id, from, nonce, gas, fee, maxFee, feeAsset, transaction } = payment;
         run.say([

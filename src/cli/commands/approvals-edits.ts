@@ -4,7 +4,6 @@
  */
 
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { ChainId } from '../../content/catalog.js';
 import { parsePeriod } from '../../core/duration.js';
 import { MpcError } from '../../core/errors.js';
 import { addExamples } from '../help.js';
@@ -17,6 +16,18 @@ const wordsIn = (text: string): string[] => text.split(/[\s,]+/).filter((word) =
 
 /** Parses a list flag, which may be repeated and may have comma-separated values. */
 const listOption = (text: string, earlier: string[] = []): string[] => [...earlier, ...wordsIn(text)];
+
+/** Like {@link listOption}, for values that may contain spaces. */
+const phrasesOption = (text: string, earlier: string[] = []): string[] => [
+  ...earlier,
+  ...text.split(/\s*,\s*/),
+];
+
+function amountOption(text: string, before: unknown): string {
+  if (before !== undefined) throw new InvalidArgumentError('give this option once');
+  if (/^(0|[1-9]\d*)(\.\d+)?$/.test(text)) return text;
+  throw new InvalidArgumentError('write digits with a decimal point and nothing else, such as 20000 or 0.5');
+}
 
 const hexOption = (minDigits: number) => (text: string) => {
   const digits = text.replace(/\s/g, '').toLowerCase();
@@ -37,8 +48,6 @@ function holdOption(text: string): string {
   if (millis === undefined) throw new InvalidArgumentError('write a duration, such as 24h or 7d');
   return new Date(Math.ceil((Date.now() + millis) / 1000) * 1000).toISOString().replace('.000Z', 'Z');
 }
-
-const chainOption = (text: string): ChainId => (/^sol(ana)?$/i.test(text) ? 'solana' : numberOption(text));
 
 const groupOption = (): Option =>
   new Option('--group <names>', 'groups to join, separated by commas').argParser(listOption);
@@ -206,7 +215,7 @@ function tokenCommands(context: CommandContext): Command[] {
     'Register an ERC-20 or Solana token so that its transfers can be decoded. Transfers still need a rule that allows them.',
   )
     .argument('<symbol>', 'token symbol, shown to approvers and used in rules')
-    .option('--chain <id>', 'chain id, such as 1 for Ethereum, or solana', chainOption)
+    .option('--chain <chain>', 'name or id of the chain, such as base, 1 or solana')
     .option('--address <address>', 'contract or mint address')
     .addOption(
       new Option('--mint <address>', 'short for --chain solana --address ADDRESS')
@@ -219,19 +228,69 @@ function tokenCommands(context: CommandContext): Command[] {
         throw new MpcError('USAGE', `the token has no ${address === undefined ? 'address' : 'chain'}`, {
           hint: 'give --chain and --address, or --mint for a token of Solana',
         });
-      await (await actions()).addToken({ chain, address, symbol, decimals }, self.optsWithGlobals(), context);
+      await (await actions()).addToken({ address, symbol, decimals }, self.optsWithGlobals(), context);
     });
   const remove = editing(
     'remove-token',
-    'remove a token that no rule uses',
-    'Remove a token that no rule uses.',
+    'remove a token that no rule or budget uses',
+    'Remove a token that no rule or budget uses.',
   )
     .argument('<token>', "the token's symbol or address")
-    .option('--chain <id>', 'chain id; required if the token is listed on several chains', chainOption)
-    .action(async (name: string, { chain }, self: Command) =>
-      (await actions()).removeToken({ name, chain }, self.optsWithGlobals(), context),
+    .option('--chain <chain>', 'name or id of the chain; required if the token is listed on several chains')
+    .action(async (name: string, _own, self: Command) =>
+      (await actions()).removeToken(name, self.optsWithGlobals(), context),
     );
   return [add, remove];
+}
+
+function budgetCommands(context: CommandContext): Command[] {
+  const add = editing(
+    'add-budget',
+    'add a ceiling for what all rules together allow',
+    'Add a budget: a ceiling for the amounts that all rules together allow in a day or a month. A budget allows ' +
+      'nothing by itself. It adds its assets at face value, and starts at zero.',
+  )
+    .argument('<name>', 'name of the budget, shown to approvers and in denials')
+    .requiredOption(
+      '--asset <symbols>',
+      'coins or listed tokens that count, separated by commas',
+      phrasesOption,
+    )
+    .option(
+      '--chain <chains>',
+      'names or ids of their chains, such as ethereum,base; required if the policy has an asset on several',
+      phrasesOption,
+    )
+    .option('--per-day <amount>', 'maximum amount in any 24 hours', amountOption)
+    .option('--per-month <amount>', 'maximum amount in each calendar month', amountOption)
+    .option('--month-zone <zone>', 'time zone of the months, such as Europe/Berlin (default: UTC)')
+    .option(
+      '--to <payee>',
+      'count only amounts for this payee, address or @list; may be repeated',
+      (text: string, earlier: string[] = []) => [...earlier, text],
+    )
+    .option('--key <keys>', 'count only amounts that these keys sign, separated by commas', listOption)
+    .action(async (name: string, { asset: symbols, to, key, perDay, perMonth, monthZone }, self: Command) => {
+      if (perMonth === undefined && (perDay === undefined || monthZone !== undefined))
+        throw new MpcError(
+          'USAGE',
+          monthZone ? '--month-zone needs --per-month' : 'the budget has no limit',
+          {
+            hint: monthZone
+              ? 'add --per-month, or leave --month-zone out'
+              : 'give --per-day, --per-month or both',
+          },
+        );
+      const budget = { name, symbols, to, key, perDay, perMonth, monthZone };
+      await (await actions()).addBudget(budget, self.optsWithGlobals(), context);
+    });
+  return [
+    addExamples(
+      add,
+      `  $ ecdsa-mpc approvals add-budget Acme --asset USDC --chain base --to "Acme Ltd" --per-month 20000
+  $ ecdsa-mpc approvals add-budget stablecoins --asset USDC,USDT --chain ethereum,base --per-day 50000`,
+    ),
+  ];
 }
 
 function partyCommands(context: CommandContext): Command[] {
@@ -288,6 +347,6 @@ function moveCommands(context: CommandContext): Command[] {
 }
 
 export const editCommands = (context: CommandContext): Command[] =>
-  [approverCommands, payeeCommands, tokenCommands, partyCommands, moveCommands].flatMap((commands) =>
-    commands(context),
+  [approverCommands, payeeCommands, tokenCommands, budgetCommands, partyCommands, moveCommands].flatMap(
+    (commands) => commands(context),
   );

@@ -12,6 +12,7 @@ const changeActions = () => import('../actions/approvals-change.js');
 
 const EXAMPLES = `  $ ecdsa-mpc approvals setup ann bea cleo
   $ ecdsa-mpc approvals add-payee 0x70997970C51812dc3A010C7d01b50e0d17dc79C8 "Acme Ltd"
+  $ ecdsa-mpc approvals add-budget Acme --asset USDC --to "Acme Ltd" --per-month 20000
   $ ecdsa-mpc approvals init approvals.json --self alice
   $ ecdsa-mpc approvals check approvals.json
   hash 5f1c…, 4 tests pass
@@ -19,6 +20,7 @@ const EXAMPLES = `  $ ecdsa-mpc approvals setup ann bea cleo
     Spending USDC on Ethereum (chain 1) with the key treasury to an address in the
       >  list payees, up to 250,000 USDC at a time, needs the approval of 2 of the
   …
+  $ ecdsa-mpc approvals check approvals.json 250 USDC --to "Acme Ltd"
   $ ecdsa-mpc approvals check approvals.json --key treasury --kind ethereum --message-file payment.hex
   $ ecdsa-mpc approvals explain ID --self bob`;
 
@@ -45,23 +47,40 @@ export function approvalsCommand(context: CommandContext): Command {
     .summary('validate an approval policy and show who can do what')
     .description(
       'Validate an approval policy and run its tests. Prints its hash, what each rule allows, what each ' +
-        'approver can approve, and warnings about likely mistakes. With a message, says instead which rule ' +
-        'would apply to it and who must approve, like `sign --dry-run`, and exits with status 4 if it would be ' +
-        'denied. Nothing is signed, and no daemon is needed.',
+        'approver can approve, and warnings about likely mistakes. With a payment or a message, says instead ' +
+        'which rule would apply to it, who must approve and which budgets it would use, like `sign --dry-run`, and ' +
+        'exits with status 4 if it would be denied. Nothing is signed, and no daemon or node is needed.',
     )
     .argument('<file>', 'the approval policy')
-    .option('--from <party>', 'with a message: the party that asks (default: --self)')
-    .option('--client <name>', 'with a message: the API client that asks (default: none)', clientOption)
-    .action(async (file: string, _options, self: Command) =>
-      (await import('../actions/approvals-check.js')).checkFile(file, self.optsWithGlobals(), context),
+    .argument('[amount]', 'amount of a payment to try, such as 250')
+    .argument('[asset]', 'symbol of its coin or token, such as USDC, BTC or SOL')
+    .option('--to <recipient>', "with a payment: an address, or a name in the policy's lists")
+    .option(
+      '--chain <chain>',
+      'with a payment: name or id of the chain, if the policy has the asset on several',
+    )
+    .option('--from <party>', 'with a payment or message: the party that asks (default: --self)')
+    .option(
+      '--client <name>',
+      'with a payment or message: the API client that asks (default: none)',
+      clientOption,
+    )
+    .action(
+      async (file: string, amount: string | undefined, asset: string | undefined, _options, self: Command) =>
+        (await import('../actions/approvals-check.js')).checkFile(
+          file,
+          [amount, asset],
+          self.optsWithGlobals(),
+          context,
+        ),
     );
 
   const show = new Command('show')
-    .summary('print the active approval policy and the use of its limits')
+    .summary('print the active approval policy and the use of its limits and budgets')
     .description(
       "Print this party's active approval policy to standard output. Its hash, whether the other parties " +
         'have the same policy, the fingerprints of the passkeys, and how much the cluster has used of each ' +
-        'limit go to standard error.',
+        'limit and budget go to standard error.',
     )
     .action(async (_options, self: Command) => (await actions()).showFile(self.optsWithGlobals(), context));
 

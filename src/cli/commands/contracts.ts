@@ -1,7 +1,8 @@
 /** Flags and help of `ecdsa-mpc contracts`. */
 
-import { Command, InvalidArgumentError } from 'commander';
+import { Command } from 'commander';
 import { addExamples } from '../help.js';
+import type { CommandContext } from '../options.js';
 
 const EXAMPLES = `  $ ecdsa-mpc contracts entry out/Vault.sol/Vault.json --chain 1 --name Vault \\
       --address 0x83F20F44975D03b1b09e64809B757c47f942BEeA
@@ -13,13 +14,7 @@ const EXAMPLES = `  $ ecdsa-mpc contracts entry out/Vault.sol/Vault.json --chain
       "function deposit(uint256 assets, address receiver)",
   …`;
 
-function chainOption(text: string): number {
-  const chain = /^(\d+|0x[\da-f]+)$/i.test(text) ? Number(text) : 0;
-  if (chain >= 1 && Number.isSafeInteger(chain)) return chain;
-  throw new InvalidArgumentError('write the id of the chain, such as 1 for Ethereum');
-}
-
-export function contractsCommand(): Command {
+export function contractsCommand(context: CommandContext): Command {
   const entry = new Command('entry')
     .summary('generate a contract entry from an ABI')
     .description(
@@ -28,11 +23,11 @@ export function contractsCommand(): Command {
         "implementation's ABI and the proxy's address. No cluster file is needed.",
     )
     .argument('<file>', 'a JSON ABI, an Etherscan response, or a Foundry or Hardhat artifact')
-    .requiredOption('--chain <id>', 'chain id; 1 is Ethereum', chainOption)
+    .requiredOption('--chain <chain>', 'name or id of the chain, such as ethereum or 1')
     .requiredOption('--address <address>', 'contract address')
     .requiredOption('--name <name>', 'contract name shown to approvers')
     .action(async (file: string, _options, self: Command) =>
-      (await import('../actions/contracts.js')).printEntry(file, self.optsWithGlobals()),
+      (await import('../actions/contracts.js')).printEntry(file, self.optsWithGlobals(), context),
     );
   const command = new Command('contracts')
     .summary('register contracts, so that their calls can be decoded')

@@ -22,11 +22,6 @@ function once(text: string, before: unknown): string {
   return text;
 }
 
-function chainOption(text: string, before: unknown): number {
-  if (/^[1-9]\d{0,14}$/.test(once(text, before))) return Number(text);
-  throw new InvalidArgumentError('write a chain id, such as 1 for Ethereum; `ecdsa-mpc nodes` lists them');
-}
-
 const withAccount = (command: Command): Command =>
   command
     .option(
@@ -46,7 +41,7 @@ const withFees = (command: Command): Command =>
     .option('--tip <gwei>', 'priority fee per gas, in gwei, such as 1 or 0.05', once);
 
 const PAY_EXAMPLES = `  $ ecdsa-mpc pay 250 USDC --to "Acme Ltd" --id invoice-2041 --note "March"
-  $ ecdsa-mpc pay 0.5 ETH --to "Acme Ltd" --id invoice-2042 --chain 1 --dry-run
+  $ ecdsa-mpc pay 0.5 ETH --to "Acme Ltd" --id invoice-2042 --chain base --dry-run
   $ ecdsa-mpc pay --file payroll.csv
   $ ecdsa-mpc pay --file payroll.csv --retry`;
 
@@ -69,14 +64,17 @@ export function payCommand(context: CommandContext): Command {
       once,
     )
     .option(
-      '--chain <id>',
-      'chain id; needed if the asset is on several chains that have a node',
-      chainOption,
+      '--chain <chain>',
+      'name or id of the chain, such as base; needed if the asset is on several chains that have a node',
+      once,
     )
     .option('--note <text>', 'comment shown to approvers, at most 500 characters', once);
   withAccount(withFees(command))
     .option('--retry', 'if a payment has failed, submit it as ID#2, then as ID#3, and so on; safe to repeat')
-    .option('--dry-run', 'show the transaction, its fee and the rule that would decide, and send nothing')
+    .option(
+      '--dry-run',
+      'show the transaction, its fee, the rule that would decide and the budgets that it would use, and send nothing',
+    )
     .option('--detach', 'exit once the payment is submitted; follow it with `payments ID --wait`')
     .addOption(new Option('--final', "wait until the payment's block is final").conflicts('detach'))
     .action(async (amount: string | undefined, asset: string | undefined, _options, self: Command) => {

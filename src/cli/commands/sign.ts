@@ -54,8 +54,8 @@ export function signCommand(context: CommandContext): Command {
     .addOption(outOption())
     .option(
       '--dry-run',
-      'sign nothing and create no request: say which rule would apply and who must approve; exits with ' +
-        'status 4 if the request would be denied; needs a daemon',
+      'sign nothing and create no request: say which rule would apply, who must approve and which budgets it ' +
+        'would use; exits with status 4 if the request would be denied; needs a daemon',
     )
     .action(async (_options, self: Command) => {
       // If the user gave no --format, pass undefined instead of the flag's default, `der`. The format then

@@ -4,12 +4,15 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { CsvError, parse as parseCsv } from 'csv-parse/sync';
+import { evmChainNamed } from '../../content/ethereum/assets.js';
 import { MpcError } from '../../core/errors.js';
 import { savedBytes } from '../../core/saved-text.js';
 import { similarNames } from '../../core/similar.js';
 import { quoted, quotedText } from '../../core/untrusted.js';
+import { withHint } from '../../core/with-hint.js';
 import { parse } from '../../service/parse.js';
 import { MAX_PAYMENTS, type OrderParams, orderSchema } from '../../service/payment-schemas.js';
+import { isChainName, type ListedChains } from '../listed-chains.js';
 import { amountReader, isScientific } from './amounts.js';
 
 /** This is enough for {@link MAX_PAYMENTS} rows with the longest notes, in UTF-16. */
@@ -60,6 +63,8 @@ export interface PaymentFile {
   readonly problems: readonly RowProblem[];
   /** The headers of the columns that have no effect. */
   readonly ignored: readonly string[];
+  /** Whether a row gives its chain by name, so that the result depends on the listed chains. */
+  readonly namesChains: boolean;
 }
 
 type Cells = readonly string[];
@@ -72,6 +77,7 @@ export function readPaymentFile(
   bytes: Uint8Array,
   name: string,
   defaults: Pick<OrderParams, 'chain' | 'note'> = {},
+  listed?: ListedChains,
 ): PaymentFile {
   const refuse = (message: string, hint: string): never => {
     throw new MpcError('USAGE', `${name} ${message}`, { hint });
@@ -132,9 +138,15 @@ export function readPaymentFile(
         `the row has more cells than the header: put quotes around a cell that contains the delimiter`,
       );
     else if (amount !== '' && 'problem' in read) found.push(read.problem);
+    let chainId = defaults.chain;
+    try {
+      if (chain) chainId = evmChainNamed(chain, listed);
+    } catch (error) {
+      found.push(withHint(error as MpcError));
+    }
     if (found.length === 0 && 'amount' in read)
       try {
-        const fields = { chain: chain ? Number(chain) : defaults.chain, note: note || defaults.note };
+        const fields = { chain: chainId, note: note || defaults.note };
         rows.push({ row, order: parse(orderSchema, { id, to, asset, ...read, ...fields }) });
       } catch (error) {
         found.push((error as MpcError).message.replace(/^the field /, 'the column '));
@@ -142,7 +154,13 @@ export function readPaymentFile(
     problems.push(...found.map((message) => ({ row, message })));
   }
   const used = Object.values(at);
-  return { rows, problems, ignored: header.filter((title, index) => title !== '' && !used.includes(index)) };
+  const ignored = header.filter((title, index) => title !== '' && !used.includes(index));
+  return {
+    rows,
+    problems,
+    ignored,
+    namesChains: body.some(({ cells }) => isChainName(cell(cells, 'chain'))),
+  };
 }
 
 /** Decodes UTF-8 and UTF-16, and takes all other bytes for Windows-1252, in which Excel saves plain CSV. */
@@ -251,7 +269,10 @@ function positionsOf(header: Cells, refuse: Refuse): Readonly<Record<Column, num
     if (ACCOUNT_HEADERS.includes(plain(title)))
       refuse(`${column}, but one account pays all its rows`, 'remove the column, and use --key and --path');
     if (at.chain < 0 && mayNameChain(plain(title)))
-      refuse(column, 'name it chain if it has the chain id, and otherwise something less similar');
+      refuse(
+        column,
+        'name it chain if it has the name or id of the chain, and otherwise something less similar',
+      );
   }
   return at;
 }
@@ -264,8 +285,6 @@ function* cellProblems(cell: (column: Column) => string): Generator<string> {
     if (isScientific(cell(column)) || /^(=|#+$|#[A-Z/0]+[!?]$|#N\/A$)/.test(cell(column)))
       yield `the spreadsheet has damaged ${quoted(cell(column), 40)} in the column ${column}: ` +
         'format the column as text, and enter the value again';
-  if (!/^([1-9]\d{0,14})?$/.test(cell('chain')))
-    yield `the chain ${quoted(cell('chain'), 40)} is not a chain id, such as 1 for Ethereum`;
 }
 
 /**

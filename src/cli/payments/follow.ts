@@ -13,6 +13,7 @@ import { parse } from '../../service/parse.js';
 import { feesSchema, type OrderParams, type PaymentCommand } from '../../service/payment-schemas.js';
 import type { CommandParams, CommandResult } from '../../service/schemas.js';
 import { whenDaemonIsUp } from '../daemon.js';
+import { type ListedChains, listedChains } from '../listed-chains.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { printJson, printLine } from '../ui.js';
@@ -90,6 +91,12 @@ export class PaymentRun {
     const { key, path } = this.options;
     const client = { socket: await this.#findDaemon(), signal: this.signal };
     return await runCommand(client, name, { key, path, ...params } as CommandParams<N>);
+  }
+
+  /** Returns the chains of the cluster file and of the daemon's approval policy. */
+  async chains(): Promise<ListedChains> {
+    const client = { socket: await this.#findDaemon(), signal: this.signal };
+    return listedChains(this.options, (await runCommand(client, 'approval-policy', {})).text);
   }
 
   /** Submits payments. If the daemon goes away before it answers, submits them again when it is back. */

@@ -5,7 +5,10 @@
  * contracts. In this file, "listed" means that something is in the catalog.
  */
 
+import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
+import { didYouMean } from '../../core/similar.js';
+import { quotedText } from '../../core/untrusted.js';
 import { decimal } from '../amount.js';
 import type { Catalog, ChainId, Contract, Token } from '../catalog.js';
 import { marked } from '../marks.js';
@@ -57,6 +60,43 @@ export const chainName = (chain: ChainId, listing?: ChainCatalog): string =>
 /** Formats a chain with its name and id, such as `Ethereum (chain 1)`. */
 export const chainText = (chain: ChainId, listing?: ChainCatalog): string =>
   `${chainName(chain, listing)}${chain === 'solana' || nameAndCoinOf(chain, listing) === undefined ? '' : ` (chain ${chain})`}`;
+
+const spelled = (name: string): string => name.normalize().trim().toLowerCase().replace(/\s+/g, '-');
+
+/**
+ * Returns the chain that a user means by an id, or by a built-in or listed name such as `op-mainnet`.
+ * Throws `USAGE` unless that is exactly one chain.
+ */
+export function chainNamed(text: string, { chains = [] }: ChainCatalog = {}): ChainId {
+  if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
+  const all = [
+    ...Object.entries(CHAINS).map(([id, [name]]) => ({ chain: Number(id), name: name.replace(/,.*/, '') })),
+    { chain: 'solana', name: 'Solana' } as const,
+    ...chains,
+  ];
+  const wanted = spelled(text).replace(/^sol$/, 'solana');
+  const found = [...new Set(all.flatMap(({ chain, name }) => (spelled(name) === wanted ? chain : [])))];
+  if (found.length === 1) return found[0]!;
+  if (found.length > 1)
+    throw new MpcError('USAGE', `the chain ${quotedText(text, 40)} can mean ${found.join(' or ')}`, {
+      hint: 'write the id of the chain',
+    });
+  const names = [...new Set(all.map(({ name }) => spelled(name)))];
+  throw new MpcError('USAGE', `there is no chain ${quotedText(text, 40)}`, {
+    hint: `${didYouMean(wanted, names)}write the id of the chain, or one of ${names.join(', ')}`,
+  });
+}
+
+/** Like {@link chainNamed}, where Solana cannot be used. */
+export function evmChainNamed(text: string, listing?: ChainCatalog): number {
+  const chain = chainNamed(text, listing);
+  if (chain !== 'solana') return chain;
+  throw new MpcError('USAGE', 'Solana cannot be used here', { hint: 'name Ethereum, or one of its chains' });
+}
+
+/** Returns the built-in chains whose coin has this symbol. */
+export const chainsWithCoin = (symbol: string): number[] =>
+  Object.entries(CHAINS).flatMap(([id, [, coin]]) => (coin === symbol ? Number(id) : []));
 
 /** Returns the symbol of the chain's native coin, or undefined if the chain is unknown. */
 export const coinOf = (chain: ChainId, listing?: ChainCatalog): string | undefined =>

@@ -6,6 +6,7 @@
  * Budgets, and the limits of rules per day or month, hold for the whole cluster (see ../limits).
  */
 
+import { type BudgetUse, budgetUses } from '../../approvals/budgets.js';
 import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
 import { Enrolments, type FirstUse } from '../../approvals/enrolments.js';
 import { labelsAt } from '../../approvals/holds.js';
@@ -277,6 +278,19 @@ export class PolicyApprovals {
       spentOrReserved:
         !seen && (reserved !== undefined || agreed < now.getTime()) ? spentOrReserved : undefined,
       now,
+    });
+  }
+
+  /** Says what a request that has not been made would take of the budgets of `policy`. */
+  budgetUsesOf(request: ApprovalRequest, policy: ApprovalPolicy): BudgetUse[] {
+    const { totals, spending } = this.#context.limits;
+    const now = this.#context.clock.now().getTime();
+    // The nonces of planned payments are provisional, so they replace nothing.
+    const isPlanned = request.messages.some(({ payment }) => payment !== undefined);
+    return budgetUses(policy, {
+      request: { ...request, ...this.#namesOf(request) },
+      spent: (rule, sum, period) => decimal(totals.used(policy, { rule, sum, period }, now), MAX_DECIMALS),
+      replaced: isPlanned ? undefined : spending.replacedBy(policy, request.messages, now),
     });
   }
 

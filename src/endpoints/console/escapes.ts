@@ -26,7 +26,15 @@ export const hasOwnEscapes = memoized(
     fields.some(({ name, value }) => `${name} ${value}`.includes('\\u{5c}')),
 );
 
-const HUMAN_TEXT: ReadonlySet<string> = new Set(['name', 'rule', 'rules', 'reason', 'note', 'message']);
+const HUMAN_TEXT: ReadonlySet<string> = new Set([
+  'name',
+  'rule',
+  'rules',
+  'budget',
+  'reason',
+  'note',
+  'message',
+]);
 
 const escapeMisleading = (value: unknown): unknown =>
   typeof value === 'string'

@@ -4,8 +4,8 @@
  */
 
 import { createHash } from 'node:crypto';
-import { limitsOf } from '../../approvals/limits.js';
 import { isRoutine } from '../../approvals/recorded-rows.js';
+import { totalKeysOf } from '../../approvals/spend-entries.js';
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
 import { riskFlagWords } from '../../content/risk-flag-words.js';
@@ -85,8 +85,8 @@ export interface ConsoleState extends RequestListView {
   /** The approval policy, without its text. */
   readonly approvals: Omit<CommandResult<'approval-policy'>, 'text'>;
   /**
-   * The used part of each limit. A payment by other parties changes nothing else in this state, and the page
-   * with the limits loads them again only when the state changes.
+   * The used part of each limit and budget, and who contradicts it. A report of another party changes nothing
+   * else in this state, and the page with the limits loads them again only when the state changes.
    */
   readonly spent: readonly string[];
   /** The most recent records of the audit log, in chronological order. */
@@ -135,15 +135,14 @@ export class ConsoleSnapshot {
     this.#awaited = awaited;
     this.#requests = listRequests(daemon, context.self).flatMap((listed) => forApprovers(context, listed));
     const { text: _, ...approvals } = describeApprovalPolicy(service);
+    const { policy } = context.policyApprovals.file;
     const common: Omit<ConsoleState, keyof WindowFields | 'requests'> = {
       // Omit the round-trip times to the peers. They change constantly, so every snapshot would look like a
       // new state and be sent to all windows.
       status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
       waiting: this.#requests.filter(({ state }) => state === 'waiting').length,
       approvals,
-      spent: (context.policyApprovals.file.policy?.rules ?? []).flatMap((rule) =>
-        limitsOf(rule).map(({ sum, period }) => context.policyApprovals.spent(rule.name, sum, period)),
-      ),
+      spent: policy ? totalKeysOf(policy).map((key) => spentText(context, policy, key)) : [],
       records: context.audit.newest.map(shownRecord),
       words: WORDS,
     };
@@ -260,4 +259,11 @@ function explanationOf(
     if (asMpcError(error).code === 'BUG') throw error;
     return undefined;
   }
+}
+
+function spentText({ limits: { totals }, clock }: Service['context'], policy: ApprovalPolicy, key: TotalKey): string {
+  const now = clock.now().getTime();
+  if (totals.used(policy, key, now) === 0n) return '0';
+  const { used, quorums } = totals.describe(policy, key, now);
+  return [decimal(used, MAX_DECIMALS), ...quorums.flatMap(({ contradiction }) => contradiction?.party ?? [])].join(' ');
 }

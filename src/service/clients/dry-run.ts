@@ -3,7 +3,7 @@
  * signed, counted against limits or recorded.
  */
 import { MpcError } from '../../core/errors.js';
-import { whyNot } from '../../daemon/approvals/refusal.js';
+import { reasonOf } from '../../daemon/approvals/refusal.js';
 import { approvalRequest } from '../../daemon/validate-request.js';
 import { currentVerdict } from '../dry-run.js';
 import type { Service } from '../service.js';
@@ -21,5 +21,5 @@ export async function dryRun(service: Service, client: Client, params: CallParam
   if (!policyApprovals.isInForce) return;
   const verdict = currentVerdict(service.context, approvalRequest(request));
   if (verdict.is === 'deny')
-    throw new MpcError('REJECTED', `${self} would reject the request: ${whyNot(verdict)}`);
+    throw new MpcError('REJECTED', `${reasonOf(verdict.refusal)}. So ${self} would reject the request`);
 }

@@ -63,6 +63,7 @@ before(async () => {
     ...{ version: 1, previous: null, rpId: 'localhost', consoles: Object.fromEntries(origins), people },
     groups: { treasury: ['ann', 'ben'] },
     lists: { payees: [{ address: ACME, name: 'Acme Ltd' }] },
+    budgets: [{ name: 'ether', assets: [{ chain: 1, asset: 'ETH' }], perMonth: '10' }],
     rules: [
       { name: 'keys', operation: 'keygen', approvals: 0 },
       {
@@ -126,7 +127,7 @@ async function carryThrough(title: RegExp, isInForce: (text: string) => boolean)
   return read;
 }
 
-test('rules are shown as sentences, with a bar for the remainder of each limit', {
+test('rules and budgets are shown as sentences, with a bar for the remainder of each limit', {
   skip: NO_BROWSER,
 }, async () => {
   await ann.goTo('Approvers and rules');
@@ -139,6 +140,11 @@ test('rules are shown as sentences, with a bar for the remainder of each limit',
   await ann.page.getByText('0.00937 ETH of 0.01 left for fees').waitFor();
   const bar = ann.page.getByRole('progressbar', { name: 'Left under the rule small payments' });
   assert.equal(await bar.getAttribute('value'), '0.75');
+  await ann.page.getByText('9.5 ETH of 10 left this month').waitFor();
+  const meter = ann.page.getByRole('progressbar', { name: 'Left this month under the budget ether' });
+  assert.equal(await meter.getAttribute('value'), '0.95');
+  // The cosigner's report comes after the payment, and must end the warning that it reports less.
+  await ann.page.getByText(/but \w+ reports/).first().waitFor({ state: 'detached' });
   await assertUsable(ann.page);
 });
 

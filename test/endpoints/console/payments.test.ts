@@ -66,7 +66,11 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
     to: '@payees',
     amount: '5000',
   };
-  await team.install({ tokens: TOKENS.slice(0, 1), rules: [{ name: 'invoices', ...rule, approvals: 1 }] });
+  await team.install({
+    tokens: TOKENS.slice(0, 1),
+    rules: [{ name: 'invoices', ...rule, approvals: 1 }],
+    budgets: [{ name: 'Geschäft', assets: [{ chain: 1, asset: 'USDC' }], to: 'Acme Ltd', perMonth: '4000' }],
+  });
   const account = (await daemons.call('alice', 'public-key', { key: 'treasury' })).ethereum as Address;
   const usdc = await chain.place(standIn('Usdc'), USDC as Address);
   await chain.send(call(usdc, 'mint', [account, 48_250_000_000n]));
@@ -110,7 +114,9 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   const proposed = await id.inputValue();
   await refusal(/1,250/);
   await page.getByLabel('Amount').fill('6000');
-  await refusal(/would be denied.*invoices/);
+  await refusal(/^Over the limit for one request: at most 5000 USDC\. The payment would be denied.*invoices/);
+  await page.getByLabel('Amount').fill('4500');
+  await refusal(/^Over this month's budget "Geschäft": 4000 USDC left\. The payment would be denied/);
   await look(page, 'denied');
   assert.deepEqual(await seriousViolations(page), []);
   await page.reload();
@@ -121,7 +127,10 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await tap('Review');
   const review = page.getByRole('dialog', { name: 'Send 1,250.5 USDC?' });
   await review.getByText(/^about 0\.0\d+ ETH/).waitFor();
-  assert.match(await review.innerText(), /Acme Ltd.*invoices.*will wait for approvers/s);
+  assert.match(
+    await review.innerText(),
+    /Acme Ltd.*invoices.*Geschäft.*2,749\.5 USDC would be left.*will wait for approvers/s,
+  );
   await look(page, 'review');
   assert.deepEqual(await seriousViolations(page), []);
 

@@ -18,6 +18,7 @@ import type { ConsolePage, PageContext } from './page.js';
 import { signAsPerson } from './passkeys.js';
 import { addApprover, addContract, addPayee, addToken, review } from './proposals.js';
 import {
+  budgets,
   contracts,
   line,
   lists,
@@ -62,10 +63,10 @@ export const PEOPLE: ConsolePage<ApproversView> = {
     return [
       head(TITLE, agreement(state)),
       element('div', { id: 'notices' }, notices(state, isInForce, policy), limitNotices(state, policy), why),
-      isLarge ? rules(policy) : undefined,
+      isLarge ? [budgets(policy), rules(policy)] : undefined,
       titled('Approvers', buttons.add('Add an approver', 'add-person'), people(policy, pageContext, buttons)),
       enrolments(state, noProposals === undefined),
-      isLarge ? undefined : rules(policy),
+      isLarge ? undefined : [budgets(policy), rules(policy)],
       lists(policy, buttons, opened),
       tokens(policy, buttons),
       contracts(policy, buttons),

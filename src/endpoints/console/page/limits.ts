@@ -7,7 +7,17 @@ import { list, time } from './words.js';
 
 const PERIODS = { day: 'in 24 hours', month: 'this month' } satisfies Record<LimitView['period'], string>;
 
-export function limitBar(limit: LimitView, rule: string): HTMLElement {
+/** `owner` names the rule or budget for screen readers. */
+export const limitBars = (limits: readonly LimitView[], owner: string): DomContent =>
+  limits.length === 0
+    ? undefined
+    : element(
+        'div',
+        { class: 'limits' },
+        limits.map((each) => limitBar(each, owner)),
+      );
+
+function limitBar(limit: LimitView, owner: string): HTMLElement {
   const { sum, period, unit, most, spent, left, share, awaitsReports, next, quorums } = limit;
   const what = `${sum === 'fee' ? ' for fees' : ''}${period === 'month' ? ' this month' : ''}`;
   return element(
@@ -18,7 +28,7 @@ export function limitBar(limit: LimitView, rule: string): HTMLElement {
       max: '1',
       value: String(share),
       class: share < 0.15 ? 'low' : undefined,
-      'aria-label': `Left${what} under the rule ${rule}`,
+      'aria-label': `Left${what} under ${owner}`,
     }),
     element(
       'p',
@@ -52,7 +62,7 @@ export const limitProblems = ({ limitProblems }: ConsoleState['status']): DomCon
 /** Says why the figures may be wrong or incomplete. */
 export const limitNotices = (
   { status, approvals: { unreached } }: ConsoleState,
-  { rules, ignoredTotals }: PolicyView,
+  { rules, budgets, ignoredTotals }: PolicyView,
 ): DomContent => [
   limitProblems(status),
   ignoredTotals.length === 0
@@ -61,7 +71,7 @@ export const limitNotices = (
         'caution',
         `The operator of ${status.party} ignores the spend totals of ${list(ignoredTotals)}, which weakens the limits.`,
       ),
-  unreached === undefined || rules.every(({ limits }) => limits.length === 0)
+  unreached === undefined || [...rules, ...budgets].every(({ limits }) => limits.length === 0)
     ? undefined
     : notice(
         'plain',

@@ -1,12 +1,12 @@
 /**
- * Renders the rules, allowlists, tokens and contracts of the approval policy. The approvers are
+ * Renders the rules, budgets, allowlists, tokens and contracts of the approval policy. The approvers are
  * rendered in `approvers.ts`.
  */
 import type { PolicyView, RuleView } from '../sections/policy-view.js';
 import { bullets, grouped } from './changes.js';
 import { address, badge, button, buttons, card, quiet, rows, section } from './components.js';
 import { type DomContent, element } from './elements.js';
-import { limitBar } from './limits.js';
+import { limitBars } from './limits.js';
 import { capital, count, time } from './words.js';
 
 /** The number of items that an allowlist shows until the user expands it. */
@@ -53,14 +53,33 @@ const rule = ({ name, approvals, sentence, onlyIf, also, limits }: RuleView): HT
         grouped,
       ),
     ),
-    limits.length === 0
-      ? undefined
-      : element(
-          'div',
-          { class: 'limits' },
-          limits.map((each) => limitBar(each, name)),
-        ),
+    limitBars(limits, `the rule ${name}`),
   );
+
+export const budgets = ({ budgets }: PolicyView): DomContent =>
+  budgets.length === 0
+    ? undefined
+    : section(
+        'Budgets',
+        card(
+          rows(
+            budgets.map(({ name, sentence, limits }) =>
+              element(
+                'li',
+                { class: 'rule' },
+                element('h3', {}, capital(name)),
+                element('p', {}, grouped(sentence)),
+                limitBars(limits, `the budget ${name}`),
+              ),
+            ),
+          ),
+        ),
+        element(
+          'p',
+          { class: 'quiet small' },
+          'A request must fit every budget that counts it, whichever rule allows it. Budgets hold for the whole cluster.',
+        ),
+      );
 
 /**
  * Creates the buttons that propose a change. Both methods return undefined if this session cannot make

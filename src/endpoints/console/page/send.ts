@@ -166,10 +166,23 @@ const ruleLines = ({ rules }: DryRun['requests'][number]['verdict']): DomContent
     .filter(({ state }) => state !== 'refuses')
     .map(({ rule, description }) => fact('rule', [readable(rule), element('br'), quiet(description)]));
 
+const budgetLines = ({ budgets = [] }: DryRun['requests'][number]['verdict']): DomContent =>
+  budgets.map(({ budget, period, unit, left }) =>
+    fact('budget', [
+      readable(budget),
+      element('br'),
+      quiet(`${money(left, unit)} would be left ${period === 'day' ? 'today' : 'this month'}`),
+    ]),
+  );
+
 /** A denied payment would use up its id, so the form reports the denial instead of submitting the payment. */
 function denial({ summary, rules }: DryRun['requests'][number]['verdict']): Error {
   const reasons = rules.map(({ rule, reasons }) => `“${rule}”: ${reasons.join(', and ')}`);
-  return new Error([summary.replace('request', 'payment').replace(/\.$/, ''), ...reasons].join('. Rule '));
+  return new Error(
+    [summary.replace('The request would', 'The payment would').replace(/\.$/, ''), ...reasons].join(
+      '. Rule ',
+    ),
+  );
 }
 
 /** The daemon names the payment in its errors, which adds nothing in a form for one payment. */
@@ -208,6 +221,7 @@ function confirmToSend(
           fact('id', id),
           note && fact('note', element('bdi', {}, note)),
           ruleLines(verdict),
+          budgetLines(verdict),
         ),
         duplicateOf &&
           notice(

@@ -3,7 +3,7 @@ import { namedLists } from '../../../approvals/changes.js';
 import { payeeLists } from '../../../approvals/edits.js';
 import { enrolmentId } from '../../../approvals/enrolments.js';
 import type { ApprovalPolicy, Rule } from '../../../approvals/policy.js';
-import { type RuleDescription, wordsOfRule } from '../../../approvals/sentences.js';
+import { type RuleDescription, textOfBudget, wordsOfRule } from '../../../approvals/sentences.js';
 import { rulesOf } from '../../../approvals/summary.js';
 import { clusterWarningsOf } from '../../../approvals/surroundings.js';
 import { warningsOf } from '../../../approvals/warnings.js';
@@ -15,14 +15,14 @@ import { chainText } from '../../../content/ethereum/assets.js';
 import { memoized } from '../../../core/memoized.js';
 import { visible } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
-import type { LimitFigure } from '../../../service/limit-schemas.js';
-import { limitFiguresOf } from '../../../service/limits.js';
+import type { LimitFigure, TotalFigure } from '../../../service/limit-schemas.js';
+import { budgetFiguresOf, limitFiguresOf } from '../../../service/limits.js';
 
 /**
  * The cluster's figure for a limit, for display. All amounts have thousands separators. `most` and `spent`
  * are the limit and its used part.
  */
-export interface LimitView extends Omit<LimitFigure, 'rule' | 'limit' | 'used'> {
+export interface LimitView extends Omit<TotalFigure, 'limit' | 'used'>, Partial<Pick<LimitFigure, 'sum'>> {
   readonly most: string;
   readonly spent: string;
   /** The fraction of the limit that is left, from 0 to 1. */
@@ -30,6 +30,12 @@ export interface LimitView extends Omit<LimitFigure, 'rule' | 'limit' | 'used'> 
 }
 
 export interface RuleView extends RuleDescription, Pick<Rule, 'name' | 'approvals'> {
+  readonly limits: readonly LimitView[];
+}
+
+export interface BudgetView {
+  readonly name: string;
+  readonly sentence: string;
   readonly limits: readonly LimitView[];
 }
 
@@ -66,6 +72,7 @@ const partsOf = memoized((policy: ApprovalPolicy) => ({
 
 export interface PolicyView extends ReturnType<typeof partsOf> {
   readonly rules: readonly RuleView[];
+  readonly budgets: readonly BudgetView[];
   readonly warnings: readonly string[];
   /** The parties whose spend totals are ignored at this party. */
   readonly ignoredTotals: readonly string[];
@@ -89,12 +96,17 @@ export const viewOf = (policy: ApprovalPolicy, context: PublicContext): PolicyVi
     name: rule.name,
     approvals: rule.approvals,
     ...wordsOfRule(rule, policy),
-    limits: limitFiguresOf(context, policy, rule).map(limitViewOf),
+    limits: limitFiguresOf(context, policy, rule).map(({ rule: _, ...figure }) => limitViewOf(figure)),
+  })),
+  budgets: policy.budgets.map((budget) => ({
+    name: budget.name,
+    sentence: textOfBudget(budget, policy),
+    limits: budgetFiguresOf(context, policy, budget).map(({ budget: _, ...figure }) => limitViewOf(figure)),
   })),
   ignoredTotals: context.limits.ignored,
 });
 
-function limitViewOf({ rule: _, limit, used, left, next, quorums, ...rest }: LimitFigure): LimitView {
+function limitViewOf({ limit, used, left, next, quorums, ...rest }: TotalFigure): LimitView {
   const grouped = <T extends { readonly used: string }>(figure: T): T => ({
     ...figure,
     used: withThousandsSeparators(figure.used),
