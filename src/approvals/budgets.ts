@@ -102,13 +102,13 @@ function raiseOf({ name }: Budget, charges: readonly Charge[], { replaced }: Jud
 
 /** Returns why the budgets do not allow a request. The budget with the least room comes first. */
 export function budgetFailures(policy: ApprovalPolicy, judged: Judged): ConditionFailure[] {
-  const failures: (readonly [left: bigint, ConditionFailure])[] = [];
+  const failures: ConditionFailure[] = [];
   for (const budget of policy.budgets) {
     const charges = chargesOf(budget, policy, judged.request);
     const name = titled(budget.name);
     if (charges.some(({ units }) => units === undefined)) {
       const reason = `the amount is not known, so the budget ${name} cannot count it`;
-      failures.push([-1n, { field: 'budget', reason, cause: `The budget ${name} cannot count the amount` }]);
+      failures.push({ field: 'budget', reason, cause: `The budget ${name} cannot count the amount` });
       continue;
     }
     const raise = raiseOf(budget, charges, judged);
@@ -117,18 +117,16 @@ export function budgetFailures(policy: ApprovalPolicy, judged: Judged): Conditio
       const [spent, most] = [unitsOf(judged.spent(budget.name, 'budget', period)), unitsOf(limit)];
       if (spent + raise <= most) continue;
       const left = larger(0n, most - spent);
-      failures.push([
+      failures.push({
+        field: 'budget',
+        reason: `the amount ${text(raise)} would make ${text(spent + raise)} ${periodText(period, budget)}, above the budget ${name} of ${text(most)}`,
+        cause: `Over ${period === 'day' ? "today's" : "this month's"} budget ${name}: ${text(left)} left`,
+        total: { rule: budget.name, sum: 'budget', period },
         left,
-        {
-          field: 'budget',
-          reason: `the amount ${text(raise)} would make ${text(spent + raise)} ${periodText(period, budget)}, above the budget ${name} of ${text(most)}`,
-          cause: `Over ${period === 'day' ? "today's" : "this month's"} budget ${name}: ${text(left)} left`,
-          total: { rule: budget.name, sum: 'budget', period },
-        },
-      ]);
+      });
     }
   }
-  return failures.sort(([a], [b]) => Number(a > b) - Number(a < b)).map(([, failure]) => failure);
+  return failures.sort(({ left: a = -1n }, { left: b = -1n }) => Number(a - b));
 }
 
 /** Returns what a request adds to the totals of budgets. A transaction with other fees adds nothing. */

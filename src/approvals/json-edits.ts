@@ -66,9 +66,9 @@ const indentUnitOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ??
 
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
 /**
- * Matches a member of an approval policy that holds display names or titles: `name`, `totals`, and `to`, where
- * anything else than an address must be the exact name of a listed payee. The first alternative of the pattern
- * skips whole `arguments` objects, because such a member in there is an argument of a contract call.
+ * Matches a member of an approval policy that holds display names or titles: `name`, `totals` and `to`. The
+ * first alternative of the pattern skips whole `arguments` objects, because such a member in there is an
+ * argument of a contract call.
  */
 const NAME = new RegExp(
   String.raw`"arguments"\s*:\s*\{(?:${STRING}|[^{}"]|\{[^{}]*\})*\}|("(?:name|totals|to)"[ \t\n]*:[ \t\n]*)(${STRING}|\[(?:${STRING}|[ \t\n,])*\])`,
@@ -79,8 +79,16 @@ const NAME = new RegExp(
  * Replaces the display names and titles in the text with spaces. They are the only places where an approval
  * policy may contain non-ASCII characters. So for a valid policy, the result is pure ASCII.
  */
-export const withoutNames = (text: string): string =>
-  text.replace(NAME, (all, label?: string, name = '') => (label ? label + name.replace(/[^\n]/g, ' ') : all));
+export function withoutNames(text: string): string {
+  const names = new Set(
+    Array.from(text.matchAll(NAME), ([, label, value]) => !label?.startsWith('"to"') && value),
+  );
+  // A list can be called `to`, too. So a string there must be a name that the text gives elsewhere.
+  const blank = (each: string): string => (names.has(each) ? ' '.repeat(each.length) : each);
+  return text.replace(NAME, (all, label?: string, value = '') =>
+    label ? label + value.replace(new RegExp(STRING, 'g'), blank) : all,
+  );
+}
 
 /**
  * Serialises a value for an approval policy. Non-ASCII characters are escaped, except in display names and

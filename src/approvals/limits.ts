@@ -10,6 +10,8 @@ export interface Limit {
   readonly limit: string;
 }
 
+export const LIMIT_FIELDS: readonly string[] = ['perDay', 'perMonth', 'feesPerDay'];
+
 type LimitFields = { readonly [K in 'perDay' | 'feesPerDay' | 'perMonth']?: string | undefined };
 
 export function limitsOf({ perDay, feesPerDay, perMonth }: LimitFields): readonly Limit[] {

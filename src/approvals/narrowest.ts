@@ -3,11 +3,10 @@ import { normalizedAddress } from '../content/addresses.js';
 import { memoized } from '../core/memoized.js';
 import { asAddress, expand, meansOwn, type NamedLists } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
+import { LIMIT_FIELDS } from './limits.js';
 import type { Rule } from './policy.js';
 
-const ROWS = [...REQUEST_ROWS, ...CONTENT_ROWS].filter(
-  ({ field }) => !['perDay', 'perMonth', 'feesPerDay'].includes(field),
-);
+const ROWS = [...REQUEST_ROWS, ...CONTENT_ROWS].filter(({ field }) => !LIMIT_FIELDS.includes(field));
 const SUBJECT_ROWS = ROWS.filter(({ field }) => !['amount', 'fee', 'value'].includes(field));
 
 /** Two rules can write the same recipient as a list, as a payee's name and as an address. */

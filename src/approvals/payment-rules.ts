@@ -30,7 +30,7 @@ export function forReplacement(
   { isApproved, isCancellation }: { readonly isApproved: boolean; readonly isCancellation: boolean },
 ): Rule {
   const { name, operation, from, client, key, hours, path, chain, fee, feesPerDay } = rule;
-  const { approvals, of, including, consoles, amount, perDay, perMonth, ...conditions } = rule;
+  const { approvals, of, including, consoles, amount, value, perDay, perMonth, ...conditions } = rule;
   const kept = { name, operation, from, client, key, hours, path, chain, fee, feesPerDay, ca: false };
   return {
     ...(isCancellation ? kept : conditions),

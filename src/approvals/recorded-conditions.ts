@@ -10,6 +10,7 @@ import type { AuditEventOf } from '../storage/audit/record.js';
 import { conditionContextOf, type EvaluationContext } from './call-assignment.js';
 import { listsAt } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
+import { LIMIT_FIELDS } from './limits.js';
 import { hasCoin, isForCoin, partsOf, type RequestPart, type RuleMessage, totalsOf } from './parts.js';
 import { pathOf } from './paths.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
@@ -85,6 +86,8 @@ export function unmetConditions(
   return [...new Set(reasons)].slice(0, MAX_REASONS);
 }
 
+const REPLACEABLE = ['ethereum', 'bitcoin'];
+
 /**
  * Whether the log has all the data that is needed to evaluate the condition `field`. `read.omitted` is set if
  * the log has left out decoded values because of their size. `read.onlyArguments` is true if all those values
@@ -109,7 +112,11 @@ function unmetByContent(
   read: RecordedRequest['read'],
   { format, version }: Pick<RecordedRequest, 'format' | 'version'>,
 ): string[] {
-  const rows = CONTENT_ROWS.filter(({ field }) => canEvaluate(field, read));
+  // The log does not say what a transaction replaces, and a limit lets one pass that adds nothing to it.
+  const mayReplace = format >= 7 && setting.request.messages.some(({ kind }) => REPLACEABLE.includes(kind));
+  const rows = CONTENT_ROWS.filter(
+    ({ field }) => canEvaluate(field, read) && !(mayReplace && LIMIT_FIELDS.includes(field)),
+  );
   const refusals = (rule: Rule, recorded: readonly RequestPart[]): string[] => {
     const parts = format < 5 ? recorded.map((part) => asInFormat4(part, rule, setting)) : recorded;
     const totals = totalsOf(parts, rule, setting);

@@ -19,8 +19,9 @@ export interface ConditionFailure {
   readonly field: ConditionName | 'operation' | 'approvals' | 'notBefore' | 'budget';
   /** The sentence with which a denial begins, if it says more than the field does. */
   readonly cause?: string | undefined;
-  /** The total that has too little room. */
+  /** The total that has too little room, and how much it has. */
   readonly total?: TotalKey | undefined;
+  readonly left?: bigint | undefined;
   /**
    * Set if the rule refuses a recipient, and would accept it if `address` were added to the policy's list
    * `list`.
@@ -67,7 +68,7 @@ function excessOf(
   rule: Rule,
   field: ConditionName,
   judged: ConditionContext,
-): Pick<ConditionFailure, 'cause' | 'total'> {
+): Pick<ConditionFailure, 'cause' | 'total' | 'left'> {
   if (!(field in LIMITS)) return {};
   const [{ sum, period, text }, limit] = [LIMITS[field as keyof typeof LIMITS], rule[field] as string];
   if (judged.totals()[sum] === undefined) return { cause: `The ${sum} is not known` };
@@ -77,6 +78,7 @@ function excessOf(
   return {
     cause: `Over ${text}: ${withUnit(left, sum, judged)} left`,
     total: { rule: rule.name, sum, period },
+    left,
   };
 }
 

@@ -141,9 +141,14 @@ export function evaluatePolicy(
   inputs: EvaluationInputs,
 ): PolicyEvaluation {
   const judged = evaluateRules(policy, request, given, inputs);
-  if (judged.decision === 'rejected' || policy.budgets.length === 0) return judged;
+  const [nearest] = judged.nearest;
+  const room = judged.decision === 'rejected' ? roomOf(nearest?.failures) : undefined;
+  if (policy.budgets.length === 0 || room === -1n) return judged;
   const failures = budgetFailures(policy, { request, spent: inputs.spent, replaced: inputs.replaced });
   if (failures.length === 0) return judged;
+  // A denial must not promise room in a rule's limit that a budget does not have.
+  if (room !== undefined)
+    return roomOf(failures) < room ? { ...judged, nearest: [{ rule: nearest!.rule, failures }] } : judged;
   const reasons = failures.map(({ reason }) => reason);
   const matching = judged.verdicts.filter(({ state }) => state !== 'refuses');
   return {
@@ -154,6 +159,9 @@ export function evaluatePolicy(
     nearest: matching.slice(0, 1).map(({ rule }) => ({ rule, failures })),
   };
 }
+
+/** Returns what the limit has left that is the first cause of a denial, or -1 for another cause. */
+const roomOf = (failures: readonly ConditionFailure[] = []): bigint => failures[0]?.left ?? -1n;
 
 function evaluateRules(
   policy: ApprovalPolicy,
@@ -306,7 +314,9 @@ function notApproved(judged: readonly EvaluatedRule[]): PolicyEvaluation {
   const decision = people.length > 0 ? 'waiting' : 'rejected';
   const sorted = judged
     .filter(({ distance = 0 }) => Number.isFinite(distance))
-    .toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
+    .toSorted(
+      (a, b) => (a.distance ?? 0) - (b.distance ?? 0) || Number(roomOf(b.failures) - roomOf(a.failures)),
+    );
   // List the rules with the fewest mismatches. A mismatch means that the rule is about something else, such
   // as another `function` or `chain`. A rule with just one mismatch is also listed, because the requester may
   // have had it in mind.

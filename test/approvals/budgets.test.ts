@@ -5,6 +5,7 @@ import { guardedNames } from '#src/approvals/key-names.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import type { RuleMessage } from '#src/approvals/parts.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
+import { type RecordedRequest, unmetConditions } from '#src/approvals/recorded-conditions.js';
 import type { ReplacementGroup } from '#src/approvals/replacements.js';
 import { evaluatePolicy, expectedCounts, type PolicyEvaluation } from '#src/approvals/rules.js';
 import { evaluateTest } from '#src/approvals/samples.js';
@@ -298,6 +299,31 @@ test('a denial begins with how much the nearest limit allows', () => {
     'Over the limit for the fee: at most 0.1 ETH',
     "Over today's limit for fees: 0.099 ETH left",
   ]);
+});
+
+test('a denial names the room that a smaller request would find, in any order of the rules', () => {
+  const rules = ['1', '2'].map((perDay) => ({ name: perDay, ...ETH, perDay }));
+  for (const each of [rules, rules.toReversed()]) {
+    assert.equal(new Party(policyOf([{}], each)).sign(paying('4')), "Over today's limit: 2 ETH left");
+    assert.match(
+      new Party(policyOf([{ perMonth: '1.5' }], each)).sign(paying('4')),
+      /budget "cap": 1.5 ETH left/,
+    );
+  }
+});
+
+test('the audit of a log accepts a replacement above a lowered limit', () => {
+  const policy = policyOf([], [{ name: 'pay', ...ETH, perDay: '1' }]);
+  const unmet = (format: number): number => {
+    const request = { from: 'alice', operation: 'sign', items: ['ethereum 0 0'] };
+    const recorded = { format, request, read: { facts: [paying('5').facts] } } as unknown as RecordedRequest;
+    return unmetConditions(policy.rules, policy, recorded, 0).length;
+  };
+  assert.deepEqual([6, 7].map(unmet), [1, 0]);
+});
+
+test('a list that is called `to` cannot hide a look-alike character', () => {
+  assert.throws(() => policyOf([], [], { lists: { to: ['\u0430dmin'] } }), /has the character/);
 });
 
 test('a budget that would limit nothing, or totals that would be shared, make the policy invalid', () => {

@@ -3,6 +3,8 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { decodeControl } from '#src/daemon/control-messages.js';
+import type { LimitsMessage } from '#src/daemon/limits/limit-messages.js';
 import { assertAgreement, DaemonsWithKey } from '../support/daemons/daemons.js';
 import { ACME, PayingDaemons, paymentsPolicy, RULES } from '../support/daemons/payments.js';
 import { GWEI } from '../support/network/ledger.js';
@@ -78,14 +80,16 @@ test('payments at all parties at once stay within a budget', async () => {
 });
 
 test('lowered limits block neither a speed-up nor a cancellation, and a failure says what stays counted', async () => {
-  const limited = (most: string): object[] => [{ ...RULES[2], amount: most, perDay: most }];
-  const cluster = await PayingDaemons.start(shared, { policy: policyOf('9', limited('9')) });
+  const limited = (most: string, more = {}): object[] => [
+    { ...RULES[2], amount: most, value: most, perDay: most, ...more },
+  ];
+  const cluster = await PayingDaemons.start(shared, { policy: policyOf('9', limited('9')), facts: true });
   const { ledger } = cluster;
   ledger.isAutomatic = false;
   const payments = ['a', 'b'].map((id) => ({ id, amount: '4', asset: 'ETH', to: ACME }));
   cluster.approve((await cluster.run('alice', 'pay', { payments })).payments[0]!.request!);
   await cluster.passUntil(() => ledger.pool.length === 2, 'the transactions');
-  install(cluster, policyOf('1', limited('1')));
+  install(cluster, policyOf('1', limited('1', { name: 'renamed', totals: 'large' })));
   ledger.baseFee = 50n * GWEI;
   await cluster.passUntil(
     () => ledger.pool.every(({ maxFee }) => maxFee > ledger.baseFee),

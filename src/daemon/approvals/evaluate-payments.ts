@@ -58,8 +58,11 @@ export function evaluatePayments(
       return withoutWaiting(judge(policy.rules.filter(({ name }) => allowing.includes(name))));
     }
     case 'covered': {
-      const rules = policy.rules.filter(({ name }) => name === basis.rule);
-      const covered = judge(rules.map((rule) => forReplacement(rule, basis)));
+      // A rule that was renamed has its former name in `totals`.
+      const rule =
+        policy.rules.find(({ totals }) => totals !== undefined && totals === basis.rule) ??
+        policy.rules.find(({ name }) => name === basis.rule);
+      const covered = judge(rule ? [forReplacement(rule, basis)] : []);
       if (covered.decision === 'approved') return covered;
       const other = judge(policy.rules);
       if (covered.decision === 'rejected' || other.decision === 'approved') return other;

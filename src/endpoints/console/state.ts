@@ -4,9 +4,11 @@
  */
 
 import { createHash } from 'node:crypto';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { isRoutine } from '../../approvals/recorded-rows.js';
-import { totalKeysOf } from '../../approvals/spend-entries.js';
+import { type TotalKey, totalKeysOf } from '../../approvals/spend-entries.js';
 import { OPERATION_NAMES } from '../../config/operations.js';
+import { decimal, MAX_DECIMALS } from '../../content/amount.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
 import { riskFlagWords } from '../../content/risk-flag-words.js';
 import { asMpcError } from '../../core/errors.js';
@@ -261,9 +263,16 @@ function explanationOf(
   }
 }
 
-function spentText({ limits: { totals }, clock }: Service['context'], policy: ApprovalPolicy, key: TotalKey): string {
+function spentText(
+  { limits: { totals }, clock }: Service['context'],
+  policy: ApprovalPolicy,
+  key: TotalKey,
+): string {
   const now = clock.now().getTime();
   if (totals.used(policy, key, now) === 0n) return '0';
   const { used, quorums } = totals.describe(policy, key, now);
-  return [decimal(used, MAX_DECIMALS), ...quorums.flatMap(({ contradiction }) => contradiction?.party ?? [])].join(' ');
+  return [
+    decimal(used, MAX_DECIMALS),
+    ...quorums.flatMap(({ contradiction }) => contradiction?.party ?? []),
+  ].join(' ');
 }
