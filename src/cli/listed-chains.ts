@@ -1,7 +1,6 @@
 /** Finds the listed chains, whose names `--chain` takes besides the built-in ones. */
-import { parseAcceptedPolicy } from '../approvals/parse.js';
-import { APPROVALS_FILE } from '../approvals/policy.js';
 import { loadCluster } from '../config/cluster.js';
+import { parseJson } from '../config/json-file.js';
 import type { Catalog, ChainId } from '../content/catalog.js';
 import { chainNamed } from '../content/ethereum/assets.js';
 import { exists } from '../storage/files/files.js';
@@ -16,7 +15,9 @@ export const isChainName = (text: string | undefined): boolean => /\D/.test(text
 export const listedChains = ({ config }: SharedOptions, policy: string | undefined): ListedChains => ({
   chains: [
     ...(exists(config) ? loadCluster(config).chains : []),
-    ...(policy === undefined ? [] : ((JSON.parse(policy) as Partial<ListedChains>).chains ?? [])),
+    ...(policy === undefined
+      ? []
+      : ((parseJson(policy, 'the approval policy') as Partial<ListedChains>).chains ?? [])),
   ],
 });
 

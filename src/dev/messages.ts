@@ -27,7 +27,7 @@ export interface ClusterLists {
 }
 
 export interface ClusterPlan extends ClusterLists {
-  /** The fields `people`, `groups`, `lists`, `rules` and `budgets` of the approval policy, if there is one. */
+  /** The fields `people`, `groups`, `lists`, `rules` and `budgets` of the approval policy, if any. */
   readonly policy?: object | undefined;
   /** Whether to start a console at each party and create the key `treasury`, for `dev --people`. */
   readonly people?: boolean | undefined;

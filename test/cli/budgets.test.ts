@@ -16,6 +16,7 @@ reuseProcesses();
 
 const SHOP = 'GZXLnbRHdqWc9ZAFikCcfJHuFvUEAnVhieLx6kTvqUhf';
 const STORE = 'bc1p5cyxnuxmeuwuvkwfem96lqzszd02n6xdcjrs20cac6yqjjwudpxqkedrcr';
+const OFFICE = `0x${'38'.repeat(20)}`;
 const ETH = { chain: 7, asset: 'ETH' };
 const sign = { operation: 'sign', to: '@payees', approvals: 0 };
 let chain: Chain;
@@ -39,6 +40,7 @@ before(async () => {
     rules: [
       { name: 'small', ...sign, ...ETH, amount: '1', perDay: '10' },
       { name: 'large', ...sign, ...ETH, to: 'Acme Ltd', amount: '20', perDay: '5', approvals: 1 },
+      { name: 'rent', ...sign, ...ETH, to: OFFICE, perDay: '2' },
       { name: 'invoices', ...sign, chain: 8453, asset: 'USDC', fee: '0.001', approvals: 2 },
       { name: 'sol', ...sign, chain: 'solana', asset: 'SOL', amount: '1', fee: '0.001' },
       { name: 'btc', ...sign, asset: 'BTC', perDay: '1', fee: '0.001' },
@@ -59,7 +61,13 @@ async function runIn(cwd: string, args: string[]) {
   return { status, stdout: unfolded(stdout), stderr: unfolded(stderr) };
 }
 const run = (...args: string[]) => runIn(cluster.folder, [...args, '--self=alice']);
-const pay = (amount: string, id: string): string[] => ['pay', amount, 'ETH', '--to=Acme Ltd', `--id=${id}`];
+const pay = (amount: string, id: string, to = 'Acme Ltd'): string[] => [
+  'pay',
+  amount,
+  'ETH',
+  `--to=${to}`,
+  `--id=${id}`,
+];
 
 function fileOf(payee: string, ...amounts: string[]): string {
   const rows = amounts.map((amount, at) => `row-${at},${payee},${amount},ETH,Our Chain`);
@@ -97,16 +105,16 @@ test('every dry run says what a budget would be charged, and what would be left'
 });
 
 test('a denial by a limit or a budget begins with its cause', async () => {
-  for (const [amount, cause] of [
-    ['6', "Over today's limit: 5 ETH left. "],
-    ['3.5', `Over this month's budget "ether": 3 ETH left. `],
+  for (const [amount, to, cause] of [
+    ['2.5', OFFICE, "Over today's limit: 2 ETH left. "],
+    ['3.5', 'Acme Ltd', `Over this month's budget "ether": 3 ETH left. `],
   ] as const) {
-    const dry = await run(...pay(amount, `big-${amount}`), '--dry-run');
+    const dry = await run(...pay(amount, `big-${amount}`, to), '--dry-run');
     assert.ok(dry.stdout.startsWith(cause) && !dry.stdout.includes('would be charged'), dry.stdout);
     for (const [{ status, stderr }, subject] of [
       [dry, ''],
-      [await run(...pay(amount, `big-${amount}`)), `payment "big-${amount}" has failed: `],
-      [await run('pay', fileOf('Acme Ltd', amount)), 'rows.csv, row 2: '],
+      [await run(...pay(amount, `big-${amount}`, to)), `payment "big-${amount}" has failed: `],
+      [await run('pay', fileOf(to, amount)), 'rows.csv, row 2: '],
     ] as const) {
       assert.equal(status, 4);
       assert.ok(stderr.includes(`ecdsa-mpc: ${subject}${cause}`), stderr);

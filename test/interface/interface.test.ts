@@ -17,8 +17,8 @@ reuseProcesses();
 // The parties that the real launcher starts must make the same base transfers as the reused processes.
 Object.assign(process.env, OPEN_TRANSFERS);
 
-/** A further optional argument at the end of a command breaks no earlier call. */
-const NEW_OPTIONAL_ARGUMENT = /\.usage was "(.*)", and is "\1 \[(\.\.\.)?\]"$/;
+/** Further optional arguments at the end of a command break no earlier call. */
+const NEW_OPTIONAL_ARGUMENT = /\.usage was "(.*)", and is "\1( \[(\.\.\.)?\])+"$/;
 
 test('keeps every command, flag, field, event, error code and exit status of the recorded releases', async () => {
   const today = await runScript(REPOSITORY, command);

@@ -99,7 +99,7 @@ test('every party shows one figure for each limit, in `approvals show` and on it
   const { daemons, clock, run, pay, isUsed, stateOf } = await start();
   await pay('600', ['alice', 'bob']);
   await isUsed('600');
-  assert.deepEqual((await stateOf('charlie')).spent, ['600', '0.021', '600']);
+  assert.deepEqual((await stateOf('charlie')).spent, ['600', '600', '0.021']);
   await pay('100', ['bob', 'charlie']);
   await isUsed('700');
   // Bob's second report in a row is delayed. Until it arrives, the old figure contradicts the new one.
@@ -148,7 +148,7 @@ test('an exceeded limit has nothing left, until enough of it has stopped countin
 });
 
 test('a denial names the party whose figure has used the limit up, and ends once that party is ignored', async () => {
-  const { sharing, serviceOf, run, payment, pay, isUsed, invent } = await start();
+  const { sharing, clock, serviceOf, run, payment, pay, isUsed, invent } = await start();
   invent('1000');
   await isUsed('1000');
   await assert.rejects(pay('1', ['alice', 'bob']), {
@@ -175,7 +175,10 @@ test('a denial names the party whose figure has used the limit up, and ends once
   }
 
   for (const self of ['alice', 'bob']) await run(self, 'ignore-totals', { peer: 'charlie', on: true });
-  await pay('1', ['alice', 'bob']);
+  const paid = pay('1', ['alice', 'bob']);
+  await settled();
+  clock.pass(DELAY_MILLIS);
+  await paid;
   assert.equal(
     limitLines(await run('alice', 'approval-policy')).at(-1),
     'ignored: the spend totals of charlie',

@@ -144,7 +144,10 @@ test('rules and budgets are shown as sentences, with a bar for the remainder of 
   const meter = ann.page.getByRole('progressbar', { name: 'Left this month under the budget ether' });
   assert.equal(await meter.getAttribute('value'), '0.95');
   // The cosigner's report comes after the payment, and must end the warning that it reports less.
-  await ann.page.getByText(/but \w+ reports/).first().waitFor({ state: 'detached' });
+  await ann.page
+    .getByText(/but \w+ reports/)
+    .first()
+    .waitFor({ state: 'detached' });
   await assertUsable(ann.page);
 });
 
