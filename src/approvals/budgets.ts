@@ -12,8 +12,7 @@ import { limitsOf, type Period } from './limits.js';
 import { partsOf, type ReplacedTotals, type RequestPart } from './parts.js';
 import type { ApprovalPolicy, Budget } from './policy.js';
 import type { ConditionFailure } from './refusals.js';
-import type { SpendCount } from './rules.js';
-import { assetIdOf } from './spend-entries.js';
+import { assetIdOf, type SpendCount } from './spend-entries.js';
 import { titled, word } from './wording.js';
 
 type Asset = Budget['assets'][number];

@@ -41,6 +41,7 @@ import {
   requestRefusals,
   subjectMismatches,
 } from './refusals.js';
+import type { SpendCount } from './spend-entries.js';
 
 /**
  * The properties of a request that rules evaluate. This is the daemon's `ApprovalRequest`, plus the key names
@@ -74,23 +75,6 @@ export interface RuleVerdict {
    * approvers who can give them. `reason` is the entry of `reasons` that says this in words.
    */
   readonly missing?: { approvals: number; people: string[]; reason: string };
-}
-
-/** An amount that must be added to the spend totals before anything is signed. */
-export interface SpendCount {
-  /** The name of the rule or budget. */
-  readonly rule: string;
-  /** The total to which the amount is added. The default is `amount`. */
-  readonly sum?: TotalKind | undefined;
-  /** Which of a budget's assets it is, as `assetIdOf` names it. */
-  readonly asset?: string | undefined;
-  readonly amount: string;
-  /**
-   * `message` and `consumes` are set for a transaction that can be replaced. `message` is the transaction's
-   * index in the request. `consumes` is its nonce or its Bitcoin inputs, which a replacement would reuse.
-   */
-  readonly message?: number | undefined;
-  readonly consumes?: readonly string[] | undefined;
 }
 
 export interface PolicyEvaluation {

@@ -61,6 +61,23 @@ export interface TotalKey {
   readonly period: Period;
 }
 
+/** An amount that must be added to the spend totals before anything is signed. */
+export interface SpendCount {
+  /** The name of the rule or budget. */
+  readonly rule: string;
+  /** The total to which the amount is added. The default is `amount`. */
+  readonly sum?: TotalKind | undefined;
+  /** Which of a budget's assets it is, as {@link assetIdOf} names it. */
+  readonly asset?: string | undefined;
+  readonly amount: string;
+  /**
+   * `message` and `consumes` are set for a transaction that can be replaced. `message` is the transaction's
+   * index in the request. `consumes` is its nonce or its Bitcoin inputs, which a replacement would reuse.
+   */
+  readonly message?: number | undefined;
+  readonly consumes?: readonly string[] | undefined;
+}
+
 export const periodOf = ({ period }: SpendEntry): Period => period ?? 'day';
 
 /** Returns the time at which an entry stops counting: a day after its slot, or at the end of its month. */
@@ -151,8 +168,8 @@ const hasAsset = ({ assets }: SpendAccount, { asset }: SpendEntry): boolean =>
   asset === undefined || assets.includes(asset);
 
 /**
- * Whether the entry is from version 0.5 or earlier, and no rule has its totals any more. That version has told
- * the approvers of a renaming that it then counts for every rule of its asset.
+ * Whether the entry is from version 0.5 or earlier, and no rule has its totals any more. That version has
+ * told the approvers of a renaming that it then counts for every rule of its asset.
  */
 const isOrphan = (entry: SpendEntry, policy: ApprovalPolicy): boolean =>
   (entry.conditions !== undefined || entry.asset === undefined) &&
@@ -181,7 +198,7 @@ export function entriesFor(
   );
 }
 
-/** Whether two entries differ at most in their time slots, their amounts, and the version that has made them. */
+/** Whether two entries differ at most in their time slots, their amounts, and the version that made them. */
 export const isSameAccount = (one: SpendEntry, other: SpendEntry): boolean =>
   one.rule === other.rule &&
   one.asset === other.asset &&

@@ -3,13 +3,13 @@ import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { monthOf } from './limits.js';
 import type { ApprovalPolicy } from './policy.js';
 import { countedOf, isMerged, join, type ReplacementGroup } from './replacements.js';
-import type { SpendCount } from './rules.js';
 import {
   accountOf,
   isSameAccount,
   merged,
   SLOT_MILLIS,
   type SpendChanges,
+  type SpendCount,
   type SpendEntry,
   unitsIn,
 } from './spend-entries.js';

@@ -6,7 +6,8 @@
 import { hasLimit } from '../approvals/limits.js';
 import { withoutLimits } from '../approvals/payment-rules.js';
 import type { ApprovalPolicy } from '../approvals/policy.js';
-import { expectedRuleOf, type SpendCount } from '../approvals/rules.js';
+import { expectedRuleOf } from '../approvals/rules.js';
+import type { SpendCount } from '../approvals/spend-entries.js';
 import { larger } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { contentOf } from '../content/ethereum/transfer.js';

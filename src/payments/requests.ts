@@ -1,7 +1,8 @@
 /** Builds the durable requests of payments, asks the rules about them, and reads their results. */
 
 import type { ApprovalPolicy } from '../approvals/policy.js';
-import { expectedCounts, type SpendCount } from '../approvals/rules.js';
+import { expectedCounts } from '../approvals/rules.js';
+import type { SpendCount } from '../approvals/spend-entries.js';
 import { sumOf } from '../content/amount.js';
 import { capOf, contentOf, type TransactionContent } from '../content/ethereum/transfer.js';
 import { type Fees, unsignedTransaction } from '../content/ethereum/unsigned.js';

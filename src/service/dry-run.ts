@@ -5,7 +5,7 @@
 
 import { readApprovalPolicy } from '../approvals/flaws.js';
 import type { ApprovalPolicy } from '../approvals/policy.js';
-import type { SpendCount } from '../approvals/rules.js';
+import type { SpendCount } from '../approvals/spend-entries.js';
 import { MpcError } from '../core/errors.js';
 import { approvalOf } from '../daemon/approvals/approval.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';

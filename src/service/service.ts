@@ -11,7 +11,7 @@
  * - `payments/` makes each payment exactly once, with requests and the outbox of `ethereum/`.
  */
 
-import type { SpendCount } from '../approvals/rules.js';
+import type { SpendCount } from '../approvals/spend-entries.js';
 import { isBatchOperation } from '../config/operations.js';
 import { asMpcError } from '../core/errors.js';
 import type { SentTransaction } from '../core/sent-transaction.js';

@@ -14,8 +14,8 @@ import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import type { Period } from '../../approvals/limits.js';
 import type { TotalKind } from '../../approvals/parts.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import type { PolicyEvaluation, SpendCount } from '../../approvals/rules.js';
-import type { TotalKey } from '../../approvals/spend-entries.js';
+import type { PolicyEvaluation } from '../../approvals/rules.js';
+import type { SpendCount, TotalKey } from '../../approvals/spend-entries.js';
 import { isForApproversOnly } from '../../config/operations.js';
 import type { ApprovalMode } from '../../config/settings.js';
 import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
@@ -172,8 +172,8 @@ export class PolicyApprovals {
   }
 
   /**
-   * Whether the request waits only because this party's policy may be outdated. Approvers can do nothing about
-   * such a request, so they are not notified.
+   * Whether the request waits only because this party's policy may be outdated. Approvers can do nothing
+   * about such a request, so they are not notified.
    */
   #needsNoApprover(request: ApprovalRequest): boolean {
     const verdict = this.isBehind(request.from) ? this.verdictOn(request) : undefined;

@@ -390,8 +390,8 @@ export class ClusterLimits implements Disposable {
 
   /**
    * After a loss, records that `peer` has said all that it knows. A report can overtake the peer's
-   * statements. It must wait for them, because this party believes a former freeze of its own only from a peer
-   * that it has not heard yet.
+   * statements. It must wait for them, because this party believes a former freeze of its own only from a
+   * peer that it has not heard yet.
    */
   #noteWitness(peer: PartyName): void {
     const recovery = recoveryStateOf(this.#context.store);
