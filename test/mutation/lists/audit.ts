@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'conditions on decoded fields are not evaluated',
     file: 'approvals/recorded-conditions',
-    edits: [['canEvaluate(field, read))', "field === 'kind')"]],
+    edits: [['canEvaluate(field, read) &&', "field === 'kind' &&"]],
     test: 'approvals/rewritten-logs',
     named: 'detects a signature that is attributed to a rule which needs fewer approvers',
   },
