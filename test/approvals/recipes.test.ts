@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { inspect } from 'node:util';
 import { firstDraft } from '#src/approvals/draft.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
@@ -405,6 +406,6 @@ for (const [section, { needs = [], edit, allows, waits = [], denies }] of Object
     const policy = parseApprovalPolicy(JSON.stringify({ ...draft, tests }), section);
     for (const sample of policy.tests) {
       const { decision, nearest } = evaluateTest(policy, sample);
-      assert.equal(decision, sample.expect, JSON.stringify([sample, nearest[0]]));
+      assert.equal(decision, sample.expect, inspect([sample, nearest[0]], { depth: 4 }));
     }
   });
