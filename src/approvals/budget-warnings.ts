@@ -1,19 +1,21 @@
 /** Warns about budgets that count less than they seem to. budgets.ts says what a budget sees. */
 import { coinOf } from '../content/ethereum/assets.js';
 import type { RiskFlag } from '../content/risk-flags.js';
+import { memoized } from '../core/memoized.js';
 import { entriesOf } from './call-warnings.js';
 import { itemsOf } from './comparisons.js';
 import { mayShareKey } from './key-names.js';
-import { isForOtherMessages } from './overlaps.js';
+import { seenAs } from './lists.js';
+import { addressesOf, isForOtherMessages } from './overlaps.js';
 import type { ApprovalPolicy, Budget, Rule } from './policy.js';
 import { hasAsset } from './start-warnings.js';
 import { joined, joinedAbridged, titled } from './wording.js';
 
 export function* warningsOfBudgets(policy: ApprovalPolicy): Generator<string> {
   if (policy.budgets.length === 0) return;
-  for (const { name, to } of policy.budgets)
-    if (to !== undefined && itemsOf(to, policy.lists).length === 0)
-      yield `the budget ${titled(name)} counts nothing: ${to.join(', ')} is empty`;
+  for (const budget of policy.budgets)
+    for (const warning of recipientWarnings(budget, policy))
+      yield `the budget ${titled(budget.name)} ${warning}`;
   for (const rule of policy.rules) {
     if (rule.operation !== 'sign' || isForOtherMessages(rule)) continue;
     const keys = rule.key && new Set(rule.key);
@@ -27,6 +29,28 @@ export function* warningsOfBudgets(policy: ApprovalPolicy): Generator<string> {
     if (names.size > 0)
       yield `${titled(rule.name)} could move assets of the budget${names.size === 1 ? '' : 's'} ${joinedAbridged([...names].map(titled))} uncounted, through ${joined([...ways])}`;
   }
+}
+
+const namesByLook = memoized(({ lists }: ApprovalPolicy) => {
+  const names = new Map<string, string[]>();
+  for (const name of lists.payees?.keys() ?? [])
+    names.set(seenAs(name), [...(names.get(seenAs(name)) ?? []), name]);
+  return names;
+});
+
+function* recipientWarnings({ to, assets }: Budget, policy: ApprovalPolicy): Generator<string> {
+  if (to === undefined) return;
+  const addresses = to.flatMap((text) => addressesOf(policy, text));
+  const fits = ({ chain }: Asset): boolean =>
+    addresses.some((address) => address.startsWith('0x') === (typeof chain === 'number'));
+  if (addresses.length === 0) yield `counts nothing: ${to.join(', ')} is empty`;
+  else if (!assets.some(fits)) yield 'counts nothing: none of its recipients has an address on its chains';
+  const alike = to.flatMap(
+    (text) => (policy.lists.payees?.has(text) && namesByLook(policy).get(seenAs(text))) || [],
+  );
+  const missed = [...new Set(alike)].filter((name) => !to.includes(name));
+  if (missed.length > 0)
+    yield `does not count ${joinedAbridged(missed.map(titled))}, which looks like its payee: spell the names alike`;
 }
 
 type Asset = Budget['assets'][number];

@@ -10,12 +10,12 @@ import { checksumProblem, tokenProblems } from '../config/token-list.js';
 import { normalizedAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum/assets.js';
-import { skeleton } from '../core/display-name.js';
 import { memoized } from '../core/memoized.js';
 import { ANY, BASIC_FUNCTIONS } from './call-conditions.js';
 import { expand, itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, type ConditionName } from './conditions.js';
 import { hasLimit } from './limits.js';
+import { seenAs } from './lists.js';
 import type { ApprovalPolicy, Budget, Passkey, PasskeySite, Rule } from './policy.js';
 
 /**
@@ -125,15 +125,12 @@ function* recipientProblems(
   const unnamed = texts.filter((text) => !lists.payees?.has(text));
   const other = itemsOf(unnamed, lists).find((text) => normalizedAddress(text) === undefined);
   if (other === undefined) return;
-  const alike = [...(lists.payees?.keys() ?? [])].find((name) => isSimilarName(name, other));
+  const alike = [...(lists.payees?.keys() ?? [])].find((name) => seenAs(name).startsWith(seenAs(other)));
   yield {
     what: `${field} has ${show(other)}, which is not an address${texts.includes(other) ? ' or the name of a payee in lists' : ''}`,
     hint: alike === undefined ? 'write the address in full' : `write ${show(alike)}`,
   };
 }
-
-const isSimilarName = (one: string, other: string): boolean =>
-  skeleton(one).toLowerCase().startsWith(skeleton(other).toLowerCase());
 
 /**
  * The maximum number of values and approvers in all rules together, after each reference (`@name`) is

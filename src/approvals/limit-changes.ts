@@ -1,9 +1,9 @@
 /** Warns about what a policy change does to limits, budgets and the payees that they name. */
 import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
-import { skeleton } from '../core/display-name.js';
 import { memoized } from '../core/memoized.js';
 import { isSubset } from './comparisons.js';
 import type { Period } from './limits.js';
+import { seenAs } from './lists.js';
 import { addressesOf } from './overlaps.js';
 import type { TotalKind } from './parts.js';
 import type { ApprovalPolicy, Budget } from './policy.js';
@@ -125,7 +125,6 @@ export function* loosenedBudgetWarnings(before: ApprovalPolicy, after: ApprovalP
 
 /** Warns if a known name gets a new address. Approvers know a payee by its name, and so do rules. */
 export function* payeeWarnings(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
-  const seenAs = (name: string): string => skeleton(name).toLowerCase();
   const alike = new Map(Array.from(before.lists.payees ?? [], ([name, all]) => [seenAs(name), all]));
   const named = new Set(after.rules.flatMap(({ to = [] }) => to));
   for (const [name, addresses] of after.lists.payees ?? []) {

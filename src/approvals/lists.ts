@@ -53,6 +53,9 @@ export const namedItemSchema = z.strictObject({
     .describe('time before which the entry matches no rule'),
 });
 
+/** Names with the same result here look like those of one payee. */
+export const seenAs = (name: string): string => skeleton(name).toLowerCase();
+
 export type ListItem = string | z.output<typeof namedItemSchema>;
 
 /**

@@ -136,17 +136,20 @@ const sumOf = (scopes: readonly Scope[], period: Period): Most =>
     ? undefined
     : scopes.reduce((sum, { most }) => sum + most[period]!, 0n);
 
-/** Whether a budget counts all payments that both rules allow, and allows no more than they do together. */
-function isCapped(one: Scope, other: Scope, policy: ApprovalPolicy): boolean {
-  const [day, month] = [sumOf([one, other], 'day'), sumOf([one, other], 'month')];
-  const [to, key] = [one.to & other.to, one.key & other.key];
-  return ceilingsOf(policy, one.rule.chain ?? '', one.rule.asset!).some(
+/** Whether a budget counts all payments that both rules allow, and allows at most `most` in the period. */
+const isCapped = (one: Scope, other: Scope, period: Period, most: Most, policy: ApprovalPolicy): boolean =>
+  ceilingsOf(policy, one.rule.chain ?? '', one.rule.asset!).some(
     (budget) =>
-      !(isLess(day, budget.most.day) && isLess(month, budget.most.month)) &&
-      includes(budget.to, to) &&
-      includes(budget.key, key),
+      !isLess(most, budget.most[period]) &&
+      includes(budget.to, one.to & other.to) &&
+      includes(budget.key, one.key & other.key),
   );
-}
+
+/** Returns the periods for which one of these rules states a limit. */
+const periodsOf = (scopes: readonly Scope[]): Period[] => [
+  ...(scopes.some(({ rule }) => rule.perDay !== undefined) ? (['day'] as const) : []),
+  ...(scopes.some(({ rule }) => rule.perMonth !== undefined) ? (['month'] as const) : []),
+];
 
 const money = (units: bigint, { rule }: Scope): string =>
   `${withThousandsSeparators(decimal(units, MAX_DECIMALS))} ${word(rule.asset!)}`;
@@ -157,18 +160,24 @@ const hasTotal = ({ most }: Scope): boolean => most.day !== undefined;
 /** Yields one warning for each group of rules whose limits add up. */
 export function* addedLimitWarnings(policy: ApprovalPolicy): Generator<string> {
   const limited = scopesOf(policy).filter(hasTotal);
-  const named = new Set<Scope>();
-  for (const one of limited) {
-    if (named.has(one)) continue;
-    const group = limited.filter(
-      (other) => other === one || (overlaps(one, other) && !isCapped(one, other, policy)),
-    );
-    if (group.length === 1) continue;
-    for (const each of group) named.add(each);
-    const sums = [`${money(sumOf(group, 'day')!, one)} in 24 hours`];
-    if (group.some(({ rule }) => rule.perMonth !== undefined))
-      sums.push(`${money(sumOf(group, 'month')!, one)} in a month`);
-    yield `the limits of ${joinedAbridged(group.map(nameOf))} add up, so together they allow ${joined(sums)}: for one ceiling, add a budget`;
+  const left = new Set(limited);
+  for (const first of left) {
+    const found = new Set([first]);
+    const pairs: (readonly [Scope, Scope])[] = [];
+    for (const one of found)
+      for (const other of limited.filter((each) => overlaps(one, each))) {
+        found.add(other);
+        left.delete(other);
+        pairs.push([one, other]);
+      }
+    const group = limited.filter((each) => found.has(each));
+    const sums = periodsOf(group).flatMap((period) => {
+      const sum = sumOf(group, period)!;
+      if (pairs.every(([one, other]) => isCapped(one, other, period, sum, policy))) return [];
+      return `${money(sum, first)} in ${period === 'day' ? '24 hours' : 'a month'}`;
+    });
+    if (sums.length > 0)
+      yield `the limits of ${joinedAbridged(group.map(nameOf))} add up, so together they allow ${joined(sums)}: for one ceiling, add a budget`;
   }
 }
 
@@ -205,6 +214,8 @@ export function strictnessWarningOf(rule: Rule, policy: ApprovalPolicy): string 
   const opensRecipients = own.to === ALL && rivals.every(({ to }) => to !== ALL);
   const weak = rivals.find((other) => {
     const isLarger = isLess(other.most.request, own.most.request);
+    const hasLowerLimit = isLess(own.most.day, other.most.day) && hasTotal(other);
+    if (opensRecipients && hasLowerLimit && !isLess(own.most.request, other.most.request)) return true;
     // A rule that lifts all of another's limit gets the warning below, in the name of that other rule.
     if (!needsMore(own, other) && hasTotal(other) && reaches(own, other)) return false;
     if (!needsMore(own, other))
@@ -214,13 +225,22 @@ export function strictnessWarningOf(rule: Rule, policy: ApprovalPolicy): string 
   });
   if (weak !== undefined) return widensText(own, weak);
   const unlimited = rivals.find(
-    (other) => hasTotal(own) && !hasTotal(other) && reaches(other, own) && !isCapped(own, other, policy),
+    (other) =>
+      !hasTotal(other) &&
+      periodsOf([own]).some((period) => !isCapped(own, other, period, own.most[period], policy)),
   );
   return (
     unlimited &&
     `the limit of ${nameOf(own)} is no ceiling, since ${nameOf(unlimited)} allows such payments without one: add a budget`
   );
 }
+
+/** Whether `scope` asks for more than `other` in some respect. */
+const looksStricter = (scope: Scope, other: Scope): boolean =>
+  needsMore(scope, other) ||
+  !reaches(scope, other) ||
+  (['request', 'day', 'month'] as const).some((each) => isLess(scope.most[each], other.most[each])) ||
+  (scope.rule.perMonth !== undefined && other.rule.perMonth === undefined);
 
 /** Warns about each new rule that looks stricter than a rule that stays, and widens what is allowed. */
 export function* wideningWarnings(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
@@ -231,11 +251,7 @@ export function* wideningWarnings(before: ApprovalPolicy, after: ApprovalPolicy)
   const old = new Set(before.rules.map(textOf));
   for (const own of scopesOf(after).filter(isNew)) {
     const rivals = rivalsOf(own, after).filter((other) => !isNew(other));
-    const weak = rivals.find(
-      (other) =>
-        (needsMore(own, other) || (own.rule.perMonth !== undefined && other.rule.perMonth === undefined)) &&
-        gainsOf(own, other).length > 0,
-    );
+    const weak = rivals.find((other) => looksStricter(own, other) && gainsOf(own, other).length > 0);
     const isCovered = rivals.some((other) => reaches(other, own) && gainsOf(own, other).length === 0);
     if (weak && !isCovered && !old.has(textOf(own.rule)) && !strictnessWarningOf(own.rule, after))
       yield widensText(own, weak);

@@ -64,6 +64,37 @@ test('says what overlapping limits allow together, in whichever order they are w
   );
 });
 
+test('limits add up also through a rule that overlaps with two others', () => {
+  const rules = { a: { ...daily, to: 'Acme Ltd' }, b: { ...daily, to: 'Ann' }, c: daily };
+  assert.match(warned(rules), /^the limits of "a", "b" and "c" .* 6 ETH in 24 hours:[^\n]*$/);
+});
+
+test('warns about a rule with the same approvers that is narrower in one way, and wider in another', () => {
+  const hours = { from: '08:00', to: '18:00', zone: 'UTC' };
+  for (const [fields, inFile] of [
+    [{ hours }, /"daily" is no ceiling/],
+    [{ to: 'Acme Ltd', amount: '5' }, /"daily" is no ceiling/],
+    [{ to: undefined, perDay: '1.5' }, /"added" looks stricter .* any recipient/],
+  ] as const) {
+    const rules = { daily, added: { ...PAY, ...fields } };
+    assert.match(warned(rules, { b: { perMonth: '1000' } }), inFile);
+    assert.match(told(policyOf({ daily }), policyOf(rules)), /"added" looks stricter than "daily"/);
+  }
+});
+
+test('warns about a budget that misses its payee', () => {
+  const lists = {
+    more: [
+      { address: OTHER, name: 'ACME LTD' },
+      { address: 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4', name: 'Bit Co' },
+    ],
+  };
+  const about = (to: string): string => warned({ daily }, { b: { perDay: '1', to } }, lists);
+  assert.match(about('Acme Ltd'), /^the budget "b" does not count "ACME LTD"/);
+  assert.match(about('Bit Co'), /^the budget "b" counts nothing/);
+  assert.equal(about('Ann'), '');
+});
+
 test('rules for different payments do not overlap', () => {
   for (const [one, other] of [
     [{ to: ['@staff', '@own'] }, { to: ['Acme Ltd', '@own'] }],
@@ -78,7 +109,10 @@ test('rules for different payments do not overlap', () => {
 
 test('limits may add up under a budget that counts their payments, and is not above their sum', () => {
   const under = (budget: object): string => warned({ daily, monthly }, { b: { perMonth: '3', ...budget } });
-  assert.deepEqual([{}, { to: '@payees' }, { perMonth: '65' }].map(under), ['', '', '']);
+  assert.deepEqual([{}, { to: '@payees' }, { perDay: '5', perMonth: '65' }].map(under), ['', '', '']);
+  assert.match(under({ perMonth: '65' }), /allow 5 ETH in 24 hours:/);
+  assert.match(under({ perDay: '5', perMonth: undefined }), /allow 65 ETH in a month:/);
+  assert.equal(warned({ a: daily, b: daily, c: daily }, { b: { perDay: '5' } }), '');
   for (const budget of [{ to: '@staff' }, { key: 'main' }, { assets: [USDC] }, { perMonth: '66' }])
     assert.match(under(budget), /add up/, JSON.stringify(budget));
 });
@@ -97,7 +131,7 @@ test('warns about a rule that looks stricter and restricts nothing, but not abou
     { amount: '0.5', to: 'Ann' },
     { approvals: 3, to: undefined },
   ])
-    assert.match(beside(fields), /^"strict" looks stricter than "weak"/, JSON.stringify(fields));
+    assert.match(beside(fields), /^"strict" looks stricter than "weak"/m, JSON.stringify(fields));
   assert.match(
     warned({ daily, cfo: { including: 'cleo' } }),
     /"cfo" looks stricter than "daily", .* any amount/,

@@ -59,10 +59,8 @@ export function evaluatePayments(
     }
     case 'covered': {
       // A rule that was renamed has its former name in `totals`.
-      const rule =
-        policy.rules.find(({ totals }) => totals !== undefined && totals === basis.rule) ??
-        policy.rules.find(({ name }) => name === basis.rule);
-      const covered = judge(rule ? [forReplacement(rule, basis)] : []);
+      const rules = policy.rules.filter(({ name, totals = name }) => [name, totals].includes(basis.rule!));
+      const covered = judge(rules.map((rule) => forReplacement(rule, basis)));
       if (covered.decision === 'approved') return covered;
       const other = judge(policy.rules);
       if (covered.decision === 'rejected' || other.decision === 'approved') return other;
