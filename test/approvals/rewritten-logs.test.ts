@@ -215,7 +215,7 @@ test('detects a signature that is attributed to a rule which needs fewer approve
 
 test('checks monthly limits, holds and included approvers again', async () => {
   assert.match(
-    await faultsOf(underRule('monthly')),
+    await faultsOf(underRule('monthly', { opened: { format: 6 } })),
     /would make 7 ETH in this month \(UTC\), above the limit of 5 ETH$/,
   );
   assert.match(await faultsOf(underRule('new payees')), /is on hold in the list held until 2099-01-01/);

@@ -81,7 +81,7 @@ test('payments at all parties at once stay within a budget', async () => {
 
 test('lowered limits block neither a speed-up nor a cancellation, and a failure says what stays counted', async () => {
   const limited = (most: string, more = {}): object[] => [
-    { ...RULES[2], amount: most, value: most, perDay: most, ...more },
+    { ...RULES[2], allow: [], amount: most, value: most, perDay: most, ...more },
   ];
   const cluster = await PayingDaemons.start(shared, { policy: policyOf('9', limited('9')), facts: true });
   const { ledger } = cluster;

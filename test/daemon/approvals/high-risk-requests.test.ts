@@ -102,7 +102,7 @@ test('a party evaluates its own request by the lists that are in force when deco
   const payment = transaction({ to: USDC, data: callOf('transfer', PAYEE, 5_000_000n) });
   await assert.rejects(
     sign(pair, payment),
-    /MpcError: denied by the approval policy: .*50000 USDC exceeds the limit of 8 USDC/,
+    /MpcError: Over the limit .* denied by the approval policy: .*50000 USDC exceeds the limit of 8 USDC/,
   );
 });
 
