@@ -128,7 +128,7 @@ test('each daemon keeps the spend totals for fees and for several rules across a
     const refused = (message: Message, why: string) =>
       assert.rejects(
         sign(pair, message),
-        new RegExp(`MpcError: ${self === 'bob' ? 'bob refused the request' : 'denied'}.*${why}`),
+        new RegExp(`MpcError: ${self === 'bob' ? 'bob refused the request' : 'Over'}.*${why}`),
       );
     await refused(
       transaction({ to: PAYEE, value: 1n, nonce: 99 }),
