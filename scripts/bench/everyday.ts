@@ -2,10 +2,12 @@
  * Two common workloads: occasional single signatures, and durable payments over HTTPS under a daily limit.
  */
 import { randomUUID } from 'node:crypto';
+import { MAX_POOL_SIZE } from '#src/daemon/presignatures/demand.js';
 import { policyWith } from '#test/support/approvals/people.js';
 import { Daemons, type Setting, type SteadyLoad } from './daemons.js';
 import { duration, printTable, type Row } from './measure.js';
-import { loadAt, STEADY_MILLIS, WALLET } from './service.js';
+import { inTurns, Samples } from './samples.js';
+import { loadAt, STEADY_MILLIS, TURNS, WALLET } from './service.js';
 
 export const PAYEE = '35'.repeat(20);
 

@@ -91,5 +91,9 @@ export async function measureKeptIds(daemons: Daemons): Promise<void> {
   const rows = [await rowOf('1', daemons)];
   await addIds(daemons.stateFolderOf(PARTY));
   rows.push(await rowOf((IDS + 1).toLocaleString('en-US'), daemons));
-  printTable('Kept ids', ['kept ids', 'heap', 'resident memory', 'time to start', 'CPU to start', 'CPU until idle'], rows);
+  printTable(
+    'Kept ids',
+    ['kept ids', 'heap', 'resident memory', 'time to start', 'CPU to start', 'CPU until idle'],
+    rows,
+  );
 }

@@ -156,7 +156,7 @@ async function measureApproved(): Promise<void> {
   printTable(`An approved payment, with round trips of ${FAR} ms`, ['', 'median', 'slowest'], [row]);
 }
 
-export async function measureMemory(): Promise<void> {
+async function measureMemory(): Promise<void> {
   using node = await StandInNode.start();
   await using daemons = await Daemons.start({ ...LIMITED, nodes: [node.address] });
   await daemons.keygen(WALLET.curve, ['ethereum']);
