@@ -203,7 +203,10 @@ export const INVOICE_CHECKS = {
     }
   },
 
-  /** A file must not escape its approvers by being planned in parts, unless a caller has sent such a part. */
+  /**
+   * A file must not escape its approvers by being planned in parts, unless a caller has sent such a part. A
+   * dishonest requester can always do that, within the limits of the rules that need nobody.
+   */
   *'G3 whole file'(trace) {
     if (trace.cast.approval !== 'policy') return;
     for (const signing of unapprovedSignings(trace)) {
@@ -213,6 +216,7 @@ export const INVOICE_CHECKS = {
       if (policy?.file.rules.every(({ name }) => name !== 'large')) continue;
       const [payment] = paymentsIn(trace.last('requested', { id: signing.id }) ?? {});
       const calls = trace.all('invoiced', { id: `invoice-${payment}` }, signing.n);
+      if (calls.some(({ party }) => !trace.isHonest(party))) continue;
       const needsApprovers = (call: Fact<'invoiced'>): boolean =>
         call.sum > mostAt(trace, signing) && !mayExceedBudget(trace, call.sum, call, signing);
       if (calls.length > 0 && calls.every(needsApprovers))
