@@ -132,7 +132,8 @@ export class Queue {
     const isPollDue = this.#now >= this.#polledAt + TICK_MILLIS;
     if (isPollDue) this.#polledAt = this.#now;
     const held = whyPaymentsWait(parts, this.#account.key);
-    for (const job of this.#open()) if (job.reason === this.#held) job.reason = undefined;
+    if (held !== this.#held)
+      for (const job of this.#open()) if (job.reason === this.#held) job.reason = undefined;
     this.#held = held;
     // A held payment may have been made before, so it must not fail by expiring.
     if (held === undefined) await this.#signer.readResults(this.#open());

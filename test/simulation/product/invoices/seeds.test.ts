@@ -37,6 +37,9 @@ test('4 seeds with invoices show no violation', async () => {
 test('a failed read does not end a daemon that notes which payments are finished', () =>
   assertNothingNew(1_000_084));
 
+test('a payment that waits for lost ids says so also while its queue asks the holders', () =>
+  assertNothingNew(1_001_288));
+
 test('a history in which the key moves among five parties shows no violation', () =>
   assertNothingNew(FIRST_MOVE_SEED));
 

@@ -93,7 +93,7 @@ function waitsForBudget(trace: Trace, id: string, at: Fact): boolean {
 }
 
 /** The reasons for which a payment may wait until an operator or its caller acts. */
-const NEEDS_OPERATOR = /frozen|repeat it to pay it|no connected party works on it/;
+const NEEDS_OPERATOR = /frozen|confirm-ids|repeat it to pay it|no connected party works on it/;
 
 /** The actions during which every party hears of the others' nonces and stops. */
 const CONNECTED = [
