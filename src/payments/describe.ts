@@ -154,9 +154,11 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
     return state.is === 'signing' && hasHook(parts, order.key) ? 'waits for approval' : 'is being signed';
   };
   const freezes = freezesOf(context.store);
-  const isFrozen = leader === self ? freezes.isFrozen(order.key) : freezes.isFrozenAt(leader, order.key);
+  const frozenAt = [leader, ...((own && grantOf(own.state)?.asked?.signers) ?? [])].find((party) =>
+    party === self ? freezes.isFrozen(order.key) : freezes.isFrozenAt(party, order.key),
+  );
   const frozen =
-    isFrozen && own?.state.is !== 'closing' ? `waits, because the key is frozen at ${leader}` : undefined;
+    frozenAt && own?.state.is !== 'closing' ? `waits, because the key is frozen at ${frozenAt}` : undefined;
   return {
     state: 'waiting',
     reason: frozen ?? (own ? (obstacleOf(parts, own) ?? here(own)) : (job?.reason ?? remark ?? atLeader())),

@@ -184,10 +184,7 @@ export class Invoices {
       return (await Promise.all(lists)).flat();
     };
     if ((await waiting()).length === 0) return;
-    const site = world.dice.pick(holders);
-    // The policy may have lost the payee of the earlier payments.
-    const [to] = payeesAt(trace.last('policy', { party: site.name })!.file, world.time);
-    await this.#pay(site, [this.#add(`invoice-${this.#orders.length}`, 0, undefined)], to);
+    await this.#payTiny(world.dice.pick(holders));
     // The new payment may first wait a minute behind a nonce that a lost machine has claimed.
     await world.sleep(1.5 * MINUTE);
     const all = await waiting();
@@ -205,8 +202,8 @@ export class Invoices {
 
   /**
    * The final phase. The parties first get some minutes by themselves. Then, as the manual says, callers
-   * repeat each payment that has not ended, at any holder, and cancel a stopped one again. At last, every
-   * holder gives its list, and is asked about every id.
+   * repeat each payment that has not ended, at any holder, cancel a stopped one again, and fill a free nonce
+   * with a new payment. At last, every holder gives its list, and is asked about every id.
    */
   async settle(finishRequests: () => Promise<void>): Promise<void> {
     const cluster = this.#cluster;
@@ -241,7 +238,8 @@ export class Invoices {
         const known = await this.#ask(site, 'payment', id);
         const order = this.#orders.find((each) => each.id === id && (!known || weiOf(known) === each.wei))!;
         if (known !== undefined && hasEnded(known.state)) return [];
-        await (isStopped(known) ? this.#ask(site, 'cancel-payment', id) : this.#pay(site, [order]));
+        if (known?.reason?.includes('the next payment takes it')) await this.#payTiny(site);
+        else await (isStopped(known) ? this.#ask(site, 'cancel-payment', id) : this.#pay(site, [order]));
         return [id];
       });
       open = (await Promise.all(answers)).flat();
@@ -276,6 +274,13 @@ export class Invoices {
     const order = { id, amount, approveAfter, wei };
     this.#orders.push(order);
     return order;
+  }
+
+  #payTiny(site: Site): Promise<void> {
+    const { trace, world } = this.#cluster;
+    // The policy may have lost the payee of the earlier payments.
+    const [to] = payeesAt(trace.last('policy', { party: site.name })!.file, world.time);
+    return this.#pay(site, [this.#add(`invoice-${this.#orders.length}`, 0, undefined)], to);
   }
 
   async #pay(site: Site, orders: readonly Order[], to: string = PAYEES[0], client?: string): Promise<void> {

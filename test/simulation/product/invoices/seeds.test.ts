@@ -40,6 +40,11 @@ test('a failed read does not end a daemon that notes which payments are finished
 test('a payment that waits for lost ids says so also while its queue asks the holders', () =>
   assertNothingNew(1_001_288));
 
+test('a payment that was counted for a nonce which it has lost is planned with that amount', () =>
+  assertNothingNew(1_010_728));
+
+test('an approved payment says that its key is frozen at a named signer', () => assertNothingNew(1_006_102));
+
 test('a history in which the key moves among five parties shows no violation', () =>
   assertNothingNew(FIRST_MOVE_SEED));
 
