@@ -23,23 +23,28 @@ export const gateDigest = (id: string): Uint8Array => hash('gate record', [id]);
  *
  * - Its gate record is signed with its current certificate.
  * - It is in `senders`: it has told this party directly that the request has taken effect. This covers a
- *   party that has renewed its certificate since, or whose old version makes no gate records.
+ *   party whose old version makes no gate records.
+ *
+ * A machine's replacement does not undo its vote, so a record of a replaced key counts beside those. But that
+ * key may have been stolen. So its record does not count if the request `isOpposed`: this party knows of a
+ * rejection or a cancellation, or the approvals are too few without those of suspended approvers.
  *
  * If `senders` alone are a majority, the initiator is not needed.
  */
 export function isCommittedByMajority(
   { cluster, identity }: { readonly cluster: ClusterConfig; readonly identity: PartyIdentity },
-  { id, from }: { readonly id: string; readonly from: PartyName },
+  { id, from, isOpposed }: { readonly id: string; readonly from: PartyName; readonly isOpposed: boolean },
   records: readonly PartySignature[],
   senders: ReadonlySet<PartyName> = new Set(),
 ): boolean {
   const all = partiesOf(cluster);
   if (2 * all.filter((party) => senders.has(party)).length > all.length) return true;
-  const committed = all.filter((party) => {
-    if (senders.has(party)) return true;
+  const statuses = all.map((party) => {
     const record = records.find((each) => each.party === party);
-    return record !== undefined && identity.verify(record, gateDigest(id)) === 'current';
+    return senders.has(party) ? 'current' : record && identity.verify(record, gateDigest(id));
   });
+  const counting = isOpposed || !statuses.includes('current') ? ['current'] : ['current', 'replaced'];
+  const committed = all.filter((_, at) => counting.includes(statuses[at] ?? 'invalid'));
   return committed.includes(from) && 2 * committed.length > all.length;
 }
 

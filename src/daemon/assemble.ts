@@ -10,6 +10,7 @@ import { KeyRing } from '../party/key-ring.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import type { AuditEvent } from '../storage/audit/record.js';
 import type { UnfinishedRequest } from '../storage/audit/request-tracker.js';
+import { reportingWrites } from '../storage/files/folder.js';
 import type { Approval } from './approvals/approval-request.js';
 import type { ManualApprovals } from './approvals/manual-approvals.js';
 import { decisionWithoutRules, PaymentRows } from './approvals/payment-rows.js';
@@ -108,6 +109,9 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   const { self, store, settings, peers, audit, recorder, signal, clock, random } = parts;
   let assembled: AssembledDaemon | undefined;
   store.clock = clock;
+  // A daemon that cannot write would stay connected, and fail every request for which it is chosen.
+  store.onFailedWrite(parts.fatal);
+  const folder = reportingWrites(parts.folder, parts.fatal);
   // Remove the requester's note from emitted events, unless the setting `audit.facts` allows notes to be
   // logged. These events are the daemon's output, which is also a log.
   const emit: DaemonContext['emit'] = (event) =>
@@ -166,7 +170,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       policyInForce: () => (policyApprovals.isInForce ? policyApprovals.file.policy : undefined),
       warn: (reason) => parts.logger.warn({ reason }, 'limits'),
     },
-    parts.folder,
+    folder,
   );
   const policyApprovals: PolicyApprovals = new PolicyApprovals(
     {
@@ -184,7 +188,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       isBehind: (initiator) => assembled?.daemon.exchange.isBehind(initiator) ?? false,
       statements: (): Statements => statements,
     },
-    parts.folder,
+    folder,
     parts.waiting,
   );
   const base: Omit<AssembledDaemon['context'], 'statements'> = {

@@ -48,6 +48,7 @@ import { CLAIM_SCHEMAS } from './claims/claim-messages.js';
 import { DISK_CONDITIONS } from './disk-watch.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
 import { LIMIT_SCHEMAS } from './limits/limit-messages.js';
+import { DELAYS } from './not-now.js';
 import { END_STATES } from './requests/states.js';
 import { STATEMENT_SCHEMAS } from './statements/statement.js';
 
@@ -151,6 +152,7 @@ export const CONTROL_SCHEMAS = {
       .strictObject({
         mode: z.enum(['manual', 'policy', 'auto', 'command']),
         folder: z.string().regex(/^[0-9a-f]{16}$/),
+        isRecovering: z.literal(true).exactOptional(),
       })
       .exactOptional(),
   }),
@@ -173,6 +175,11 @@ export const CONTROL_SCHEMAS = {
   }),
   /** The receiver's request is waiting for approvers at the sender. This cancels any earlier `answer`. */
   waits: z.strictObject({ id }),
+  /**
+   * The sender cannot decide on the receiver's request yet, whatever approvers do. This cancels any earlier
+   * `answer` or `waits`, and one of those follows when the sender is ready.
+   */
+  'not-now': z.strictObject({ id, why: z.enum(DELAYS) }),
   /**
    * Some parties have approved the sender's request, but the parties in `by` are still waiting for approvers.
    * The receiver then asks the approvers at its own console to give the missing approvals.

@@ -52,6 +52,7 @@ import { Deletions } from './keys/deletions.js';
 import { Epochs } from './keys/epochs.js';
 import { Recovery } from './keys/recovery.js';
 import { PoolRefiller } from './presignatures/refiller.js';
+import type { PeerFacts } from './requests/chooser.js';
 import { DurableRequests } from './requests/durable/durable-requests.js';
 import { Initiator } from './requests/initiator.js';
 import type { OwnRequest, RequestCaller } from './requests/own-request.js';
@@ -101,7 +102,12 @@ export class Daemon implements Disposable {
     this.clocks = new ClockReports(context, logger);
     this.epochs = new Epochs(context);
     this.attributes = new AttributeDifferences(context);
-    this.initiator = new Initiator(context, (peer) => this.epochs.differsInAny(peer), {
+    const peers: PeerFacts = {
+      isUnwell: (peer) => this.epochs.differsInAny(peer) || this.exchange.isUnwell(peer),
+      answersAtOnce: (peer) =>
+        ['policy', 'auto'].includes(this.exchange.greetingOf(peer)?.signer?.mode ?? ''),
+    };
+    this.initiator = new Initiator(context, peers, {
       used: (kind, count) => this.#refiller.used(kind, count),
       ranDry: (kind) => this.#refiller.ranDry(kind),
       deferred: (own) => this.reviews.review(own.request.id),
@@ -145,6 +151,10 @@ export class Daemon implements Disposable {
       logger,
       caughtUp: (party) => this.reviews.reviewAll(({ from }) => from === party),
     });
+    recoveryStateOf(context.store).changed = () => {
+      this.exchange.recoveryChanged();
+      this.reviews.recoveryChanged();
+    };
     this.confirmations = new Confirmations(context, logger);
     this.holdings = new Holdings(context, this);
     this.refreshPreviews = new RefreshPreviews(context);
@@ -260,7 +270,10 @@ export class Daemon implements Disposable {
       for (const peer of partiesOf(cluster)) if (peer !== self) post(peer, 'disk', { condition });
     } else if (condition === 'stalled' || before === 'stalled')
       // Open requests keep a peer that is merely slow, because it does finish them.
-      void this.#runOrShutDown(() => this.initiator.answers.diskChanged(party));
+      void this.#runOrShutDown(() => {
+        this.initiator.answers.diskChanged(party);
+        if (condition === 'stalled') this.participant.stalled(party);
+      });
   }
 
   /**
@@ -405,6 +418,7 @@ export class Daemon implements Disposable {
       return this.exchange.greeted(from, body);
     },
     waits: (from, body) => this.initiator.answers.waits(from, toHex(body.id)),
+    'not-now': (from, body) => this.initiator.answers.waits(from, toHex(body.id), body.why),
     'approvals-wanted': (from, body) => this.participant.approvalsWanted(from, toHex(body.id), body.by),
     request: async (from, body) => {
       this.reviews.opened();

@@ -241,7 +241,7 @@ export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): Val
  * Whether this party must refuse the request while it is recovering the key. *Recovering* means that it has
  * restored the key from a backup, and still waits for the other holders to confirm the key's state.
  *
- * Signing is refused. A resharing is allowed only in two cases:
+ * Its own signing is refused, and a peer's waits (participant.ts). A resharing is allowed only in two cases:
  *
  * - This party does not contribute a share to it.
  * - It adds no holders, and comes from this party or from a trusted peer (`--trust`). This lets the operator
@@ -249,7 +249,7 @@ export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): Val
  *   the only holder that knows of a freeze.
  */
 function mustWaitForRecovery({ store }: KeyHolder, { from, content, facts }: ReceivedRequest): boolean {
-  if (content.operation !== 'reshare') return facts.quorum !== undefined;
+  if (content.operation !== 'reshare') return facts.quorum !== undefined && from === store.party;
   const isTrusted = from === store.party || recoveryStateOf(store).trusted.includes(from);
   return content.holders.includes(store.party) && !(isTrusted && content.newcomers.length === 0);
 }

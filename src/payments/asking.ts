@@ -76,7 +76,8 @@ export class Asking {
   /** Looks at the payment request of these jobs, which have no open signing. */
   follow(jobs: readonly Job[]): void {
     const { daemon, context } = this.#parts.service;
-    const { request, signers } = grantOf(jobs[0]!.state)!.asked!;
+    const asked = grantOf(jobs[0]!.state)!.asked!;
+    const { request, signers } = asked;
     const own = daemon.durable.isOpen(request) ? daemon.initiator.find(request) : undefined;
     if (!daemon.durable.isOpen(request)) this.#ended(jobs);
     if (own === undefined) return;
@@ -86,15 +87,15 @@ export class Asking {
       (name, at) => (signerOf(this.#parts, name)?.folder ?? folders[at]) !== folders[at],
     );
     if (lost !== undefined) this.askAgain(request, `the state folder of ${lost} has been replaced`);
-    const away = signers.filter((name) => signerOf(this.#parts, name) === undefined);
-    const isHeld = away.length > 0 && context.statements.decisions.approvalsOf(request).length > 0;
+    const away = awayText(this.#parts, asked);
+    const isHeld = away !== undefined && context.statements.decisions.approvalsOf(request).length > 0;
     watched.awaySince =
       isHeld && own.quorumTracker.approvals.has(context.self)
         ? (watched.awaySince ?? context.clock.millis())
         : undefined;
     if (context.clock.millis() < (watched.awaySince ?? Infinity) + TAKEOVER_MILLIS) return;
     watched.awaySince = Infinity;
-    this.held(request, awayText(away));
+    this.held(request, away!);
   }
 
   /** Replaces a payment request with a new one for its unsigned rows. */

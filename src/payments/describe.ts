@@ -122,13 +122,15 @@ export async function describePayment(parts: PaymentParts, known: Known): Promis
 
 /** Returns what holds a job of this party up, unless that is an approval or a signing. */
 export function obstacleOf(parts: PaymentParts, job: Job): string | undefined {
-  const { self, isUp } = parts.service.context;
-  const away = grantOf(job.state)?.asked?.signers.filter((name) => name !== self && !isUp(name)) ?? [];
+  const { state } = job;
+  const asked = grantOf(state)?.asked;
+  const trouble = state.is === 'signing' && parts.service.daemon.initiator.troubleOf(state.signing.request);
   if (job.isHeld) return WITHDRAWN_TEXT;
   return (
     job.reason ??
     (job.behind && behindText(parts, job.order, job.behind)) ??
-    (away.length > 0 ? awayText(away) : undefined)
+    (asked && awayText(parts, asked)) ??
+    (trouble ? `waits, because ${trouble}` : undefined)
   );
 }
 

@@ -73,8 +73,18 @@ export function areSigners({ service }: PaymentParts, key: string, signers: read
   );
 }
 
-export const awayText = (away: readonly PartyName[]): string =>
-  `waits for ${away.join(', ')}, which must sign it and is not connected: speed it up to ask again with other signers`;
+/** Says why the named signers of a payment request cannot all sign now. Returns undefined if they can. */
+export function awayText(
+  { service: { context, daemon } }: PaymentParts,
+  { request, signers }: NonNullable<Grant['asked']>,
+): string | undefined {
+  const away = signers.filter((name) => name !== context.self && !context.isUp(name));
+  const trouble = daemon.initiator.troubleOf(request);
+  const advice = 'speed it up to ask again with other signers';
+  if (away.length > 0)
+    return `waits for ${away.join(', ')}, which must sign it and is not connected: ${advice}`;
+  return trouble && `waits for its signers, because ${trouble}: ${advice}`;
+}
 
 export const tooFewSigners = (): MpcError =>
   new MpcError('UNREACHABLE', 'too few parties can be reached to sign', {

@@ -19,7 +19,7 @@ import type { Leading } from './leading.js';
 import { type ChainAccount, groupsOf, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
 import { type Failure, failureOf, signedOf, signingsOf, submit } from './requests.js';
-import { hasHook, hasRulesOnlyAtPeers, isByPeople, signerOf } from './signers.js';
+import { awayText, hasHook, hasRulesOnlyAtPeers, isByPeople } from './signers.js';
 import { grantOf, requestOf, type State } from './state.js';
 
 /** The maximum number of an account's payments that are signed, but not mined. */
@@ -80,7 +80,8 @@ export class Signer {
         if (this.#hasStalled(states[0]!, isKept || this.#getsOn(request)))
           for (const job of alike) {
             // A row whose signer is away is not due, and must be first in line when that is back.
-            const isAway = states[0]!.grant.asked?.signers.some((each) => !signerOf(this.#parts, each));
+            const { asked } = states[0]!.grant;
+            const isAway = asked && awayText(this.#parts, asked);
             this.#interrupt(job, 'its signers have not signed it in time', isAway ? 0 : TICK_MILLIS);
           }
         continue;
@@ -150,7 +151,6 @@ export class Signer {
 
   /** Returns the jobs that may be signed, in the order of their turns. */
   #due(jobs: readonly Job[]): Job[] {
-    const { isUp, self } = this.#parts.service.context;
     const unsigned = jobs.filter(
       ({ state, isClear, isHeld }) => state.is === 'unsigned' && isClear && !isHeld,
     );
@@ -161,7 +161,7 @@ export class Signer {
       const [first] = alike as [Job];
       const { asked } = grantOf(first.state)!;
       const isDue = asked
-        ? this.#asking.isApproved(first.state) && asked.signers.every((each) => each === self || isUp(each))
+        ? this.#asking.isApproved(first.state) && awayText(this.#parts, asked) === undefined
         : !this.#asking.waitsForCall(first);
       if (!isDue)
         for (const job of alike)
@@ -328,9 +328,8 @@ export class Signer {
   #getsOn(request: string): boolean {
     const { daemon, context } = this.#parts.service;
     const own = daemon.initiator.find(request);
-    return (
-      own?.peers.every(context.isUp) === true && (own.isApproved || hasHook(this.#parts, this.#account.key))
-    );
+    const areWell = own?.peers.every(context.isUp) === true && !daemon.initiator.troubleOf(request);
+    return areWell && (own.isApproved || hasHook(this.#parts, this.#account.key));
   }
 
   /** One crash must not stop the account, so a nonce that stays unsigned becomes free again. */

@@ -141,6 +141,11 @@ export function giveApproval(
   // not decoded it yet, or has replaced it with a request to another quorum.
   const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, self, id);
   const { policy } = policyApprovals.file;
+  // The approver would sign the hash of an outdated policy, and the approval would count nowhere.
+  if (request && daemon.exchange.mayHaveSuccessor(request.from))
+    throw new MpcError('FORBIDDEN', `${self} has not caught up with the approval policy of ${request.from}`, {
+      hint: 'approve at the console of another party, or try again later',
+    });
   // The approval of a suspended approver can never count, so it is verified but not stored. The command still
   // succeeds and returns the state of the request, because applications do not expect an error here.
   if (request && policy && statements.suspended.has(approval.person))

@@ -10,10 +10,16 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
+import { troubleText } from '../daemon/not-now.js';
 import type { Hold } from '../daemon/requests/chooser.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
-import { paymentRequestOf, type ReceivedRequest, type ValidRequest } from '../daemon/validate-request.js';
+import {
+  approvalRequest,
+  paymentRequestOf,
+  type ReceivedRequest,
+  type ValidRequest,
+} from '../daemon/validate-request.js';
 import type { CommitState } from '../storage/audit/commit-state.js';
 import { describeFrozen } from './describe-frozen.js';
 import type { RequestDescription } from './schemas.js';
@@ -32,6 +38,8 @@ export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTa
   readonly commitState: CommitState;
   /** For this party's own request: what it waits for, although a quorum has approved it. */
   readonly hold: Hold | undefined;
+  /** Says which of the request's parties count as down although they are connected, and why. */
+  readonly trouble: string | undefined;
 }
 
 /** All open requests, the oldest first. */
@@ -101,13 +109,17 @@ export function absentSignersOf(context: PublicContext, listed: ListedRequest): 
 
 /** Says why a request waits, if approvers can do nothing about it. */
 export const waitReasonOf = (context: PublicContext, listed: ListedRequest): string | undefined => {
-  const { request, state, hold } = listed;
+  const { request, valid, state, hold, trouble } = listed;
   const away = absentSignersOf(context, listed);
   const isApprovedForPeer = state === 'approved' && request.from !== context.self;
   if (hold === 'freeze' || ((isApprovedForPeer || hold === 'rows') && wouldWaitForUnfreeze(context, request)))
     return 'the key is frozen';
   if (away.length > 0)
     return `${joined(away)} must sign its payments, and ${away.length === 1 ? 'is' : 'are'} not connected`;
+  const { policyApprovals } = context;
+  const needsApprovers = (): boolean =>
+    awaitsApprovers(context, listed) && !(valid && policyApprovals.needsNoApprover(approvalRequest(valid)));
+  if (trouble !== undefined && !needsApprovers()) return trouble;
   if (state === 'approved' && paymentRequestOf(request.content) !== undefined)
     return 'its payments are approved, and are signed only when they can be paid';
   return undefined;
@@ -141,6 +153,7 @@ function ofOwn(own: OwnRequest, initiator: Daemon['initiator']): ListedRequest {
     approvalsWantedBy: isApproved ? [] : own.approvalsWantedBy,
     commitState: own.commitState,
     hold,
+    trouble: initiator.troubleOf(request.id),
     keyTakenBy: state === 'approved' ? initiator.keyTakenBy(own) : undefined,
   };
 }
@@ -160,5 +173,6 @@ function ofPeer(open: PeerRequest, self: PartyName): ListedRequest {
     approvalsWantedBy,
     commitState: open.commitState,
     hold: undefined,
+    trouble: open.delay && troubleText(self, open.delay),
   };
 }

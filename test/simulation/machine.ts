@@ -113,10 +113,10 @@ export interface Deployment {
 
 /**
  * A simulated disk failure. After `successes` more reads or writes, every such access fails for `millis`
- * milliseconds.
+ * milliseconds. With `files`, the audit log and the journal can still be written.
  */
 export interface DiskFault {
-  readonly access: 'read' | 'write';
+  readonly access: 'read' | 'write' | 'files';
   successes: number;
   readonly millis: number;
   readonly began: () => void;
@@ -183,6 +183,8 @@ export class Machine {
   stalledUntil = 0;
   /** If set, the disk is slow instead: until then, each wait for it takes this long. */
   slowMillis: number | undefined;
+  /** The subject of the control messages that do not reach the daemon. */
+  ignored: string | undefined;
   /** A hook with which a dishonest party changes its sessions. */
   distort = (honest: WithSession): WithSession => honest;
   /**
@@ -332,7 +334,7 @@ export class Machine {
       wires.bundleOf(party)?.own.fingerprint ?? toHex(hash('certificate', [party]));
     const router = new SessionRouter(wires.join(self, listener), {
       control: (from, subject, body) => {
-        if (!isAlive()) return;
+        if (!isAlive() || subject === this.ignored) return;
         void daemon.receive(from, subject, body);
         if (isAlive()) watcher?.heard(this, from, subject, body);
       },
@@ -602,7 +604,10 @@ export class Machine {
         this.#access('read');
         return files.get(name)?.slice();
       },
-      replace: (name, contents) => this.#write(isAlive, () => files.set(name, contents.slice())),
+      replace: (name, contents) => {
+        if (isAlive()) this.#access('files');
+        this.#write(isAlive, () => files.set(name, contents.slice()));
+      },
       erase,
       remove: erase,
       sync: () => {},

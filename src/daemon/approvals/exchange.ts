@@ -18,6 +18,7 @@ import { UndecodableError } from '../../core/codec.js';
 import { Semaphore } from '../../core/condition.js';
 import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import type { TransportLogger } from '../../network/log.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import { PolicyOffers } from './offers.js';
@@ -48,7 +49,7 @@ export interface Greeting {
 export interface ExchangeOptions {
   readonly context: Pick<
     DaemonContext,
-    'self' | 'cluster' | 'policyApprovals' | 'rows' | 'isUp' | 'post' | 'emit' | 'clock' | 'signal'
+    'self' | 'cluster' | 'store' | 'policyApprovals' | 'rows' | 'isUp' | 'post' | 'emit' | 'clock' | 'signal'
   >;
   /** The version of ecdsa-mpc that this daemon announces to its peers. */
   readonly version: string;
@@ -86,10 +87,13 @@ export class ApprovalExchange {
   readonly #connected = new Set<PartyName>();
   /** True shortly after startup, while running peers may not have connected yet. */
   #isStarting = true;
+  /** Whether the greetings say that this party is recovering a key. */
+  #isRecovering = false;
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
     this.offers = new PolicyOffers(options.context, this.#greetings);
+    this.#isRecovering = recoveryStateOf(options.context.store).holdsAny;
     options.context.clock.after(DIFFERENCE_MILLIS, () =>
       this.#updateAndReportCaughtUp(() => {
         this.#isStarting = false;
@@ -138,12 +142,12 @@ export class ApprovalExchange {
   isBehind(initiator: PartyName): boolean {
     const { self, cluster } = this.#options.context;
     if (this.#ownHash === undefined) return false;
-    if ([initiator, ...this.#differing].some((peer) => this.#mayHaveSuccessor(peer))) return true;
+    if ([initiator, ...this.#differing].some((peer) => this.mayHaveSuccessor(peer))) return true;
     if (this.#isStarting && [...this.#connected].some((peer) => !this.#greetings.has(peer))) return true;
     const parties = partiesOf(cluster);
     const peers = parties.filter((peer) => peer !== self);
     // A peer is unconfirmed if it has sent no greeting, or if it may have a successor of this party's policy.
-    const unconfirmed = peers.filter((peer) => !this.#greetings.has(peer) || this.#mayHaveSuccessor(peer));
+    const unconfirmed = peers.filter((peer) => !this.#greetings.has(peer) || this.mayHaveSuccessor(peer));
     // A policy change needs more than half of all parties. If the unconfirmed peers are at most half, they
     // cannot have made a change on their own.
     if (2 * unconfirmed.length <= parties.length) return false;
@@ -153,8 +157,22 @@ export class ApprovalExchange {
     return this.#isStarting || unconfirmed.length === peers.length;
   }
 
+  /** Whether `peer` is recovering a key, or has another approval policy that is not newer than this party's. */
+  isUnwell(peer: PartyName): boolean {
+    const { policy, signer } = this.#greetings.get(peer) ?? {};
+    const differs = signer?.mode === 'policy' && this.#ownHash !== undefined && policy !== this.#ownHash;
+    return signer?.isRecovering === true || (differs && !this.mayHaveSuccessor(peer));
+  }
+
+  /** Tells the peers when the last recovered key may sign again. */
+  recoveryChanged(): void {
+    const before = this.#isRecovering;
+    this.#isRecovering = recoveryStateOf(this.#options.context.store).holdsAny;
+    if (before !== this.#isRecovering) for (const peer of this.#peersUp()) this.#greet(peer);
+  }
+
   /** Whether `peer` has a different approval policy and may still send a successor of this party's policy. */
-  #mayHaveSuccessor(peer: PartyName): boolean {
+  mayHaveSuccessor(peer: PartyName): boolean {
     const own = this.#options.context.policyApprovals.file.policy;
     const theirs = this.#greetings.get(peer)?.policy;
     if (own === undefined || theirs === undefined) return false;
@@ -163,7 +181,7 @@ export class ApprovalExchange {
 
   /** Records that `peer` cannot supply a successor of the approval policy whose hash is `hash`. */
   noChangeAfter(peer: PartyName, hash: string | undefined): void {
-    if (hash === this.#ownHash && this.#mayHaveSuccessor(peer))
+    if (hash === this.#ownHash && this.mayHaveSuccessor(peer))
       this.#updateAndReportCaughtUp(() => this.#withoutSuccessor.set(peer, hash));
   }
 
@@ -228,14 +246,8 @@ export class ApprovalExchange {
   proposalRejected(text: string): void {
     const { policyApprovals, post } = this.#options.context;
     const fingerprints = fingerprintsIn(parseAcceptedPolicy(text, 'the rejected approval policy'));
-    try {
-      for (const use of policyApprovals.people.withdrawInvitations(new Set(fingerprints.keys())))
-        for (const peer of this.#peersUp()) post(peer, 'enrolment', use);
-    } catch (error) {
-      // Only log the error, because the rejected request must end even if the disk is full.
-      if (!(error instanceof MpcError)) throw error;
-      this.#options.logger.warn({ reason: error.message }, 'the rejection of new passkeys was not stored');
-    }
+    for (const use of policyApprovals.people.withdrawInvitations(new Set(fingerprints.keys())))
+      for (const peer of this.#peersUp()) post(peer, 'enrolment', use);
   }
 
   async greeted(peer: PartyName, greeting: ControlBody<'greeting'>): Promise<void> {
@@ -282,12 +294,13 @@ export class ApprovalExchange {
   /** Sends `peer` this daemon's version, approval policy hash, console origin and approval mode. */
   #greet(peer: PartyName): void {
     const { context, version } = this.#options;
-    const { file } = context.policyApprovals;
+    const { file, mode } = context.policyApprovals;
+    const signer = { mode, folder: context.rows.folder };
     context.post(peer, 'greeting', {
       version,
       policy: file.policy === undefined ? null : fromHex(file.policy.hash)!,
       console: this.consoleOf(context.self) ?? null,
-      signer: { mode: context.policyApprovals.mode, folder: context.rows.folder },
+      signer: this.#isRecovering ? { ...signer, isRecovering: true } : signer,
     });
   }
 

@@ -24,8 +24,10 @@ import { fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { SigningSession } from '../limits/cluster-limits.js';
+import type { Delay } from '../not-now.js';
 import { Admission, digestOf } from './admission.js';
 import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
 import { ClusterWarnings } from './cluster-warnings.js';
@@ -150,8 +152,7 @@ export class PolicyApprovals {
     throwIfAborted(signal);
     this.#context.statements().decisions.logged(request.id);
     return (
-      this.decisionOn(request) ??
-      this.#waiting.wait(request, signal, 'policy', this.#needsNoApprover(request))
+      this.decisionOn(request) ?? this.#waiting.wait(request, signal, 'policy', this.needsNoApprover(request))
     );
   }
 
@@ -166,18 +167,31 @@ export class PolicyApprovals {
       this.#waiting.handOver(request.id);
     const decision = this.#waiting.waitsForPolicy(request.id) ? this.decisionOn(request) : undefined;
     if (decision !== undefined) this.#waiting.decide(request.id, decision);
-    else if (this.#waiting.isQuiet(request.id) && !this.#needsNoApprover(request))
+    else if (this.#waiting.isQuiet(request.id) && !this.needsNoApprover(request))
       this.#waiting.announce(request.id);
     else if (this.waitsForPeople(request) && !this.#waiting.isQuiet(request.id)) this.stillWaits(request);
   }
 
   /**
-   * Whether the request waits only because this party's policy may be outdated. Approvers can do nothing
-   * about such a request, so they are not notified.
+   * Returns why this party cannot decide on a waiting request yet, even if approvers approve it. Approvals
+   * that are given under the initiator's policy do not count at a party that is behind.
    */
-  #needsNoApprover(request: ApprovalRequest): boolean {
-    const verdict = this.isBehind(request.from) ? this.verdictOn(request) : undefined;
+  delayOf(request: ApprovalRequest): Delay | undefined {
+    if (this.#isRecovering(request)) return 'recovery';
+    if (this.isBehind(request.from)) return 'policy';
+    return this.needsNoApprover(request) ? 'totals' : undefined;
+  }
+
+  /** Whether the request waits only for this party to catch up. Approvers are not notified of it. */
+  needsNoApprover(request: ApprovalRequest): boolean {
+    const mayWait =
+      this.isBehind(request.from) || this.#isRecovering(request) || this.#context.limits.awaitsTotals;
+    const verdict = mayWait && this.file.policy ? this.verdictOn(request) : undefined;
     return verdict?.is === 'wait' && verdict.until === 'caught up';
+  }
+
+  #isRecovering({ operation, key }: ApprovalRequest): boolean {
+    return operation === 'sign' && key !== undefined && recoveryStateOf(this.#context.store).isHeld(key);
   }
 
   /**
@@ -265,6 +279,7 @@ export class PolicyApprovals {
       basis,
       policy,
       isBehind: policy === this.file.policy && this.isBehind(request.from),
+      isRecovering: this.#isRecovering(request),
       key: this.#namesOf(request),
       approvals: decisions
         .approvalsOf(basis?.is === 'rows' ? basis.of.id : (request.lot ?? request.id))

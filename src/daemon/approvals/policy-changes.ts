@@ -45,7 +45,7 @@ export class PolicyChanges {
   }
 
   /**
-   * Verifies and applies a change that this party missed. Valid gate records prove that it is too late to
+   * Verifies and applies a change that this party missed. Current gate records prove that it is too late to
    * stop the change. So it is applied even if an approver has rejected it, or if one of its approvers is
    * suspended.
    *
@@ -72,10 +72,9 @@ export class PolicyChanges {
       console: checkPasskeyApproval(inForce, id, approval),
     }));
     const request = { from, client: content.client ?? undefined, operation: 'approvals', messages: [] };
-    const judgement = evaluatePolicy(inForce, request, given, {
-      now: new Date(change.at ?? timeOf(content.nonce)),
-      spent: () => '0',
-    });
+    const { decisions, suspended } = this.#context.statements();
+    const inputs = { now: new Date(change.at ?? timeOf(content.nonce)), spent: () => '0' };
+    const judgement = evaluatePolicy(inForce, request, given, inputs);
     const isApproved = judgement.decision === 'approved';
     const gateRecords = genuineRecords(identity, id, change.gateRecords);
     // At some parties, the operator decides on policy changes, and approvers do not. Such a party accepts its
@@ -92,7 +91,12 @@ export class PolicyChanges {
     const senders = [...this.#relayedChangeIds.keys()].filter(
       (peer) => this.#relayedChangeIds.get(peer) === id,
     );
-    if (!isCommittedByMajority(this.#context, { id, from }, gateRecords, new Set(senders))) return false;
+    const isOpposed =
+      decisions.isStopped(from, id) ||
+      (isApproved &&
+        evaluatePolicy(inForce, request, given, { ...inputs, suspended }).decision !== 'approved');
+    if (!isCommittedByMajority(this.#context, { id, from, isOpposed }, gateRecords, new Set(senders)))
+      return false;
     const proof = { ...change, approvals: isApproved ? approvals : [], gateRecords };
     file.change(file.missed(content.text), id, proof, senders.toSorted());
     return true;

@@ -31,6 +31,8 @@ export interface VerdictInputs {
   readonly policy: ApprovalPolicy;
   /** Whether this party may have missed a change that replaces `policy`. */
   readonly isBehind: boolean;
+  /** Whether this party is recovering the key, and may not know its name, or that it is frozen. */
+  readonly isRecovering?: boolean;
   readonly key: KeyNames;
   readonly basis?: PaymentBasis | undefined;
   readonly approvals: readonly VerifiedApproval[];
@@ -68,14 +70,37 @@ export type Verdict = { readonly judgement: PolicyEvaluation } & (
 );
 
 /**
- * Computes the verdict. Three obstacles may be temporary, so they normally make a request wait instead of
+ * Computes the verdict. Some obstacles may be temporary, so they normally make a request wait instead of
  * denying it:
  *
  * - An approver is suspended: that person's approvals do not count until an operator lifts the suspension.
  * - Another request has reserved part of a limit.
  * - This party may have missed a policy change.
+ * - This party has lost its state folder, and is recovering the key or the spend totals. That delays only the
+ *   requests of peers, which cannot choose where they are asked.
  */
 export function verdictOf(inputs: VerdictInputs): Verdict {
+  const verdict = verdictOfRules(inputs);
+  const { judgement } = verdict;
+  const { request, rejection, basis, self, useOf } = inputs;
+  if (request.from === self || rejection !== undefined || basis?.is === 'refused') return verdict;
+  const isDelayed = inputs.isRecovering
+    ? verdict.is !== 'wait' || verdict.until === 'reservation ended'
+    : verdict.is === 'deny' &&
+      judgement.nearest.some(
+        ({ failures }) =>
+          failures.length > 0 && failures.every(({ total }) => total && useOf?.(total).isUnknown),
+      );
+  return isDelayed ? untilCaughtUp(judgement) : verdict;
+}
+
+const untilCaughtUp = (judgement: PolicyEvaluation): Verdict => ({
+  is: 'wait',
+  until: 'caught up',
+  judgement: { ...judgement, decision: 'waiting' },
+});
+
+function verdictOfRules(inputs: VerdictInputs): Verdict {
   const { request, policy, key, approvals, rejection, suspended, spent, spentOrReserved, replaced, now } =
     inputs;
   const { basis } = inputs;
@@ -134,9 +159,7 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
       };
     }
   }
-  return inputs.isBehind
-    ? { is: 'wait', until: 'caught up', judgement: { ...judgement, decision: 'waiting' } }
-    : deny();
+  return inputs.isBehind ? untilCaughtUp(judgement) : deny();
 }
 
 /** The largest figure counts, so one dishonest party can use up a limit. Operators must learn which one. */

@@ -77,6 +77,14 @@ const SEEN_MILLIS = 15_000;
  */
 const BALLOTS_BEFORE_CONTEST = 4;
 
+/** The times are monotonic. */
+interface Reservation {
+  readonly nonce: number;
+  readonly ballot: Ballot;
+  readonly since: number;
+  readonly renewedAt: number;
+}
+
 export class Claims implements Disposable {
   readonly store: ClaimStore;
   readonly copies: Copies;
@@ -93,8 +101,8 @@ export class Claims implements Disposable {
   /** The monotonic time at which a peer has last heeded a leader that this party is not connected to. */
   readonly #seenAt = new Map<PartyName, number>();
 
-  /** The monotonic time at which each reservation was stored, or first seen after the start. */
-  readonly #reservedAt = new WeakMap<Claim, number>();
+  /** By the name of a payment: its reservation, as this party has seen it since its start. */
+  readonly #reservations = new Map<string, Reservation>();
   readonly #cachedProofOf = memoized((claim: Claim) => this.#proofOf(claim));
 
   constructor(context: ClaimsContext) {
@@ -104,11 +112,21 @@ export class Claims implements Disposable {
     this.copies = new Copies(context, this.store, (claim, from) => this.#take(claim, from));
     this.otherNonces = new OtherNonces(context, (key) => this.copies.holdersOf(key));
     this.store.watchers.add((name, claim) => {
-      const { promised, isChosen, reserved } = claim;
-      if (reserved !== undefined) this.#reservedAt.set(claim, context.clock.millis());
+      const { promised, isChosen } = claim;
+      this.#noteReservation(name, claim);
       const ballot = this.#unused.get(name)?.ballot;
       if (ballot && (isChosen || compareBallots(ballot, promised) !== 0)) this.#unused.delete(name);
     });
+  }
+
+  /** A higher ballot renews a reservation. A mere copy of the claim does not. */
+  #noteReservation(name: string, { reserved: nonce, promised: ballot, isChosen }: Claim): void {
+    const [known, now] = [this.#reservations.get(name), this.#context.clock.millis()];
+    if (nonce === undefined || isChosen) this.#reservations.delete(name);
+    else if (known?.nonce !== nonce || known.ballot.party !== ballot.party)
+      this.#reservations.set(name, { nonce, ballot, since: now, renewedAt: now });
+    else if (known.ballot.number !== ballot.number)
+      this.#reservations.set(name, { ...known, ballot, renewedAt: now });
   }
 
   #isLeading(name: string): boolean {
@@ -125,14 +143,17 @@ export class Claims implements Disposable {
    * leader can go on, so that an outage or a freeze at one party holds nobody up.
    */
   holderOf(account: KeyAccount, nonce: number, except?: string): Claim | undefined {
-    const { self, limits, clock } = this.#context;
+    const { self, limits, clock, disks } = this.#context;
     const isLive = (claim: Claim): boolean => {
       const {
         order,
         promised: { party },
       } = claim;
-      if (!this.#reservedAt.has(claim)) this.#reservedAt.set(claim, clock.millis());
-      if (clock.millis() >= this.#reservedAt.get(claim)! + RESERVATION_MILLIS) return false;
+      this.#noteReservation(nameOf(order), claim);
+      const { since = -Infinity, renewedAt = since } = this.#reservations.get(nameOf(order)) ?? {};
+      // A leader with a slow disk could otherwise renew its reservation for minutes.
+      const isSlow = party !== self && disks.conditionOf(party) !== 'ok';
+      if (clock.millis() >= (isSlow ? since : renewedAt) + RESERVATION_MILLIS) return false;
       return party === self
         ? this.#isLeading(nameOf(order))
         : this.#canGoOn(party, order.key) && !limits.ignored.includes(party);

@@ -33,7 +33,17 @@ export const cursorSchema = z.strictObject({ upTo: z.int(), loss: z.int() });
 
 export type ClaimsContext = Pick<
   DaemonContext,
-  'self' | 'cluster' | 'store' | 'journal' | 'clock' | 'random' | 'signal' | 'isUp' | 'post' | 'synced'
+  | 'self'
+  | 'cluster'
+  | 'store'
+  | 'journal'
+  | 'clock'
+  | 'random'
+  | 'signal'
+  | 'isUp'
+  | 'post'
+  | 'synced'
+  | 'disks'
 > & { readonly limits: Pick<DaemonContext['limits'], 'ignored' | 'isOldCopy'> };
 
 export class Copies implements Disposable {

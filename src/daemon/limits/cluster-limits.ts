@@ -378,14 +378,18 @@ export class ClusterLimits implements Disposable {
     });
   }
 
+  /** Whether a total may be unknown, because the state folder is new and a peer has not reported yet. */
+  get awaitsTotals(): boolean {
+    this.#awaited ??= awaitedWitnesses(this.#context.store, this.ignored);
+    return this.#awaited.length > 0;
+  }
+
   #unknownUntil(policy: ApprovalPolicy, { rule, sum, period }: TotalKey): number {
     const { store, clock } = this.#context;
     const loss = recoveryStateOf(store).folder;
     if (loss === null) return 0;
     const until = forgottenAt(loss.at, period, accountOf(policy, rule, sum).monthZone);
-    if (until < boundsOf(clock).settled) return 0;
-    this.#awaited ??= awaitedWitnesses(store, this.ignored);
-    return this.#awaited.length === 0 ? 0 : until;
+    return until >= boundsOf(clock).settled && this.awaitsTotals ? until : 0;
   }
 
   /**
@@ -410,7 +414,6 @@ export class ClusterLimits implements Disposable {
     this.#saveTimer ??= this.#context.clock.after(SAVE_MILLIS, () => this.#save());
   }
 
-  /** Writes the reports. If that fails, the next change tries again. */
   #save(): void {
     this.#saveTimer?.[Symbol.dispose]();
     this.#saveTimer = undefined;

@@ -1,24 +1,29 @@
 /**
  * Chooses the quorum that executes each request of this party. The chooser proposes a quorum and collects the
- * approvals of its parties. These parties then make an *attempt*, which is one try to execute the request. If
- * a party refuses, fails or stays disconnected, the chooser proposes another quorum. If no quorum is left, it
- * ends the request.
+ * approvals of its parties. These parties then make an *attempt*, which is one try to execute the request.
+ * A peer can be out of the way in three degrees:
  *
- * - An *excluded* party is not chosen for the request any more (`withheld` in the code).
- * - A signer *releases* its partial signature when it sends or uses it. Each signer releases at most one
- *   partial signature for a request.
- * - An *interrupted* attempt (`cutOff` in the code) has failed after this party stored its partial signature
- *   on disk. The same signers can finish that attempt later.
+ * - It is *put last* after a failed attempt, and another quorum is tried.
+ * - It *counts as down* while it is disconnected, or has a {@link Trouble}. Another quorum takes over if there
+ *   is one, and otherwise the request waits.
+ * - It is *excluded* for good (`withheld` in the code) if it refuses the request, or fails a check of the
+ *   protocol. If no quorum is left, the request ends.
+ *
+ * A signer *releases* its partial signature when it sends or uses it, and releases at most one for a request.
+ * An *interrupted* attempt (`cutOff` in the code) has failed after this party stored its partial signature on
+ * disk. The same signers can finish that attempt later.
  */
-import { MpcError, type PartyName } from '../../core/errors.js';
+import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import { withOtherQuorum } from '../../party/quorum.js';
+import { BusyError } from '../busy-error.js';
+import { type Trouble, troubleText } from '../not-now.js';
 import { paymentRequestOf, requestEvent, type ValidRequest } from '../validate-request.js';
 import type { Announcer } from './announcer.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { type PeerExclusion, QuorumTracker, type QuorumTrackerContext } from './quorum-tracker.js';
 
-/** How long a request waits for a disconnected peer to reconnect before another peer is asked instead. */
+/** How long a request waits for a disconnected or silent peer before another peer is asked instead. */
 export const ABSENT_MILLIS = 15_000;
 
 /**
@@ -27,10 +32,7 @@ export const ABSENT_MILLIS = 15_000;
  */
 const PROPOSED_MILLIS = 1_000;
 
-/**
- * Added to a peer's failure count to make that peer the last choice. It applies if the peer's shares do not
- * match this party's, or if its disk hangs.
- */
+/** Added to the failure count of a peer that probably cannot sign, to make that peer the last choice. */
 const LAST_CHOICE_PENALTY = 1_000_000;
 
 /** A peer with a slow disk is chosen after the healthy peers, but before those that cannot sign. */
@@ -48,27 +50,43 @@ const BUSY_ATTEMPTS = 12;
  */
 export type Hold = 'freeze' | 'rows';
 
+/** What the peers have said about themselves. */
+export interface PeerFacts {
+  /** Whether the peer is recovering, is behind on the approval policy, or has shares that do not fit. */
+  readonly isUnwell: (peer: PartyName) => boolean;
+  /** Whether the peer answers without asking an operator or a hook, which may take any time. */
+  readonly answersAtOnce: (peer: PartyName) => boolean;
+}
+
+/** The errors that prove that a party has not followed the protocol. */
+const FAILED_CHECKS: readonly ErrorCode[] = ['PROTOCOL', 'EQUIVOCATION'];
+
+/** The errors that come from this party, unless they name a peer. */
+const OWN_ERRORS: readonly ErrorCode[] = ['BUG', 'FILE', 'INTERRUPTED', 'REJECTED', 'USAGE'];
+
 export class Chooser {
   readonly #context: InitiatorContext;
   readonly #quorumTrackerContext: QuorumTrackerContext;
   readonly #announcer: Announcer;
-  readonly #isStale: (peer: PartyName) => boolean;
+  readonly #peers: PeerFacts;
   /** Called when the parties for a request have been chosen, or when that choice has been cleared. */
   readonly #changed: (own: OwnRequest) => void;
   /** For each peer, the number of consecutive requests that have failed because of it. */
   readonly #failures = new Map<PartyName, number>();
+  /** The monotonic time of each peer's latest answer to any request. */
+  readonly #heardAt = new Map<PartyName, number>();
   readonly #holds = new WeakMap<OwnRequest, Hold>();
 
   constructor(
     context: InitiatorContext,
     announcer: Announcer,
-    isStale: (peer: PartyName) => boolean,
+    peers: PeerFacts,
     changed: (own: OwnRequest) => void,
   ) {
     const { self, store, clock, policyApprovals, fingerprintOf } = context;
     this.#context = context;
     this.#announcer = announcer;
-    this.#isStale = isStale;
+    this.#peers = peers;
     this.#changed = changed;
     this.#quorumTrackerContext = {
       ...{ self, store, clock, policyApprovals, fingerprintOf },
@@ -86,12 +104,27 @@ export class Chooser {
   failuresOf(peer: PartyName): number {
     return (
       (this.#failures.get(peer) ?? 0) +
-      (this.#isStale(peer) ? LAST_CHOICE_PENALTY : DISK_PENALTIES[this.#context.disks.conditionOf(peer)])
+      (this.#peers.isUnwell(peer)
+        ? LAST_CHOICE_PENALTY
+        : DISK_PENALTIES[this.#context.disks.conditionOf(peer)])
     );
   }
 
   holdOf(own: OwnRequest): Hold | undefined {
     return this.#holds.get(own);
+  }
+
+  /** Says which connected peers of the request's quorum count as down, and why. */
+  troubleOf(own: OwnRequest): string | undefined {
+    const texts = own.peers.flatMap((peer) => {
+      const trouble = this.#troubleOf(own, peer);
+      return trouble === undefined ? [] : troubleText(peer, trouble);
+    });
+    return texts.join(', and ') || undefined;
+  }
+
+  heardFrom(peer: PartyName): void {
+    this.#heardAt.set(peer, this.#context.clock.millis());
   }
 
   succeeded({ peers }: OwnRequest): void {
@@ -114,75 +147,119 @@ export class Chooser {
   /** Excludes `peer` from the request, and aborts any running attempt in which that peer takes part. */
   exclude(own: OwnRequest, peer: PartyName, withheld: PeerExclusion): void {
     const { quorumTracker } = own;
-    if (withheld.by !== undefined && !quorumTracker.withheld.has(peer)) this.#failed(peer);
+    if (!quorumTracker.withheld.has(peer)) this.#failed(peer);
     quorumTracker.exclude(peer, withheld);
     own.headStart?.callOff();
     if (own.peers.includes(peer)) own.group?.abort(withheld.error);
   }
 
   /**
-   * Proposes a quorum without `peer`, which has not reconnected in time. Does nothing if there is no such
-   * quorum.
+   * Handles a failed attempt in which this party has not released its partial signature. Returns whether the
+   * request gets another attempt.
    */
+  tryAgain(own: OwnRequest, error: MpcError): boolean {
+    const { self, disks, store } = this.#context;
+    const { quorumTracker, peers, request } = own;
+    const cheats = FAILED_CHECKS.includes(error.code) ? peers.filter((p) => error.culprits.includes(p)) : [];
+    for (const peer of cheats) this.exclude(own, peer, { error, by: 'end' });
+    if (cheats.length > 0) return true;
+    const named = this.blame(own, error, true);
+    const isOwn = OWN_ERRORS.includes(error.code) || freezesOf(store).isFrozen(request.facts.key ?? '');
+    if (named.length === 0 && (isOwn || own.commitState !== 'uncommitted')) return false;
+    // If time runs out at a peer first, this party sees only that the peer has given up.
+    const isLate =
+      error.code === 'TIMEOUT' ||
+      (error.code === 'PEER_ABORTED' && [self, ...peers].some((name) => disks.conditionOf(name) !== 'ok'));
+    const mayPass = own.isDurable && (isLate || error.code === 'PEER_LEFT');
+    quorumTracker.putLast(
+      named.length > 0 ? named : peers,
+      mayPass ? undefined : request.participants.parties,
+    );
+    // A durable request can wait for the parties of another quorum to come back.
+    return this.#moveOn(own) || mayPass || (own.isDurable && this.#moveOn(own, () => true));
+  }
+
+  /** Turns to another quorum than that of `peers`, which have held the request up, if there is one. */
+  putLast(own: OwnRequest, peers: readonly PartyName[]): void {
+    own.quorumTracker.putLast(peers);
+    this.#moveOn(own);
+  }
+
+  /**
+   * Called when an attempt must be repeated later. A peer can be busy for long, because a hanging request may
+   * have reserved the rest of its daily limit.
+   */
+  deferred(own: OwnRequest, { culprits }: MpcError): void {
+    const mayMove = !own.request.operation.exclusive && own.partialSignature === 'none';
+    if (culprits.length > 0 && own.attempts >= BUSY_ATTEMPTS && mayMove) this.putLast(own, culprits);
+  }
+
+  /** Turns to a quorum without `peer`, which has not reconnected in time, if there is one. */
   replaceAbsentPeer(own: OwnRequest, peer: PartyName): void {
-    if (own.isApproved || !own.peers.includes(peer) || own.ending !== undefined) return;
-    const other = this.withoutCutOff(own);
-    if (other === undefined) return;
-    // `abandonCutOff` leaves this party's stored partial signature on disk until the next attempt stores a
-    // new one. If the peer reconnects before that, the interrupted attempt can still be finished.
-    own.abandonCutOff();
+    if (own.isApproved || !own.peers.includes(peer) || !this.#moveOn(own)) return;
     this.#failed(peer);
-    this.#propose(own, other);
     this.consider(own);
   }
 
-  /**
-   * Replaces a peer that keeps answering that it is busy, if another quorum is available. That can go on for
-   * long: a hanging request may have reserved the rest of the peer's daily spending limit.
-   */
-  replaceBusyPeer(own: OwnRequest, error: MpcError): void {
-    const [peer] = error.culprits;
-    if (
-      peer === undefined ||
-      own.attempts < BUSY_ATTEMPTS ||
-      own.request.operation.exclusive ||
-      own.partialSignature !== 'none'
-    )
-      return;
-    if (own.quorumTracker.findQuorum((name) => name !== peer && this.#context.isUp(name)))
-      this.exclude(own, peer, { error });
+  #troubleOf({ quorumTracker }: OwnRequest, peer: PartyName): Trouble | undefined {
+    return this.#context.disks.isStalled(peer) ? 'disk' : quorumTracker.troubleOf(peer);
   }
 
-  /** Replaces peers whose disks hang, if another quorum is available. Otherwise the request keeps waiting. */
-  #replaceStalledPeers(own: OwnRequest): void {
-    const { disks, isUp } = this.#context;
-    for (const peer of own.peers) {
-      if (!disks.isStalled(peer) || own.quorumTracker.withheld.has(peer) || own.commitState !== 'uncommitted')
-        continue;
-      // Leave out the peers of an attempt that has stored partial signatures. They may have released theirs,
-      // and then cannot sign this request again.
-      const earlierSigners = own.partialSignature === 'none' ? [] : own.peers;
-      if (
-        own.quorumTracker.findQuorum(
-          (name) => isUp(name) && !disks.isStalled(name) && !earlierSigners.includes(name),
-        )
-      )
-        this.exclude(own, peer, {
-          error: new MpcError('TIMEOUT', `the disk of ${peer} hangs`, { culprits: [peer] }),
-        });
+  #isWell(own: OwnRequest, peer: PartyName): boolean {
+    return this.#context.isUp(peer) && this.#troubleOf(own, peer) === undefined;
+  }
+
+  /**
+   * Proposes the best quorum of the peers that satisfy `isPresent`, if that is a new one. A running attempt is
+   * aborted instead, and its request comes back here. Returns whether there is such a quorum.
+   */
+  #moveOn(own: OwnRequest, isPresent = (peer: PartyName) => this.#isWell(own, peer)): boolean {
+    const { quorumTracker, request } = own;
+    if (own.ending !== undefined || own.commitState === 'partial-released') return false;
+    if (own.step !== 'waiting' && own.commitState !== 'uncommitted') return false;
+    // The peers of an attempt with stored partial signatures may have released theirs, and then cannot sign
+    // this request again.
+    const earlier = own.partialSignature === 'none' ? [] : (own.cutOff ?? request).participants.parties;
+    const other = quorumTracker.findQuorum((peer) => isPresent(peer) && !earlier.includes(peer));
+    if (other === undefined || quorumTracker.hasFailed(other)) return false;
+    if (other.participants.parties.join() === request.participants.parties.join()) return false;
+    own.headStart?.callOff();
+    if (own.step !== 'waiting') own.group?.abort(new BusyError('another quorum can sign sooner'));
+    else {
+      // This leaves the stored partial signature on disk until the next attempt stores a new one. If the peer
+      // comes back before that, the interrupted attempt can still be finished.
+      own.abandonCutOff();
+      own.choose(undefined);
+      this.#changed(own);
+      this.#propose(own, other);
     }
+    return true;
   }
 
-  /**
-   * Finds a quorum of connected parties that can all still create a partial signature. Returns the request
-   * with that quorum, or undefined if there is none. The peers of an interrupted attempt are left out,
-   * because they may have released their partial signatures.
-   */
-  withoutCutOff({ quorumTracker, cutOff, commitState, self }: OwnRequest): ValidRequest | undefined {
-    const signers = cutOff?.participants.parties.filter((name) => name !== self) ?? [];
-    return commitState === 'partial-released'
-      ? undefined
-      : quorumTracker.findQuorum((peer) => this.#context.isUp(peer) && !signers.includes(peer));
+  /** A peer that should answer at once, and has answered no request for a while, counts as down. */
+  #watchSilence(own: OwnRequest): void {
+    const { clock, isUp } = this.#context;
+    const silent = (): PartyName[] =>
+      own.peers.filter(
+        (peer) =>
+          own.notified.has(peer) &&
+          !own.quorumTracker.hasAnswered(peer) &&
+          isUp(peer) &&
+          this.#peers.answersAtOnce(peer),
+      );
+    if (own.request.operation.name !== 'sign' || silent().length === 0) own.stopTimer('silent');
+    else
+      own.startTimer('silent', () =>
+        clock.after(ABSENT_MILLIS, () => {
+          own.stopTimer('silent');
+          for (const peer of silent())
+            if (clock.millis() >= (this.#heardAt.get(peer) ?? -Infinity) + ABSENT_MILLIS) {
+              own.quorumTracker.isUnready(peer, 'silence');
+              this.#failed(peer);
+            }
+          this.consider(own);
+        }),
+      );
   }
 
   /** Makes the parties of `request` finish their interrupted attempt. */
@@ -209,14 +286,16 @@ export class Chooser {
    * {@link PROPOSED_MILLIS} for the proposed quorum.
    */
   consider(own: OwnRequest, isLate = false): void {
-    if (own.ending === undefined) this.#replaceStalledPeers(own);
+    const isHeldUp = own.peers.some((peer) => this.#troubleOf(own, peer) !== undefined) && !this.#moveOn(own);
+    // An attempt that has the key to itself would keep the healthy parties from signing.
+    if (isHeldUp && own.mode === 'exclusive') own.group?.abort(new BusyError('a party cannot go on for now'));
     if (own.step !== 'waiting' || own.ending !== undefined) return;
     const before = own.chosen;
-    if (before !== undefined && (own.cutOff ?? before) === before && own.quorumTracker.isApproved(before))
-      return;
+    const mayRun = !isHeldUp || own.mode !== 'exclusive';
+    if (before && mayRun && (own.cutOff ?? before) === before && own.quorumTracker.isApproved(before)) return;
     if (before !== undefined) own.choose(undefined);
     this.#holds.delete(own);
-    let chosen = this.#hasProposal(own) ? this.#choose(own, isLate) : undefined;
+    let chosen = this.#hasProposal(own) && mayRun ? this.#choose(own, isLate) : undefined;
     if (chosen !== undefined && paymentRequestOf(chosen.content) !== undefined) {
       this.#holds.set(own, 'rows');
       own.condition.changed();
@@ -227,6 +306,7 @@ export class Chooser {
       this.#reportQuorum(own, chosen);
     }
     this.#askForApprovals(own);
+    this.#watchSilence(own);
     if (chosen !== before) this.#changed(own);
   }
 
@@ -276,11 +356,18 @@ export class Chooser {
     );
   }
 
-  /** Returns `error` with a hint that names another quorum which could sign, if there is one. */
-  withHints({ request, quorumTracker }: OwnRequest, error: MpcError): MpcError {
+  /** Returns `error` with a hint that says why a signer was down, or names another quorum which could sign. */
+  withHints(own: OwnRequest, error: MpcError): MpcError {
     const { self, isUp } = this.#context;
+    const { request, quorumTracker } = own;
     const { sharing } = request.participants;
     if (request.facts.quorum === undefined || sharing === undefined) return error;
+    const trouble = error.code === 'TIMEOUT' ? this.troubleOf(own) : undefined;
+    if (trouble !== undefined)
+      return new MpcError('TIMEOUT', error.message, {
+        culprits: error.culprits,
+        hint: `${trouble}: see \`ecdsa-mpc status\` there, and then ask again`,
+      });
     // If the request timed out while it waited for approvers, a hint would not help. Every holder has already
     // been asked, and another quorum would wait for the same approvers.
     if (error.code === 'TIMEOUT' && quorumTracker.lackingApprovals.length > 0) return error;
@@ -301,7 +388,7 @@ export class Chooser {
     const areUp = peers.every(isUp);
     if (proposed !== undefined && areUp) return proposed;
     if (quorumTracker.approvals.size === 1) return undefined;
-    const other = quorumTracker.approved(isUp);
+    const other = quorumTracker.approved((peer) => this.#isWell(own, peer));
     if (other === undefined || isLate || !areUp) return other ?? proposed;
     own.startTimer('proposed', () =>
       clock.after(PROPOSED_MILLIS, () => {
@@ -360,39 +447,20 @@ export class Chooser {
     //   disconnected parties are just restarting.
     const quorumWithDisconnected = own.isDurable ? quorumTracker.findQuorum(() => true) : undefined;
     const other =
-      quorumTracker.findQuorum(isUp) ??
-      (END_STATE_BY_EXCLUSION[obstacle.by ?? 'end'] === 'failed' ? quorumWithDisconnected : undefined);
+      quorumTracker.findQuorum(isUp) ?? (obstacle.by === 'end' ? quorumWithDisconnected : undefined);
     if (other !== undefined) {
       own.stopTimer('absent');
       this.#propose(own, other);
       return true;
     }
-    if (own.isDurable && this.askAgain(own)) return this.#hasProposal(own, mayWait);
     if (mayWait && quorumWithDisconnected !== undefined)
       own.startTimer('absent', () =>
         clock.after(ABSENT_MILLIS, () => {
           if (own.ending === undefined && this.#hasProposal(own, false)) this.consider(own);
         }),
       );
-    else own.end({ error: obstacle.error, state: END_STATE_BY_EXCLUSION[obstacle.by ?? 'end'] });
+    else own.end({ error: obstacle.error, state: END_STATE_BY_EXCLUSION[obstacle.by] });
     return false;
-  }
-
-  /**
-   * Sends the request again to the peers that were excluded only because they timed out or disconnected
-   * during an attempt. If `only` is given, considers just that peer. Returns whether there was any such peer.
-   */
-  askAgain(own: OwnRequest, only?: PartyName): boolean {
-    const { withheld } = own.quorumTracker;
-    const peers = [...withheld].filter(
-      ([peer, { by, error }]) =>
-        peer === (only ?? peer) && by === undefined && ['TIMEOUT', 'PEER_LEFT'].includes(error.code),
-    );
-    for (const [peer] of peers) {
-      own.quorumTracker.readmit(peer);
-      if (own.quorumTracker.asked.has(peer)) this.#announcer.announce(own, peer);
-    }
-    return peers.length > 0;
   }
 
   #propose(own: OwnRequest, request: ValidRequest): void {

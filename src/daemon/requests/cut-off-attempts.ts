@@ -67,8 +67,7 @@ export class CutOffAttempts {
     if (!isTemporary && own.groupSize > 1) own.halveGroup();
     else if (!isTemporary) own.countBreak();
     this.#chooser.finish(own, own.cutOff ?? this.#requestOf(own, stored));
-    if (error.code === 'TIMEOUT' && this.#chooser.withoutCutOff(own) !== undefined)
-      for (const peer of this.#chooser.blame(own, error, true)) this.#chooser.exclude(own, peer, { error });
+    if (error.code === 'TIMEOUT') this.#chooser.putLast(own, this.#chooser.blame(own, error, true));
     return isTemporary ? 'later' : 'now';
   }
 

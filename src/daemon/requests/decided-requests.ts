@@ -31,6 +31,7 @@ export const decidedRequests = (
     const holders = valid ? holdersOf(valid, context) : partiesOf(context.cluster);
     return { request: Object.fromEntries(fields) as RequestIdentity, holders };
   },
+  isCancelled: (from, id) => daemon().participant.cancellations.has(from, id),
   review: (id) => daemon().reviews.review(id),
   refuse(id, rejection) {
     const { initiator, participant, claims } = daemon();

@@ -13,6 +13,7 @@ import type { CountedSpend } from '../../approvals/spending.js';
 import { toHex } from '../../core/bytes.js';
 import type { ErrorCode, MpcError } from '../../core/errors.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
+import { checkNotOnHold } from '../../party/backups/losses.js';
 import { checkUnfrozen } from '../../party/freezes/check.js';
 import type { SigningDetails } from '../../party/gate.js';
 import { refused } from '../../party/request-fields.js';
@@ -111,7 +112,10 @@ export class AttemptGate implements Disposable {
    * message types, may have changed since the request was approved.
    */
   checkKeys(): void {
-    for (const { operation, content } of this.#requests) operation.participants(content, this.#context);
+    for (const { operation, content, facts } of this.#requests) {
+      operation.participants(content, this.#context);
+      if (operation.name === 'sign') checkNotOnHold(this.#context.store, facts.key!);
+    }
   }
 
   /**

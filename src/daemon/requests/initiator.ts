@@ -52,7 +52,7 @@ import {
   validateRequest,
 } from '../validate-request.js';
 import { Announcer } from './announcer.js';
-import { Chooser, type Hold } from './chooser.js';
+import { Chooser, type Hold, type PeerFacts } from './chooser.js';
 import { CutOffAttempts } from './cut-off-attempts.js';
 import { callAtTime, expiryOf, lifetimeOf, tooLateTo } from './open-request.js';
 import { type InitiatorContext, OwnRequest, type RequestCaller, type RequestEnd } from './own-request.js';
@@ -86,15 +86,14 @@ export class Initiator {
   /** Set when the daemon is stopping. New requests fail with this error. */
   #stopping: MpcError | undefined;
 
-  /** `isStale` returns true for a peer whose shares do not match those of this party. */
   constructor(
     context: InitiatorContext,
-    isStale: (peer: PartyName) => boolean,
+    peers: PeerFacts,
     { used, ranDry, deferred }: Pick<SchedulerListeners, 'used' | 'ranDry' | 'deferred'>,
   ) {
     this.#context = context;
     this.#announcer = new Announcer(context);
-    this.#chooser = new Chooser(context, this.#announcer, isStale, (own) => this.#scheduler.changed(own));
+    this.#chooser = new Chooser(context, this.#announcer, peers, (own) => this.#scheduler.changed(own));
     this.#cutOffs = new CutOffAttempts(context, this.#chooser);
     this.#scheduler = new Scheduler(context, this.#cutOffs, {
       waits: (own) => this.#chooser.consider(own),
@@ -102,7 +101,7 @@ export class Initiator {
       used,
       ranDry,
       deferred: (own, error) => {
-        this.#chooser.replaceBusyPeer(own, error);
+        this.#chooser.deferred(own, error);
         deferred(own, error);
       },
     });
@@ -138,6 +137,12 @@ export class Initiator {
   holdOf(id: string): Hold | undefined {
     const own = this.#own.get(id);
     return own && this.#chooser.holdOf(own);
+  }
+
+  /** See {@link Chooser.troubleOf}. */
+  troubleOf(id: string): string | undefined {
+    const own = this.#own.get(id);
+    return own && this.#chooser.troubleOf(own);
   }
 
   usage(): Record<string, ResourceUsage> {
@@ -488,14 +493,13 @@ export class Initiator {
       } catch (cause) {
         const error = asMpcError(cause);
         const isOfAttempt = own.ending === undefined;
-        const culprits =
-          isOfAttempt || own.ending?.state === 'expired' ? this.#chooser.blame(own, error, isOfAttempt) : [];
-        // Try another quorum only if this party has not released its partial signature. Before the release,
-        // the failed attempt cannot produce a signature. After the release it can, and another quorum would
-        // then create a second signature.
-        if (own.commitState === 'partial-released' || !isOfAttempt || culprits.length === 0) throw error;
-        for (const peer of culprits) this.#chooser.exclude(own, peer, { error });
-        this.#chooser.consider(own);
+        // Before this party has released its partial signature, the failed attempt cannot produce a
+        // signature. Afterwards it can, and another quorum would then create a second one.
+        const mayTryAgain = isOfAttempt && own.commitState !== 'partial-released';
+        if (mayTryAgain && this.#chooser.tryAgain(own, error)) continue;
+        if (!mayTryAgain && (isOfAttempt || own.ending?.state === 'expired'))
+          this.#chooser.blame(own, error, isOfAttempt);
+        throw error;
       }
   }
 

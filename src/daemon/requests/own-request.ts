@@ -85,12 +85,13 @@ export type SessionQueue = RequestQueue<OwnRequest, OperationOutcome>;
  * - `expiry`: the wait until the request expires.
  * - `recall`: the wait for the holders' answers to the message `recall`. After a restart, that message asks
  *   them whether the request has already ended.
+ * - `silent`: the wait for the answers of parties that decide without an operator or a hook.
  * - `proposed`: the wait for the parties of the proposed quorum to approve.
  * - `absent`: the wait for disconnected parties to reconnect.
  * - `approvals`: a short wait for answers that may be in transit. After it, the consoles ask approvers for
  *   the missing approvals.
  */
-type RequestTimer = 'expiry' | 'recall' | 'proposed' | 'absent' | 'approvals';
+type RequestTimer = 'expiry' | 'recall' | 'silent' | 'proposed' | 'absent' | 'approvals';
 
 export class OwnRequest extends OpenRequest implements Disposable {
   #chosen: ValidRequest | undefined;
@@ -266,9 +267,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
   losePeer(peer: PartyName): void {
     this.#notified.delete(peer);
     this.#awaited?.delete(peer);
-    this.quorumTracker.forgetAnswer(peer);
-    if (this.isDurable && this.quorumTracker.withheld.get(peer)?.by === undefined)
-      this.quorumTracker.readmit(peer);
+    this.quorumTracker.lost(peer);
   }
 
   /** Sets the parties of the next attempt, or clears the choice if `request` is undefined. */

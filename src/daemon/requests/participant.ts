@@ -14,6 +14,7 @@ import type { PasskeyApproval } from '../../approvals/assertion.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
 import { commitStateOf } from '../../storage/audit/commit-state.js';
 import {
@@ -26,6 +27,7 @@ import {
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import { APPROVAL_MODE_CHANGED } from '../approvals/manual-approvals.js';
 import { approverRefusal, type Refusal, reasonOf, rejectionReason } from '../approvals/refusal.js';
+import { BusyError } from '../busy-error.js';
 import type { FailureListener } from '../context.js';
 import {
   type ControlBody,
@@ -34,6 +36,7 @@ import {
   MAX_PENDING,
   MAX_REASON,
 } from '../control-messages.js';
+import { type Delay, troubleText } from '../not-now.js';
 import {
   approvalRequest,
   describeRequest,
@@ -77,11 +80,11 @@ export class Participant implements Disposable {
   readonly endListeners = new Set<EndListener>();
   readonly attempts: PeerAttempts;
   readonly dormant: DormantRequests;
+  readonly cancellations: UnloggedCancellations;
   readonly pendingDecodes: PendingDecodes;
   readonly #context: ParticipantContext;
   readonly #options: ParticipantOptions;
   readonly #requests: PeerRequests;
-  readonly #cancellations: UnloggedCancellations;
   /** How many times each peer has been lost. */
   readonly #losses = new Map<PartyName, number>();
   #isStopping = false;
@@ -94,7 +97,7 @@ export class Participant implements Disposable {
       this.#takeNext(open);
       options.review(open.request.id);
     });
-    this.#cancellations = new UnloggedCancellations(context);
+    this.cancellations = new UnloggedCancellations(context);
     this.dormant = new DormantRequests(context);
     this.pendingDecodes = new PendingDecodes(context.clock);
   }
@@ -190,7 +193,7 @@ export class Participant implements Disposable {
   end(from: PartyName, id: string, report: ControlBody<'end'>): string | undefined {
     for (const listener of this.endListeners) listener.reported(from, id, report);
     const open = this.#requests.of(from, id);
-    if (report.state === 'cancelled' && open?.isDurable !== false) this.#cancellations.add(from, id);
+    if (report.state === 'cancelled' && open?.isDurable !== false) this.cancellations.add(from, id);
     if (open === undefined) {
       const key = this.dormant.find(id)?.request.key;
       this.dormant.end(from, id, report);
@@ -255,7 +258,7 @@ export class Participant implements Disposable {
    */
   reviewed(id: string): ReviewableRequest | undefined {
     const open = this.find(id);
-    // Wake `#decodeUnderCurrentPolicy`, which may be waiting for a newer approval policy.
+    // Wake `#waitOut`.
     open?.condition.changed();
     if (
       open?.valid === undefined ||
@@ -272,6 +275,7 @@ export class Participant implements Disposable {
       request: open.valid,
       isApproved: open.isApproved,
       redecode: (valid) => open.decoded(valid),
+      stillWaits: () => this.#reportIfWaiting(open, true),
       finish: () => this.#requests.end(open, alreadyDone()),
       reopen: () => {
         open.reopen();
@@ -327,6 +331,15 @@ export class Participant implements Disposable {
     const ids = Array.from(new Set(requests), (id) => fromHex(id)!);
     for (let at = 0; at < ids.length; at += MAX_PENDING)
       this.#context.post(peer, 'pending', { ids: ids.slice(at, at + MAX_PENDING) });
+  }
+
+  /** Frees the keys and the limits that the attempts of `peer` hold, because its disk hangs. */
+  stalled(peer: PartyName): void {
+    for (const open of this.list()) {
+      if (open.request.from !== peer || open.commitState === 'partial-released') continue;
+      open.group?.abort(new BusyError(troubleText(peer, 'disk')));
+      this.attempts.release(open);
+    }
   }
 
   /** Handles the loss of `peer`: aborts its attempts, and ends its requests unless they are durable. */
@@ -389,7 +402,7 @@ export class Participant implements Disposable {
   #reportIfEnded(from: PartyName, id: string): boolean {
     const { audit, post } = this.#context;
     const begun = audit.begun(from);
-    const end = begun.endOf(id) ?? (this.#cancellations.has(from, id) ? 'cancelled' : undefined);
+    const end = begun.endOf(id) ?? (this.cancellations.has(from, id) ? 'cancelled' : undefined);
     if (end === undefined) return false;
     const rejection = begun.rejections.get(id);
     if (rejection !== undefined)
@@ -419,9 +432,29 @@ export class Participant implements Disposable {
     this.#reportIfWaiting(open);
   }
 
-  #reportIfWaiting({ id, request }: PeerRequest): void {
+  /** Tells the initiator what the request waits for. With `isKnown`, it does so only if that has changed. */
+  #reportIfWaiting(open: PeerRequest, isKnown = false): void {
     const { policyApprovals, post } = this.#context;
-    if (policyApprovals.waitsForPeople(request)) post(request.from, 'waits', { id });
+    const { id, request, valid, delay: before } = open;
+    const waitsForRules = policyApprovals.waitsForPeople(request);
+    if (waitsForRules) open.delay = policyApprovals.delayOf(approvalRequest(valid!));
+    if (isKnown && open.delay === before) return;
+    if (open.delay !== undefined) post(request.from, 'not-now', { id, why: open.delay });
+    else if (waitsForRules) post(request.from, 'waits', { id });
+  }
+
+  /** Answers `not-now`, and waits until `delayOf` gives no reason any more. */
+  async #waitOut(open: PeerRequest, delayOf: () => Delay | undefined): Promise<void> {
+    open.delay = delayOf();
+    this.#reportIfWaiting(open);
+    await open.condition.until(() => delayOf() === undefined, open.signal);
+    open.delay = undefined;
+  }
+
+  #recoveryDelayOf({ request: { operation, facts } }: PeerRequest): Delay | undefined {
+    return operation.name === 'sign' && recoveryStateOf(this.#context.store).isHeld(facts.key!)
+      ? 'recovery'
+      : undefined;
   }
 
   /** If the initiator has proposed another quorum that needs a new decision, starts that decision. */
@@ -444,6 +477,11 @@ export class Participant implements Disposable {
       signal.throwIfAborted();
       open.decoded(valid);
       recordFacts(this.#context, valid);
+      // The approval policy waits for the recovery by itself, so that the console can take approvals meanwhile.
+      if (this.#recoveryDelayOf(open) && !policyApprovals.decides(valid.operation.name)) {
+        await this.#waitOut(open, () => this.#recoveryDelayOf(open));
+        return this.#consider(open);
+      }
       // If the partial signature is already released, approve without a new decision, whichever quorum is
       // proposed. That is safe: the stored partial signature is only ever sent to its original quorum.
       if (open.commitState === 'partial-released') return this.#approved(open, true);
@@ -500,21 +538,22 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Decodes the request under the current approval policy. Decoding can fail because this party has missed a
-   * change of that policy. So if decoding fails while this party's policy is behind the initiator's, this
-   * method waits for the missed change, and then tries again.
+   * Decodes the request under the current approval policy. That can fail because this party has missed a
+   * change of that policy, or has recovered the key with outdated attributes. It then tries again once it has
+   * caught up.
    */
   async #decodeUnderCurrentPolicy(open: PeerRequest): Promise<ValidRequest> {
     const { policyApprovals } = this.#context;
-    const isBehind = (): boolean => policyApprovals.isBehind(open.request.from);
+    const delayOf = (): Delay | undefined =>
+      this.#recoveryDelayOf(open) ?? (policyApprovals.isBehind(open.request.from) ? 'policy' : undefined);
     for (;;) {
-      const { policy } = policyApprovals.file;
+      const [{ policy }, delay] = [policyApprovals.file, delayOf()];
       try {
         const valid = await this.#recordAndDecode(open);
         if (!isOutdated(this.#context, valid)) return valid;
       } catch (error) {
-        if (policy === policyApprovals.file.policy && !isBehind()) throw error;
-        await open.condition.until(() => !isBehind(), open.signal);
+        if (policy === policyApprovals.file.policy && (delay ?? delayOf()) === undefined) throw error;
+        await this.#waitOut(open, delayOf);
       }
     }
   }

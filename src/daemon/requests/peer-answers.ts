@@ -13,6 +13,7 @@ import { isOutdatedProposal } from '../../storage/audit/proposal.js';
 import { dependsOnRules, reasonOf, refusalError } from '../approvals/refusal.js';
 import { BusyError } from '../busy-error.js';
 import { type ControlBody, errorFromPeer, MAX_ATTEMPTS, MAX_REASON } from '../control-messages.js';
+import type { Delay } from '../not-now.js';
 import { holdersOf } from '../validate-request.js';
 import type { Announcer } from './announcer.js';
 import { ABSENT_MILLIS, type Chooser } from './chooser.js';
@@ -133,7 +134,6 @@ export class PeerAnswers {
   diskChanged(peer: PartyName): void {
     this.#quickPeers.delete(peer);
     for (const own of this.#own.values()) {
-      if (!this.#context.disks.isStalled(peer)) this.#chooser.askAgain(own, peer);
       for (const absent of own.peers)
         if (this.#isLongDisconnected(absent)) this.#chooser.replaceAbsentPeer(own, absent);
       this.#chooser.consider(own);
@@ -143,6 +143,7 @@ export class PeerAnswers {
   answer(from: PartyName, id: string, body: ControlBody<'answer'>): void {
     const { approved, reason, quorum, refusal = { type: 'operator', reason } } = body;
     const own = this.#own.get(id);
+    this.#chooser.heardFrom(from);
     if (!awaitsAnswer(own, from)) return;
     const { approvals, asked } = own.quorumTracker;
     // Ignore an approval that is for a quorum that was proposed earlier. The peer will discard that approval
@@ -173,19 +174,21 @@ export class PeerAnswers {
   }
 
   /**
-   * Handles the report that the peer `from` is waiting for its approvers to decide on the request `id`. If
-   * `from` has approved the request before, that approval is discarded.
+   * Handles the report that the peer `from` is waiting for its approvers to decide on the request `id`, or
+   * for the end of a `delay`. If `from` has approved the request before, that approval is discarded.
    */
-  waits(from: PartyName, id: string): void {
+  waits(from: PartyName, id: string, delay?: Delay): void {
     const own = this.#own.get(id);
+    this.#chooser.heardFrom(from);
     // Ignore the report for a batch operation that is already running. From then on, the peer decides on each
     // key's request separately.
     if (!awaitsAnswer(own, from) || (own.caller.runBatchOperation && own.isApproved)) return;
     this.#noteSpeed(own, from, false);
-    own.quorumTracker.lacksApprovals(from);
+    if (delay === undefined) own.quorumTracker.lacksApprovals(from);
+    else own.quorumTracker.isUnready(from, delay);
     own.headStart?.callOff();
-    if (own.peers.includes(from)) own.group?.abort(new BusyError(`a request waits for approvers at ${from}`));
-    this.#chooser.askAll(own);
+    if (own.peers.includes(from)) own.group?.abort(new BusyError(`a request waits at ${from}`));
+    if (delay === undefined) this.#chooser.askAll(own);
     this.#chooser.consider(own);
   }
 

@@ -5,8 +5,8 @@
  */
 import { invariant } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
-import type { ControlBody } from '../control-messages.js';
-import { MAX_ATTEMPTS } from '../control-messages.js';
+import { type ControlBody, MAX_ATTEMPTS } from '../control-messages.js';
+import type { Delay } from '../not-now.js';
 import type { ReceivedRequest, ValidRequest } from '../validate-request.js';
 import { OpenRequest } from './open-request.js';
 import type { ApprovalScope } from './quorum-tracker.js';
@@ -25,6 +25,8 @@ export class PeerRequest extends OpenRequest implements Disposable {
   #next: ReceivedRequest | undefined;
   #reportedEnd: ControlBody<'end'> | undefined;
   #wantsKey = false;
+  /** The reason in this party's latest answer, if that was `not-now`. */
+  delay: Delay | undefined;
 
   constructor(
     request: ReceivedRequest,
@@ -102,6 +104,7 @@ export class PeerRequest extends OpenRequest implements Disposable {
   decide(scope: ApprovalScope | undefined): void {
     invariant(this.step === 'deciding' && this.#valid !== undefined, 'a request was approved out of turn');
     this.#approval = scope;
+    this.delay = undefined;
     this.move('waiting');
     this.condition.changed();
   }

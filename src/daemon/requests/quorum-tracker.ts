@@ -10,6 +10,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import type { KeyHolder } from '../../party/operation.js';
 import type { Refusal } from '../approvals/refusal.js';
+import type { Trouble } from '../not-now.js';
 import { holdersOf, type ValidRequest, withDecoding, withParties } from '../validate-request.js';
 
 /** The quorum for which a party has approved a request. */
@@ -24,11 +25,10 @@ export interface PeerExclusion {
    * - `rules`: the party's rules or settings refused the request.
    * - `others`: any other refusal, for example by the operator or an approver.
    * - `time`: the request expired at that party.
-   * - `end`: the request had already ended there for another reason.
-   *
-   * Undefined if the request has not ended there, and only one attempt to execute it has failed.
+   * - `end`: the request had already ended there for another reason, or the party has failed a check of the
+   *   protocol.
    */
-  readonly by?: 'rules' | 'others' | 'time' | 'end' | undefined;
+  readonly by: 'rules' | 'others' | 'time' | 'end';
   readonly refusal?: Refusal['type'] | undefined;
 }
 
@@ -36,6 +36,9 @@ export interface QuorumTrackerContext extends KeyHolder {
   readonly self: PartyName;
   readonly failuresOf: (peer: PartyName) => number;
 }
+
+/** What a failed attempt adds to a peer's rank for the same request. It outweighs the peer's earlier record. */
+const SETBACK = 10_000;
 
 const partiesIn = ({ participants }: ValidRequest): readonly PartyName[] => participants.parties;
 
@@ -47,6 +50,12 @@ export class QuorumTracker {
   readonly #approvals = new Map<PartyName, ApprovalScope>();
   readonly #withheld = new Map<PartyName, PeerExclusion>();
   #lackingApprovals: readonly PartyName[] = [];
+  /** The peers that have answered `not-now`, or nothing. Most requests never need this map. */
+  #unready: Map<PartyName, Trouble> | undefined;
+  /** For each failed attempt, the peers that may have caused the failure. */
+  #setbacks: readonly PartyName[] = [];
+  /** The quorums that are not proposed again while another is left, because they would fail again. */
+  #failed: readonly (readonly PartyName[])[] = [];
   #isToAll = false;
   #lapses = 0;
   readonly #context: QuorumTrackerContext;
@@ -117,6 +126,36 @@ export class QuorumTracker {
     return [...this.#withheld].findLast(([name]) => partiesIn(this.#proposal).includes(name))?.[1];
   }
 
+  troubleOf(peer: PartyName): Trouble | undefined {
+    return this.#unready?.get(peer);
+  }
+
+  hasAnswered(peer: PartyName): boolean {
+    return this.#approvals.has(peer) || this.#lackingApprovals.includes(peer) || !!this.troubleOf(peer);
+  }
+
+  isUnready(peer: PartyName, trouble: Trouble): void {
+    if (this.#approvals.has(peer)) this.#lapses += 1;
+    this.forgetAnswer(peer);
+    this.#unready = new Map(this.#unready).set(peer, trouble);
+  }
+
+  /** Makes `suspects` the last choice. `quorum` is given if it would probably fail again. */
+  putLast(suspects: readonly PartyName[], quorum?: readonly PartyName[]): void {
+    this.#setbacks = this.#setbacks.concat(suspects);
+    if (quorum !== undefined) this.#failed = [...this.#failed, quorum];
+  }
+
+  hasFailed(request: ValidRequest): boolean {
+    return this.#failed.some((quorum) => quorum.join() === partiesIn(request).join());
+  }
+
+  /** A peer that has restarted has lost the request, and may have been repaired. */
+  lost(peer: PartyName): void {
+    this.forgetAnswer(peer);
+    if (this.#failed.length > 0) this.#failed = this.#failed.filter((quorum) => !quorum.includes(peer));
+  }
+
   approve(party: PartyName, scope: ApprovalScope): void {
     this.forgetAnswer(party);
     this.#approvals.set(party, scope);
@@ -132,17 +171,14 @@ export class QuorumTracker {
     this.forgetAnswer(peer);
     // Do not overwrite an earlier refusal by this peer. A refusal also makes the running attempt fail, and
     // that attempt's error says less than the refusal.
-    if (this.#withheld.get(peer)?.by === undefined) this.#withheld.set(peer, withheld);
+    if (!this.#withheld.has(peer)) this.#withheld.set(peer, withheld);
   }
 
   forgetAnswer(party: PartyName): void {
     this.#approvals.delete(party);
+    this.#unready?.delete(party);
     if (this.#lackingApprovals.includes(party))
       this.#lackingApprovals = this.#lackingApprovals.filter((name) => name !== party);
-  }
-
-  readmit(peer: PartyName): void {
-    this.#withheld.delete(peer);
   }
 
   redecode(decoded: ValidRequest): void {
@@ -207,16 +243,20 @@ export class QuorumTracker {
   }
 
   /**
-   * Finds a quorum whose parties have all approved the request and are connected. Returns the request with
-   * that quorum, or undefined if there is none.
+   * Finds a quorum whose parties have all approved the request and are connected, and that has not failed.
+   * Returns the request with that quorum, or undefined if there is none.
    */
   approved(isUp: (peer: PartyName) => boolean): ValidRequest | undefined {
     const { self } = this.#context;
     const proposed = [...this.#asked.values()].find(
       (request) =>
-        this.isApproved(request) && partiesIn(request).every((name) => name === self || isUp(name)),
+        this.isApproved(request) &&
+        (request === this.#proposal || !this.hasFailed(request)) &&
+        partiesIn(request).every((name) => name === self || isUp(name)),
     );
-    return proposed ?? this.findQuorum((name) => this.#approvals.get(name) === 'any' && isUp(name));
+    if (proposed !== undefined) return proposed;
+    const other = this.findQuorum((name) => this.#approvals.get(name) === 'any' && isUp(name));
+    return other && this.hasFailed(other) ? undefined : other;
   }
 
   /**
@@ -228,8 +268,11 @@ export class QuorumTracker {
     const { operation, content } = this.#proposal;
     const context = this.#context;
     const isUp = (peer: PartyName): boolean => !this.#withheld.has(peer) && isPresent(peer);
+    const failuresOf = (peer: PartyName): number =>
+      context.failuresOf(peer) +
+      SETBACK * (this.#setbacks.filter((each) => each === peer).length + (this.troubleOf(peer) ? 100 : 0));
     try {
-      const parties = operation.choice?.choose(content, context, { ...context, isUp, first });
+      const parties = operation.choice?.choose(content, context, { ...context, isUp, failuresOf, first });
       return parties && withParties(context, this.#proposal, parties);
     } catch (error) {
       // The key may have been deleted or disabled in the meantime.

@@ -55,6 +55,8 @@ export interface ReviewableRequest {
   readonly isApproved: boolean;
   readonly redecode: (request: ValidRequest) => void;
   readonly reopen: () => void;
+  /** Called after the review of a request that is not approved. The reason for its wait may have changed. */
+  readonly stillWaits?: () => void;
   /** Set for an approved request that is held back, as by a freeze. Lets it run if the hold has ended. */
   readonly proceed?: (() => void) | undefined;
   /**
@@ -89,6 +91,8 @@ const ALREADY_LIFTED = rejectionDecision('rule', {
   reason: `the freeze is already lifted, so the proposal is ${OUTDATED}`,
 });
 
+type Timer = 'period' | 'slice' | 'keys' | 'recovery';
+
 export class Reviews implements Disposable {
   readonly #context: DaemonContext;
   readonly #roles: readonly [RequestSource, RequestSource];
@@ -97,7 +101,7 @@ export class Reviews implements Disposable {
   readonly #due = new Set<string>();
   readonly #decoding = new Set<string>();
   readonly #changedKeys = new Set<string | undefined>();
-  readonly #timers = new Map<'period' | 'slice' | 'keys', Disposable>();
+  readonly #timers = new Map<Timer, Disposable>();
 
   constructor(
     context: DaemonContext,
@@ -129,6 +133,11 @@ export class Reviews implements Disposable {
     if (!this.#timers.has('slice')) this.#slice();
   }
 
+  /** Schedules a review of the peers' requests, which may have waited for this party's recovery. */
+  recoveryChanged(): void {
+    this.#after('recovery', PAUSE_MILLIS, () => this.reviewAll(({ from }) => from !== this.#context.self));
+  }
+
   /** Schedules a review of the requests for a key whose name or holders may have changed. */
   keyChanged(key: string): void {
     this.#changedKeys.add(key);
@@ -150,8 +159,10 @@ export class Reviews implements Disposable {
       else if (!isApproved && this.#liftsNothing(request)) reviewed.refuse(ALREADY_LIFTED);
       else if (isOutdated(this.#context, request))
         this.#decode(request).catch((cause: unknown) => this.#failed(cause));
-      else if (!isApproved) policyApprovals.settle(approvalRequest(request));
-      else if (!policyApprovals.upholds(approvalRequest(request))) reviewed.reopen();
+      else if (!isApproved) {
+        policyApprovals.settle(approvalRequest(request));
+        reviewed.stillWaits?.();
+      } else if (!policyApprovals.upholds(approvalRequest(request))) reviewed.reopen();
       else reviewed.proceed?.();
     } catch (cause) {
       this.#failed(cause);
@@ -235,7 +246,7 @@ export class Reviews implements Disposable {
     }
   }
 
-  #after(name: 'period' | 'slice' | 'keys', millis: number, act: () => void): void {
+  #after(name: Timer, millis: number, act: () => void): void {
     const { clock, signal } = this.#context;
     if (this.#timers.has(name) || signal.aborted) return;
     this.#timers.set(

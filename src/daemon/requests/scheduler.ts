@@ -206,17 +206,6 @@ export class Scheduler {
         // If a peer of this attempt has dropped out (`withheld`), for example by refusing, retry. Another
         // party may take its place.
         if (own.peers.some((peer) => own.quorumTracker.withheld.has(peer))) continue;
-        // A durable request keeps retrying while a disk is slow or hangs, even this party's own disk.
-        const isDelayed = [own.self, ...own.peers].some(
-          (name) => this.#context.disks.conditionOf(name) !== 'ok',
-        );
-        if (
-          isDelayed &&
-          own.isDurable &&
-          own.commitState === 'uncommitted' &&
-          ['TIMEOUT', 'PEER_ABORTED'].includes(asMpcError(error).code)
-        )
-          continue;
         if (own.groupSize > 1 && isRefusal(error)) {
           // Another request in the same session may have caused the refusal. Retry with half as many requests
           // in the session, until the faulty request is alone.

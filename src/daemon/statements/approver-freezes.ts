@@ -23,6 +23,8 @@ import { type Freezes, freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
 import { creationTimeOf } from '../../storage/audit/request-id.js';
 import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
+import type { Decisions } from './decisions.js';
+import type { Prohibitions } from './prohibitions.js';
 import type { StatementOf, StatementRules } from './statement.js';
 
 /** Returns the peers from which this party has deferred a copy of the same statement. */
@@ -32,9 +34,18 @@ export class ApproverFreezes {
   readonly #context: StatementsContext;
   readonly #freezes: Freezes;
   readonly #sendersOf: SendersOf;
+  readonly #decisions: Decisions;
+  readonly #prohibitions: Prohibitions;
 
   /** Throws `FILE` if the file `freezes` cannot be read. */
-  constructor(context: StatementsContext, sendersOf: SendersOf) {
+  constructor(
+    context: StatementsContext,
+    decisions: Decisions,
+    prohibitions: Prohibitions,
+    sendersOf: SendersOf,
+  ) {
+    this.#decisions = decisions;
+    this.#prohibitions = prohibitions;
     this.#sendersOf = sendersOf;
     this.#context = context;
     this.#freezes = freezesOf(context.store);
@@ -92,15 +103,19 @@ export class ApproverFreezes {
     const [policy, id, { from, client }] = [policyOf(this.#context), requestIdOf(lifting), lifting];
     const request = { from, client: client ?? undefined, operation: 'unfreeze', messages: [] };
     const approvals = approvalsOf(policy, lifting);
-    const isApproved = (now: Date): boolean =>
-      evaluatePolicy(policy, request, approvals, { now, spent: () => '0' }).decision === 'approved';
     // A rule may apply only at certain hours of the day, and those hours may have begun after the request was
     // made. So try both the time of the request and the current time.
-    if (![new Date(creationTimeOf(lifting.nonce)), this.#context.clock.now()].some(isApproved))
-      throw new MpcError('FORBIDDEN', 'the unfreeze is not approved');
+    const isApproved = (suspended: ReadonlySet<string>): boolean =>
+      [new Date(creationTimeOf(lifting.nonce)), this.#context.clock.now()].some(
+        (now) =>
+          evaluatePolicy(policy, request, approvals, { now, suspended, spent: () => '0' }).decision ===
+          'approved',
+      );
+    if (!isApproved(new Set())) throw new MpcError('FORBIDDEN', 'the unfreeze is not approved');
+    const isOpposed = this.#decisions.isStopped(from, id) || !isApproved(this.#prohibitions.suspended);
     const gateRecords = genuineRecords(identity, id, lifting.gateRecords ?? []);
     const senders = new Set([...this.#sendersOf(statement), sender]);
-    if (!isCommittedByMajority(this.#context, { id, from }, gateRecords, senders))
+    if (!isCommittedByMajority(this.#context, { id, from, isOpposed }, gateRecords, senders))
       throw new MpcError(
         'FORBIDDEN',
         'the unfreeze lacks the gate records of a majority that includes its initiator',

@@ -51,6 +51,8 @@ export interface DecidedRequests {
   readonly record: (
     id: string,
   ) => { readonly request: RequestIdentity; readonly holders: readonly PartyName[] } | undefined;
+  /** Whether `from` has reported the cancellation of a request that the audit log does not have. */
+  readonly isCancelled: (from: PartyName, id: string) => boolean;
   readonly review: (id: string) => void;
   /**
    * Ends the request because an approver rejected it. Throws `USAGE` if that is too late, because this party

@@ -196,6 +196,17 @@ export class Decisions {
     return all;
   }
 
+  /** Whether this party knows that the request `id` of `from` was rejected or cancelled. */
+  isStopped(from: PartyName, id: string): boolean {
+    const { audit } = this.#context;
+    return (
+      (this.rejectionOf(id) ?? this.#storedRejection(from, id)) !== undefined ||
+      audit.unfinished().get(id)?.approvals.some(isRejection) === true ||
+      ['refused', 'rejected', 'cancelled'].includes(audit.begun(from).endOf(id) ?? '') ||
+      this.#requests.isCancelled(from, id)
+    );
+  }
+
   rejections(): StatementOf<'rejection'>[] {
     return this.#relayed.keys().flatMap((id) => {
       const relayed = this.#relayed.get(id);

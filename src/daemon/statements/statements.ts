@@ -115,7 +115,7 @@ export class Statements {
     });
     this.reports = new SuspensionReports(context, this.prohibitions);
     this.decisions = new Decisions(context, options.requests, this.prohibitions);
-    this.#freezes = new ApproverFreezes(context, (statement) => {
+    this.#freezes = new ApproverFreezes(context, this.decisions, this.prohibitions, (statement) => {
       const [subject, slot] = this.#subjectAndSlotOf(statement);
       return [...this.#peers].flatMap(([name, { deferred }]) =>
         deferred.get(subject)?.has(slot) ? name : [],

@@ -205,8 +205,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
   const { policyApprovals } = service.context;
   const { policy } = policyApprovals.file;
   const explanation = explanationOf(service, described);
-  const excluded = service.daemon.initiator.find(described.id)?.quorumTracker.withheld ?? [];
-  const refusals = new Map([...excluded].filter(([, { by }]) => by !== undefined));
+  const refusals = new Map(service.daemon.initiator.find(described.id)?.quorumTracker.withheld);
   // The request is not open at a party that has refused it, so nobody is sent to that party's console.
   const parties = listed.valid?.shownAt.filter((party) => !refusals.has(party));
   return {

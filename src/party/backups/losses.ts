@@ -136,6 +136,8 @@ export class RecoveryState {
    * this field. Without a daemon there are no reports, so the default returns false.
    */
   lacksShare: (peer: PartyName, key: string) => boolean = () => false;
+  /** Called after each change. */
+  changed: () => void = () => {};
   readonly #store: PublicStore;
   #file: LossesFile;
 
@@ -165,6 +167,10 @@ export class RecoveryState {
   /** The ids of the keys for which {@link isRecovering} is true. */
   get keys(): readonly string[] {
     return Object.keys(this.#file.keys).filter((key) => this.isRecovering(key));
+  }
+
+  get holdsAny(): boolean {
+    return Object.values(this.#file.keys).some((stage) => STAGES[stage].isHeld);
   }
 
   get trusted(): readonly PartyName[] {
@@ -302,6 +308,7 @@ export class RecoveryState {
     using content = Secret.own(new TextEncoder().encode(JSON.stringify(file)));
     this.#store.writeOwn('losses', content);
     this.#file = file;
+    this.changed();
   }
 }
 

@@ -3,6 +3,7 @@
  * and one in memory for throwaway keys.
  */
 import { join } from 'node:path';
+import { asMpcError, type MpcError } from '../../core/errors.js';
 import { exists, listFolder, putInPlace, removeFile, SECRET, syncFolder, withFile } from './files.js';
 import { eraseFile, readPrivate } from './private.js';
 
@@ -38,6 +39,22 @@ export const folderOnDisk = (path: string): SecretFolder => ({
   erase: (name) => eraseFile(join(path, name)),
   remove: (name) => removeFile(join(path, name)),
   sync: () => withFile(path, 'check the disk that holds the folder', () => syncFolder(path)),
+});
+
+/** Returns `folder`, but calls `failed` before a failed write throws. */
+export const reportingWrites = <F extends Pick<SecretFolder, 'replace'>>(
+  folder: F,
+  failed: (error: MpcError) => void,
+): F => ({
+  ...folder,
+  replace(name: string, contents: Uint8Array) {
+    try {
+      folder.replace(name, contents);
+    } catch (cause) {
+      failed(asMpcError(cause));
+      throw cause;
+    }
+  },
 });
 
 export function folderInMemory(): SecretFolder {

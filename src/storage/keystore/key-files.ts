@@ -22,7 +22,7 @@ import { fromHex, Secret, toHex } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { displayPath, isTemporary, isTransient, newerVersion } from '../files/files.js';
-import type { SecretFolder } from '../files/folder.js';
+import { reportingWrites, type SecretFolder } from '../files/folder.js';
 import { RESTORE_HINT } from './header.js';
 import type { FolderLock } from './lock.js';
 import {
@@ -74,6 +74,7 @@ export class KeyFiles implements Disposable {
    * have been renamed or erased since. So check the key's manifest too.
    */
   readonly #named = new Map<string, Uint8Array>();
+  writeFailed: (error: MpcError) => void = () => {};
   readonly #folder: SecretFolder;
   readonly #party: PartyName;
   readonly #key: Secret;
@@ -82,7 +83,7 @@ export class KeyFiles implements Disposable {
 
   /** Takes ownership of `key`, the file encryption key, and of the folder's lock. */
   constructor(folder: SecretFolder, party: PartyName, key: Secret, lock: FolderLock) {
-    this.#folder = folder;
+    this.#folder = reportingWrites(folder, (error) => this.writeFailed(error));
     this.#party = party;
     this.#key = key;
     this.#lock = lock;

@@ -26,8 +26,13 @@ import { concatBytes, equalBytes, fromHex, Secret, toHex } from '../../core/byte
 import { type Clock, systemClock } from '../../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, MAX_PARTIES } from '../../crypto/access/policy.js';
-import type { Confirmation } from '../../protocol/key-share.js';
-import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
+import {
+  type Confirmation,
+  type KeyShare,
+  makeKeyShare,
+  printId,
+  type Sharing,
+} from '../../protocol/key-share.js';
 import type { PeerMap } from '../../protocol/session/run.js';
 import { isShareOf } from '../../protocol/share-check.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
@@ -176,6 +181,11 @@ export class Keystore implements Disposable {
       party,
       new KeyFiles(folderOnDisk(folder), party, fileKey, lock),
     ).#loadOrClose();
+  }
+
+  /** Has `listener` called when a file cannot be written, before the method that writes it throws. */
+  onFailedWrite(listener: (error: MpcError) => void): void {
+    this.#files.writeFailed = listener;
   }
 
   #loadOrClose(): this {

@@ -5,7 +5,9 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
+import { isCommittedByMajority } from '#src/approvals/gate-records.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { fromHex } from '#src/core/bytes.js';
 import { hasTakenEffect } from '#src/daemon/approvals/majority-inputs.js';
 import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/validate-request.js';
@@ -14,7 +16,7 @@ import { attributes } from '#src/party/operations/attributes.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
-import { approveAt, policyWith, TWO_PEOPLE } from '../../support/approvals/people.js';
+import { approveAt, decisionAt, policyWith, TWO_PEOPLE } from '../../support/approvals/people.js';
 import {
   type Daemons,
   DaemonsWithKey,
@@ -166,6 +168,57 @@ test('a party gets six missed changes from one peer, and remembers each request 
   assert.equal(events.find((each) => each.event === 'approval-policy')?.request, changes[5]!.id);
   assert.deepEqual((await verify(daemons)).faults, []);
 });
+
+/** Has alice and bob change the policy, and replaces bob's TLS key. Returns what alice would relay. */
+async function changeAndReplaceBob() {
+  const { daemons, alice, bob } = await start();
+  const { hash } = policyOf(alice);
+  const { id, text, done } = propose(alice);
+  await approveAt(alice, bob);
+  await done;
+  const change = alice.context.policyApprovals.file.changeAfter(hash)!;
+  for (const self of ['alice', 'bob']) daemons.kill(self);
+  daemons.certificates.set('bob', 'second');
+  const charlie = await daemons.start('charlie');
+  const isTaken = (): boolean => {
+    charlie.context.policyApprovals.takeMissed('alice', change);
+    return policyOf(charlie).text === text;
+  };
+  return { daemons, charlie, id, isTaken };
+}
+
+test('the gate record of a replaced key counts beside a current one, and not by itself', async () => {
+  const { daemons, charlie, id, isTaken } = await changeAndReplaceBob();
+  const isCommitted = (): boolean =>
+    isCommittedByMajority(
+      charlie.context,
+      { id, from: 'alice', isOpposed: false },
+      gateRecordsOf(id, 'alice', 'bob'),
+    );
+  assert.ok(isCommitted());
+  daemons.certificates.set('alice', 'second');
+  assert.ok(!isCommitted());
+  assert.ok(isTaken(), 'the word of the sender is current');
+});
+
+const OBJECTIONS: Readonly<Record<string, (charlie: TestDaemon, id: string) => unknown>> = {
+  suspension: ({ context }) => context.statements.prohibitions.suspend('ann', true),
+  cancellation: ({ daemon }, id) =>
+    daemon.participant.end('alice', id, { id: fromHex(id)!, state: 'cancelled', code: '', reason: '' }),
+  rejection: (charlie, id) => {
+    charlie.context.statements.decisions.open(id, 'approvals');
+    charlie.context.statements.decide(id, decisionAt(charlie, 'bea', id, { decision: 'rejected' }));
+  },
+};
+
+for (const [what, object] of Object.entries(OBJECTIONS))
+  test(`the gate record of a replaced key does not outrank a ${what}`, async () => {
+    const { daemons, charlie, id, isTaken } = await changeAndReplaceBob();
+    object(charlie, id);
+    assert.equal(isTaken(), false);
+    daemons.certificates.delete('bob');
+    assert.equal(isTaken(), true);
+  });
 
 test('parties with unrelated policies do not count as behind, and `audit verify` reports the difference', async () => {
   const { daemons, alice, bob } = await start();

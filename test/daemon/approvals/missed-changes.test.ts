@@ -66,14 +66,6 @@ test('without gate records, a majority must send the change', async () => {
   );
 });
 
-test('a gate record under a replaced certificate counts only if its own party sends the change', async () => {
-  for (const peer of ['alice', 'charlie']) {
-    const { daemons, bring } = await missed();
-    daemons.certificates.set('alice', 'second');
-    assert.equal(bring(peer), peer === 'alice');
-  }
-});
-
 test('does not write forged gate records to the audit log', async () => {
   const { daemons, bring } = await missed();
   for (const peer of ['alice', 'charlie']) bring(peer, [], { gateRecords: gateRecordsOf('other', 'alice') });

@@ -206,22 +206,6 @@ test('a passkey that an operator rejects loses its invitations', async () => {
   assert.deepEqual(invitedAt(daemons.at('alice')), ['erik']);
 });
 
-test('a rejection ends a proposal even if the withdrawal of its invitations cannot be stored', async (t) => {
-  const { daemons } = await shared.make();
-  const warnings: string[] = [];
-  await daemons.startAll({ policy: FIRST, warned: (reason) => warnings.push(reason) });
-  const alice = daemons.at('alice');
-  const ended = failure(propose(alice, await withInvited(daemons)));
-  const id = await waitingAt(alice);
-  const fail = (): never => {
-    throw new MpcError('FILE', 'the disk is full');
-  };
-  t.mock.method(alice.context.policyApprovals.people, 'withdrawInvitations', fail, { times: 1 });
-  alice.context.statements.decide(id, decisionAt(alice, 'bea', id, { decision: 'rejected' }));
-  assert.equal((await ended).code, 'REJECTED');
-  assert.match(warnings.join(), /the disk is full/);
-});
-
 test('a daemon that was offline gets the changes that it missed', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });

@@ -240,13 +240,13 @@ test('limits the number of freezes per approver, and a lifting frees quota', asy
  * then frozen or lifted.
  */
 async function away() {
-  const { key, first: charlie, freeze } = await start('charlie');
+  const { daemons, key, first: charlie, freeze } = await start('charlie');
   giveFreeze(charlie, freeze);
   const bring = (lifting: FreezeLifting) => (peer: string) => {
     relay(peer, charlie, { type: 'unfreeze', lifting });
     return isFrozen(charlie, key) ? 'frozen' : 'lifted';
   };
-  return { charlie, freeze, bring };
+  return { daemons, charlie, freeze, bring };
 }
 
 test('peers cannot lift a freeze without valid approvals for that freeze', async () => {
@@ -272,6 +272,15 @@ test('accepts a lifting from one peer, however late, with gate records of a majo
   const padded = [...lifting.gateRecords!, ...gateRecordsOf('ab'.repeat(32), 'charlie')];
   assert.equal(bring({ ...lifting, gateRecords: padded })('bob'), 'lifted');
   assert.deepEqual(freezesOf(charlie.keystore).proofs, [lifting]);
+});
+
+test('a lifting counts with the gate record of a replaced key, unless one of its approvers is suspended', async () => {
+  for (const isSuspended of [false, true]) {
+    const { daemons, charlie, freeze, bring } = await away();
+    daemons.certificates.set('alice', 'second');
+    if (isSuspended) charlie.context.statements.prohibitions.suspend('bea', true);
+    assert.equal(bring(liftingOf(charlie, freeze))('bob'), isSuspended ? 'frozen' : 'lifted');
+  }
 });
 
 test('a lifting from version 0.3 has no gate records, so a majority of the parties must send it', async () => {

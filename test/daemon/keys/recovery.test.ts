@@ -12,7 +12,7 @@ import { storeRecovered } from '#src/party/backups/stored-backup.js';
 import { type OperationName, operationOf, type ParamsOf } from '#src/party/operations/table.js';
 import { sharesSince } from '#src/party/share-age.js';
 import { keyAt } from '#src/party/signing/scheme.js';
-import { makeSharing, printId } from '#src/protocol/key-share.js';
+import { makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
 import { runCommand } from '#src/service/commands.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/storage/keystore/attributes.js';
@@ -25,6 +25,7 @@ import {
   assertAgreement,
   assertSigned,
   type DaemonSettings,
+  type Daemons,
   DaemonsWithKey,
   failure,
   nobody,
@@ -60,6 +61,16 @@ async function start(attributes: KeyAttributes = TREASURY, settings: DaemonSetti
   return { daemons, sharing, key, replace, termsAt: attributesAt, isBack, order: submit };
 }
 
+/** Checks that alice does not sign bob's request, because she is recovering the key. */
+async function assertWaitsForAlice(daemons: Daemons, sharing: Sharing): Promise<void> {
+  const { initiator } = daemons.at('bob').daemon;
+  const cancelled = failure(ask(daemons, 'bob', sharing));
+  const idOf = (): string => initiator.list()[0]?.request.id ?? '';
+  await until(() => initiator.troubleOf(idOf()) === 'alice is still recovering the key', 'the answer');
+  initiator.cancel(idOf());
+  await cancelled;
+}
+
 test('a recovered key gets its attributes and its age back, and the audit log names the peers that sent them', async () => {
   const attributes: KeyAttributes = { ...TREASURY, state: 'disabled' };
   const { daemons, replace, termsAt: attributesAt, isBack } = await start(attributes);
@@ -88,7 +99,7 @@ test("one peer's report does not restore attributes, and meanwhile the key canno
   const { daemon } = await daemons.start('alice');
   await settled();
   assert.match(daemon.recovery.problems()[0]!, /1 key is not fully recovered .*no answer from charlie/);
-  assert.match((await failure(ask(daemons, 'bob', sharing))).message, /waits until its other holders agree/);
+  await assertWaitsForAlice(daemons, sharing);
   await daemons.start('charlie');
   const submit = { key, lost: ['charlie'] };
   const resharing = operationOf('reshare').requestOf(submit, { ...bob.context, client: undefined });
@@ -100,7 +111,7 @@ test("one peer's report does not restore attributes, and meanwhile the key canno
   await until(() => /too few holders confirm them/.test(daemon.recovery.problems().join()), 'the difference');
   await bob.daemon.ask(refreshContent(sharing), nobody());
   assert.deepEqual([attributesAt('alice'), isBack('alice')], [DEFAULT_ATTRIBUTES, false]);
-  assert.match((await failure(ask(daemons, 'bob', sharing))).message, /waits until its other holders agree/);
+  await assertWaitsForAlice(daemons, sharing);
 
   bob.context.keys.changeAttributes(sharing.keyId, TREASURY);
   await until(() => isBack('alice'), 'the agreement');
@@ -331,7 +342,7 @@ test('a holder that delays a recovery cannot prevent its removal', async () => {
   daemons.kill('charlie');
   await daemons.start('alice');
   await settled();
-  await assert.rejects(ask(daemons, 'bob', sharing), /waits until its other holders agree/);
+  await assertWaitsForAlice(daemons, sharing);
   const removal = { remove: ['charlie'], lost: ['charlie'] };
   await assert.rejects(submit('bob', 'reshare', removal), /waits until its other holders agree/);
   await submit('alice', 'reshare', removal);

@@ -264,7 +264,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a recovered party waits for no witness',
     file: 'daemon/limits/cluster-limits',
-    edits: [['this.#awaited.length === 0 ? 0 : until', '0']],
+    edits: [['return this.#awaited.length > 0', 'return false']],
     test: 'daemon/limits/cluster-limits',
     named: 'a recovered party waits',
   },

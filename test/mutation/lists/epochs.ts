@@ -21,7 +21,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a party with a stale share is chosen first',
     file: 'daemon/requests/chooser',
-    edits: [['this.#isStale(peer)', 'false']],
+    edits: [['this.#peers.isUnwell(peer)', 'false']],
     test,
     named: 'all parties report a party whose share predates a refresh, and choose it last for a quorum',
   },

@@ -45,11 +45,18 @@ export const mutants: readonly Mutant[] = [
     named: 'a majority must send',
   },
   {
-    name: 'a gate record under a replaced certificate counts',
+    name: 'gate records of replaced keys count by themselves',
     file: 'approvals/gate-records',
-    edits: [["=== 'current'", "!== 'invalid'"]],
-    test: 'daemon/approvals/missed-changes',
-    named: 'a gate record under a replaced certificate counts only if its own party sends the change',
+    edits: [["|| !statuses.includes('current')", '']],
+    test: 'daemon/approvals/gate-records',
+    named: 'the gate record of a replaced key counts beside a current one',
+  },
+  {
+    name: 'the gate record of a replaced key outranks an objection',
+    file: 'approvals/gate-records',
+    edits: [['isOpposed ||', '']],
+    test: 'daemon/approvals/gate-records',
+    named: 'the gate record of a replaced key does not outrank',
   },
   {
     name: 'forged records are kept',

@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rejection does not deny the request',
     file: 'daemon/approvals/verdict',
-    edits: [['rejection !== undefined', 'false']],
+    edits: [['if (rejection !== undefined)', 'if (false)']],
     test: 'daemon/approvals/verdict',
     named: 'a rejection denies',
   },

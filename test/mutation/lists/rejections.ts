@@ -80,7 +80,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the cancellation of an unknown request is forgotten',
     file: 'daemon/requests/participant',
-    edits: [['this.#cancellations.has(from, id)', 'false']],
+    edits: [['this.cancellations.has(from, id)', 'false']],
     test: 'simulation/simulation',
     named: 'no invariant is violated when',
   },

@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an initiator that has released its partial signature asks another quorum',
     file: 'daemon/requests/chooser',
-    edits: [["return commitState === 'partial-released' ? undefined", 'return false ? undefined']],
+    edits: [["|| own.commitState === 'partial-released'", '']],
     test,
     named: 'if all parties are receivers, an initiator that has released its partial signature keeps',
   },

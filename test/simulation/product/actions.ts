@@ -14,6 +14,7 @@ import type { Span } from './overlaps.js';
 import { type Action, DAY, REFRESH_MILLIS, SECOND, type Step } from './plan.js';
 import * as procedures from './procedures.js';
 import type { Site } from './site.js';
+import { fallIll } from './unwell/unwell.js';
 
 /** A step that waits for a number of messages starts after this time at the latest. */
 const PATIENCE_MILLIS = 5 * SECOND;
@@ -265,6 +266,7 @@ export class Actions {
       );
     },
 
+    unwell: (step, site) => this.#follow(fallIll(this.#cluster, site, step)),
     kill: (step, site) => {
       site.machine.kill();
       return this.#during(step).then(() => site.start());

@@ -46,7 +46,9 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   const ignored = await overruleLiars(cluster);
   await liftSuspensions(cluster);
   await finishRequests(cluster);
-  if (cluster.plan.paysInvoices) return await probe(cluster, 'treasury');
+  if (cluster.plan.paysInvoices) await probe(cluster, 'treasury');
+  if (trace.last('unwell')) await probe(cluster, 'releases');
+  if (cluster.plan.paysInvoices) return;
   await settlePayments(cluster, () => finishRequests(cluster));
   await alignPolicies(cluster);
   noteFigures(cluster);
@@ -383,7 +385,8 @@ async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void
       await lift(cluster, cluster.at(party), { what: 'freeze', subject: key });
   }
 
-  if (cluster.plan.paysInvoices) return await cluster.invoices.settle(() => finishRequests(cluster));
+  if (cluster.plan.paysInvoices && key === 'treasury')
+    return await cluster.invoices.settle(() => finishRequests(cluster));
 
   // Every holder takes part in at least one signing. The amount is small enough for all these payments to fit
   // into the lowest daily limit.

@@ -67,7 +67,9 @@ export const approve = (cluster: Cluster, site: Site, approver: string, id: stri
 export function approveByTwo(cluster: Cluster, id: string, first = ''): void {
   const consoles = cluster.sites.filter(({ running, name, policy }) => {
     const listed = running && findRequest(running.daemon, name, id);
-    return listed && awaitsApprovers(running.context, listed) && policy?.consoles.has(name);
+    // A console that is behind sends its approvers to another one.
+    const takesApprovals = listed && !running.daemon.exchange.mayHaveSuccessor(listed.request.from);
+    return takesApprovals && awaitsApprovers(running.context, listed) && policy?.consoles.has(name);
   });
   const approvers = Object.keys(cluster.trace.honest('policy').at(-1)!.file.people);
   const start = Math.max(0, approvers.indexOf(first));

@@ -221,6 +221,7 @@ export class Observer {
         batch: batchOperation,
         role: tag && (paymentRequest ? 'payment request' : tag.replaces ? 'replacement' : 'signing'),
         of: tag?.request,
+        quorum: paymentRequest && event.quorum,
         message,
       });
   }

@@ -9,6 +9,7 @@ import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draw
 import { FIRST_INVOICE_SEED, INVOICE_AREAS, INVOICE_DRAWS } from './invoices/draws.js';
 import { FIRST_MOVE_SEED, movesOf } from './invoices/moves.js';
 import type { Rule } from './model/trace.js';
+import { calmActionsOf, FIRST_UNWELL_SEED, UNWELL_DRAWS, withUnwellParty } from './unwell/draws.js';
 
 export const PARTIES = ['alice', 'bob', 'carol', 'dave', 'erin'] as const;
 export const APPROVERS = ['ann', 'bea', 'cleo'] as const;
@@ -308,11 +309,14 @@ const DRAWS = {
   }),
   ...NODE_DRAWS,
   ...INVOICE_DRAWS,
+  ...UNWELL_DRAWS,
 } satisfies Record<string, Draw>;
 
 export type Action = keyof typeof DRAWS;
 /** The actions of plans without invoices. */
-export const ACTIONS = Object.keys(DRAWS).filter((name) => !(name in INVOICE_DRAWS)) as readonly Action[];
+export const ACTIONS = Object.keys(DRAWS).filter(
+  (name) => !(name in INVOICE_DRAWS || name in UNWELL_DRAWS),
+) as readonly Action[];
 
 /**
  * An action at `party`. It starts `at` milliseconds into the run, and first waits until the daemons have sent
@@ -470,9 +474,11 @@ function invoiceActionsOf(dice: Dice): Action[] {
 
 export function planOf(seed: number): Plan {
   const dice = new Dice(seed);
-  if (seed >= FIRST_MOVE_SEED) return { seed, ...movesOf(dice) };
+  const isUnwell = seed >= FIRST_UNWELL_SEED;
+  if (seed >= FIRST_MOVE_SEED && !isUnwell) return { seed, ...movesOf(dice) };
   const paysInvoices = seed >= FIRST_INVOICE_SEED || undefined;
-  const actions = paysInvoices ? invoiceActionsOf(dice) : actionsOf(dice);
+  const isCalm = isUnwell && seed % 2 === 1;
+  const actions = (isCalm ? calmActionsOf : paysInvoices ? invoiceActionsOf : actionsOf)(dice);
   const setup = { ...setupOf(dice, actions), paysInvoices, hasSlowDisks: seed % 5 === 3 || undefined };
   let at = 0;
   const founders = foundersOf(setup);
@@ -499,7 +505,9 @@ export function planOf(seed: number): Plan {
   const endsMonth = setup.limits?.perMonth !== undefined && !dice.oneIn(3);
   const monthEndsAt = endsMonth ? dice.pick(steps).at + dice.pick([-SECOND, 100, 500, SECOND]) : undefined;
   const all = [...steps, ...pruningOf(seed, setup, steps)].sort((a, b) => a.at - b.at);
-  return withBudget({ seed, ...setup, monthEndsAt, steps: all }, founders);
+  const plan = { seed, ...setup, monthEndsAt, steps: all };
+  if (isCalm) return withUnwellParty(dice, plan);
+  return withBudget(isUnwell ? withUnwellParty(dice, plan) : plan, founders);
 }
 
 /**

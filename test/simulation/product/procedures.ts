@@ -330,6 +330,10 @@ export interface Recovery extends Partial<Pace> {
   readonly hasNewCa?: boolean;
   /** The items that are restored from the last off-site copy although newer versions exist. */
   readonly stale?: readonly ('backups' | 'settings' | 'approvals')[];
+  /** The epoch that the operator names for all keys. */
+  readonly epoch?: number;
+  /** If set, the new daemon starts when one peer has installed its bundle. The others wait for this. */
+  readonly beforeLastPeers?: () => Promise<void>;
 }
 
 /** docs/operate/recovery.md, "Recover a lost machine", steps 1 to 4, and "If a key does not recover". */
@@ -340,16 +344,24 @@ export async function recover(cluster: Cluster, site: Site, recovery: Recovery):
   // Files that the operator has put there first take precedence over those of the backup folder.
   if (stale.includes('settings')) site.restoreSettings(true);
   if (stale.includes('approvals')) site.installPolicy(site.offSitePolicy);
-  await site.recoverShares(stale.includes('backups'), trust);
+  await site.recoverShares(stale.includes('backups'), trust, recovery.epoch);
   // A party without a usable folder is set up anew, and takes the approval policy from another party.
   site.restoreSettings(false);
   if (!site.hasPolicyFile) site.installPolicy(cluster.agreedPolicy);
   if (hasNewCa) newCa(cluster, site);
   if (authority.bundleOf(site.name)) authority.certify(site.name, true);
+  const start = (): void => {
+    site.installBundle();
+    site.isLost = false;
+    site.start();
+  };
+  if (recovery.beforeLastPeers !== undefined) {
+    await operators.reload(cluster.sites.find((each) => each !== site)!);
+    start();
+    await recovery.beforeLastPeers();
+  }
   await operators.inTurn(site, (each) => operators.reload(each));
-  site.installBundle();
-  site.isLost = false;
-  site.start();
+  start();
   if (stale.includes('backups')) {
     await cluster.world.sleep(5 * SECOND);
     await operators.pause();

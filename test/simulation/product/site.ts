@@ -15,6 +15,7 @@ import {
 import { join } from 'node:path';
 import { APPROVALS_FILE, type ApprovalPolicy } from '#src/approvals/policy.js';
 import { findConfiguration } from '#src/cli/actions/backup-configuration.js';
+import { BackupEpochs, withEpochs } from '#src/cli/actions/backup-epochs.js';
 import type { BackupFolder } from '#src/cli/actions/backup-folder.js';
 import { recoverInto } from '#src/cli/actions/backup-recover-all.js';
 import { asMpcError, MpcError } from '#src/core/errors.js';
@@ -343,7 +344,7 @@ export class Site {
    * Simulates `backup recover FOLDER`. Starts with the newest recovery key, and tries earlier keys as long as
    * some backups remain unrecovered.
    */
-  async recoverShares(isStale: boolean, trust?: readonly string[]): Promise<void> {
+  async recoverShares(isStale: boolean, trust?: readonly string[], epoch?: number): Promise<void> {
     const { name: party, machine } = this;
     const folder = isStale ? this.#offSiteFolder : this.backupFolder;
     this.mountBackups(true);
@@ -352,7 +353,14 @@ export class Site {
     machine.crash = machine.diskFault = undefined;
     const { cluster, compute } = this.#deployment;
     const trusted = trust?.filter((peer) => cluster.parties.some(({ name }) => name === peer));
-    const whole = await readWithForgeries(folder, party, privateKeyOf(this.newestRecoveryKey));
+    const read = await readWithForgeries(folder, party, privateKeyOf(this.newestRecoveryKey));
+    const named = read.keys.filter(
+      ({ keyId }) => epoch !== undefined && new BackupEpochs([folder], party).read(keyId, epoch).length > 0,
+    );
+    const whole =
+      epoch === undefined
+        ? read
+        : withEpochs(folder, party, read, new Map(named.map(({ keyId }) => [keyId, epoch])));
     const found = whole.keys.length === 0 ? whole : this.#restoreConfiguration(folder, whole);
     for (let number = this.newestRecoveryKey; number >= 0 && found.keys.length > 0; number -= 1) {
       using store = machine.openStore();

@@ -173,6 +173,7 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   recall: { id },
   recalled: { id },
   waits: { id },
+  'not-now': { id, why: 'recovery' },
   'approvals-wanted': { id, by: ['bob'] },
   given: { id, presignature: id },
   pending: { ids: [id] },

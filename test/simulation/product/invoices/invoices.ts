@@ -256,6 +256,16 @@ export class Invoices {
       }
   }
 
+  /** Has each caller look up its payments that have not ended. */
+  lookAtAll(): void {
+    const { trace } = this.#cluster;
+    for (const { id } of this.#withIds) {
+      const [{ party } = { party: undefined }] = trace.all('invoiced', { id });
+      if (party !== undefined && trace.last('told', { party, id })?.state === 'waiting')
+        void this.#ask(this.#cluster.at(party), 'payment', id);
+    }
+  }
+
   async #list(site: Site): Promise<void> {
     const [cluster, party] = [this.#cluster, site.name];
     if (!this.#isOpen(site)) return;

@@ -28,6 +28,7 @@ import {
   sharingOf,
 } from './state.js';
 import type { ApprovalPolicy, Attributes, Fact, Rule, Trace } from './trace.js';
+import { UNWELL_CHECKS } from './unwell-guarantees.js';
 
 export type Check = (trace: Trace) => Iterable<readonly [Fact, string]>;
 
@@ -125,6 +126,7 @@ export const CHECKS = {
   ...PAYMENT_CHECKS,
   ...INVOICE_CHECKS,
   ...LIMIT_CHECKS,
+  ...UNWELL_CHECKS,
 
   *'G1 quorum'(trace) {
     for (const signing of trace.honest('signing')) {

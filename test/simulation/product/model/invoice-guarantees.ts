@@ -61,7 +61,7 @@ const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
 const HARMLESS = [
   ...['invoice', 'repeat-invoice', 'look-up-invoice', 'speed-up-invoice', 'raise-fees', 'undo-blocks'],
   ...['forget-pool', 'cut-node', 'kill', 'kill-at-gate', 'crash', 'restart', 'partition', 'delay', 'refresh'],
-  ...['prune-node', 'reuse-approval'],
+  ...['prune-node', 'reuse-approval', 'unwell', 'sign-text', 'keygen'],
 ];
 
 /** The actions that give no reason for a payment to be late, while the base fee is at most `BEARABLE_GWEI`. */
@@ -71,7 +71,7 @@ const BEARABLE_GWEI = 50;
 const PROMPT_MILLIS = 90_000;
 
 /** Returns the moment from which an order needs nobody any more, or undefined if it stays undecided. */
-function dueAt(trace: Trace, invoiced: Fact<'invoiced'>): Fact | undefined {
+export function dueAt(trace: Trace, invoiced: Fact<'invoiced'>): Fact | undefined {
   const asked = trace
     .all('requested', { role: 'payment request' })
     .findLast((each) => paymentsIn(each).includes(invoiced.payment));

@@ -93,10 +93,12 @@ function* unfairVerdicts(trace: Trace): Iterable<readonly [Fact<'denied' | 'show
     const onlyBudgets = fact.type === 'denied' && /Over \S+( month's)? budget/.test(fact.reason);
     if (!fits(trace, request, fact, { onlyBudgets })) continue;
     // A recovered party waits for the report of a peer that is cut off, or of a liar until that is ignored.
+    // Meanwhile it denies only its own requests.
     const isKeptWaiting =
       trace.last('lost', { party: fact.party }, fact.n) !== undefined &&
-      (fact.type === 'shown' || fact.reason.includes('has the totals of its peers')) &&
-      (trace.actions(fact.n).some((action) => ['partition', 'kill'].includes(action)) ||
+      (fact.type === 'shown' ||
+        (fact.party === request.party && fact.reason.includes('has the totals of its peers'))) &&
+      (trace.actions(fact.n).some((action) => ['partition', 'kill', 'unwell'].includes(action)) ||
         trace
           .all('step', { action: 'misreport' }, fact.n)
           .some(({ party }) => !isIgnored(trace, fact.party, party, request.n)));

@@ -18,6 +18,7 @@ import {
   type Rule,
   Trace,
 } from './trace.js';
+import type { UNWELL_CHECKS } from './unwell-guarantees.js';
 
 const PARTIES = ['alice', 'bob', 'carol'];
 const EVERYBODY = [...PARTIES, 'dave', 'mallory'];
@@ -192,8 +193,11 @@ function traceOf(entries: readonly Entry[]): Trace {
   return trace;
 }
 
-/** The checks that are tested here. The checks of payments and invoices have their own test files. */
-type Check = Exclude<Violation['check'], keyof typeof PAYMENT_CHECKS | keyof typeof INVOICE_CHECKS>;
+/** The checks that are tested here. Those of payments, invoices and unwell parties have their own test files. */
+type Check = Exclude<
+  Violation['check'],
+  keyof typeof PAYMENT_CHECKS | keyof typeof INVOICE_CHECKS | keyof typeof UNWELL_CHECKS
+>;
 
 const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[]>> = {
   'G1 quorum': {

@@ -110,6 +110,7 @@ export interface Observations extends PaymentObservations, LimitObservations, In
     batch?: string | undefined;
     role?: 'payment request' | 'signing' | 'replacement' | undefined;
     of?: string | undefined;
+    quorum?: readonly string[] | undefined;
     message?: Message | undefined;
   };
   /** A passkey has signed an approval at the console of `party`, under the approval policy with this hash. */
@@ -173,6 +174,8 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   /** The run is about to end, and these requests are still open at the party. */
   'last-open': { ids: readonly string[] };
   started: object;
+  /** The party is full, slow, behind or recovering, from now `until` that time. */
+  unwell: { until: number };
   /** An honest daemon reports a bug, or it exits or fails to start although its disk works. */
   broke: { reason: string };
   /**

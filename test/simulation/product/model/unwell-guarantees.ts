@@ -1,0 +1,80 @@
+/** Checks that a party which is unwell stops nobody (G8), in histories that have no other failure. */
+import type { Check } from './guarantees.js';
+import { dueAt, paymentsIn } from './invoice-guarantees.js';
+import { holdersOf, satisfies, sharingOf } from './state.js';
+import type { Fact, Trace } from './trace.js';
+
+const PROMPT_MILLIS = 60_000;
+
+const CALM = ['unwell', 'invoice', 'repeat-invoice', 'sign-text', 'refresh', 'change-policy', 'keygen'];
+
+/** Returns the party that is unwell, if nothing else goes wrong, and the others can sign without it. */
+function unwellIn(trace: Trace): Fact<'unwell'> | undefined {
+  const unwell = trace.last('unwell');
+  if (unwell === undefined || trace.cast.approval !== 'policy') return undefined;
+  const { policy } = sharingOf(trace, 'treasury')!;
+  const healthy = holdersOf(policy).filter((party) => party !== unwell.party);
+  return satisfies(healthy, policy) && trace.actions().every((each) => CALM.includes(each))
+    ? unwell
+    : undefined;
+}
+
+/** Yields the healthy parties' calls for payments that need nobody from `due` on, with their requests. */
+function* duePayments(trace: Trace, unwell: Fact<'unwell'>) {
+  for (const invoiced of trace.all('invoiced')) {
+    const { id, party, time, sum } = invoiced;
+    const calls = trace.all('invoiced', { id });
+    // The party that is unwell may be slow with the payments that it leads.
+    if (calls[0] !== invoiced || time > unwell.until || !trace.last('told', { id })) continue;
+    if (calls.some((each) => each.party === unwell.party || each.wei !== invoiced.wei)) continue;
+    const rows = trace.all('invoiced', { party, sum }).filter((each) => each.time === time);
+    const asked = trace
+      .all('requested', { role: 'payment request' })
+      .filter((each) => rows.some(({ payment }) => paymentsIn(each).includes(payment)));
+    const due = Math.max(time, ...rows.map((each) => dueAt(trace, each)?.time ?? Infinity));
+    // A change of the policy voids the approvals so far.
+    const isVoided = asked.some(({ n }) => trace.all('policy').some((each) => each.id && each.n > n));
+    const isNamed = asked.some(({ quorum }) => quorum?.includes(unwell.party));
+    if (!isVoided) yield { invoiced, due, isNamed };
+  }
+}
+
+export const UNWELL_CHECKS = {
+  *'G8 healthy quorum signs'(trace) {
+    const unwell = unwellIn(trace);
+    for (const called of unwell ? trace.all('called', { operation: 'sign' }) : []) {
+      const { party, call, keys, time } = called;
+      if (party === unwell!.party || keys[0] !== 'releases' || time > unwell!.until) continue;
+      const answer = trace.last('answered', { call });
+      if (answer?.end !== 'done') yield [answer ?? called, `a text is not signed: ${answer?.reason}`];
+      else if (answer.time > time + PROMPT_MILLIS)
+        yield [answer, `a text is signed only after ${Math.round((answer.time - time) / 1000)} seconds`];
+    }
+  },
+
+  *'G8 healthy quorum pays'(trace) {
+    const unwell = unwellIn(trace);
+    for (const { invoiced, due, isNamed } of unwell ? duePayments(trace, unwell) : []) {
+      const { id, wei } = invoiced;
+      const late = trace.facts.find(({ time }) => time > due + PROMPT_MILLIS);
+      if (late === undefined || isNamed || trace.last('offered', { wei }, late.n)) continue;
+      const end = trace.last('told', { id, state: 'failed' }) ?? trace.last('invoice refused', { id });
+      if (!/approval policy|exceed a limit/.test(end?.reason ?? ''))
+        yield [late, `${id} needs nobody, and is not sent after ${PROMPT_MILLIS / 1000} seconds`];
+    }
+  },
+
+  /** The check `G8 payment without obstacle` shows that such a payment does not fail. */
+  *'G8 named signer'(trace) {
+    const unwell = unwellIn(trace);
+    for (const { invoiced, due, isNamed } of unwell ? duePayments(trace, unwell) : []) {
+      const { id, party } = invoiced;
+      for (const told of isNamed ? trace.all('told', { id, party, state: 'waiting' }) : []) {
+        const { time, reason = '' } = told;
+        const isExplained = reason.includes(unwell!.party) || /its file|has had it signed|limit/.test(reason);
+        if (time > Math.max(due, unwell!.time) + PROMPT_MILLIS && time <= unwell!.until && !isExplained)
+          yield [told, `${id} waits for ${unwell!.party}, and ${party} says that it ${reason}`];
+      }
+    }
+  },
+} satisfies Record<`G${number} ${string}`, Check>;

@@ -1,0 +1,71 @@
+// Runs histories with a party that is unwell, and checks that the simulation finds a bug that is injected.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ApprovalExchange } from '#src/daemon/approvals/exchange.js';
+import { Chooser } from '#src/daemon/requests/chooser.js';
+import { Initiator } from '#src/daemon/requests/initiator.js';
+import { QuorumTracker } from '#src/daemon/requests/quorum-tracker.js';
+import { assertNothingNew } from '../findings.js';
+import { simulate } from '../history.js';
+import { at, TWO_OF_THREE } from '../pinned-plans.js';
+import type { Step } from '../plan.js';
+import { FIRST_UNWELL_SEED } from './draws.js';
+
+test('4 seeds with a party that is unwell show no violation', async () => {
+  for (let seed = FIRST_UNWELL_SEED; seed < FIRST_UNWELL_SEED + 4; seed += 1) await assertNothingNew(seed);
+});
+
+const unwell = (seconds: number, how: Step<'unwell'>['how']): Step =>
+  at(seconds, 'bob', {
+    action: 'unwell',
+    how,
+    access: 'files',
+    successes: 0,
+    slowMillis: undefined,
+    millis: 150_000,
+  });
+
+const invoice = (seconds: number, amount: number, approveAfter?: number): Step =>
+  at(seconds, 'alice', { action: 'invoice', amount, count: 1, approveAfter, repeats: [] });
+
+const WORK = [
+  at(40, 'alice', {
+    action: 'sign-text',
+    key: 'releases',
+    approver: 'ann',
+    approveAfter: undefined,
+    isDurable: true,
+  }),
+  invoice(41, 1),
+];
+
+async function checksFailedBy(steps: readonly Step[]): Promise<string[]> {
+  const { violations } = await simulate({ ...TWO_OF_THREE, paysInvoices: true, latency: 10, steps });
+  return [...new Set(violations.map(({ check }) => check))].sort();
+}
+
+for (const how of ['full', 'slow', 'behind', 'old epoch'] as const)
+  test(`the others sign and pay while a party is unwell: ${how}`, async () =>
+    assert.deepEqual(await checksFailedBy([unwell(0, how), ...WORK]), []));
+
+test('finds that the others wait for a party that is recovering', async ({ mock }) => {
+  const steps = [unwell(0, 'recovering'), ...WORK];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(ApprovalExchange.prototype, 'isUnwell', () => false);
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(QuorumTracker.prototype, 'isUnready', () => {});
+  mock.method(Chooser.prototype, 'failuresOf', () => 0);
+  assert.deepEqual(await checksFailedBy(steps), ['G8 healthy quorum pays', 'G8 healthy quorum signs']);
+});
+
+test('a leader with a slow disk does not keep its nonce from the others for long', async () => {
+  const slow = { ...unwell(0, 'slow'), slowMillis: 3_000, afterMessages: 12 } as Step;
+  assert.deepEqual(await checksFailedBy([{ ...invoice(0, 1), party: 'bob' }, slow, invoice(2, 1)]), []);
+});
+
+test('finds that an approved payment does not say that its signer is unwell', async ({ mock }) => {
+  const steps = [invoice(0, 30, 40_000), unwell(2, 'slow')];
+  assert.deepEqual(await checksFailedBy(steps), []);
+  mock.method(Initiator.prototype, 'troubleOf', () => undefined);
+  assert.deepEqual(await checksFailedBy(steps), ['G8 named signer']);
+});
