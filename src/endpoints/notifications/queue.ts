@@ -25,9 +25,10 @@ const LATE_MILLIS = 10_000;
 const FIRST_ATTEMPT_MILLIS = 2_000;
 /**
  * The statuses with which a service refuses a message for good. After 401, 403, 404 or 410 the URL is at
- * fault, so the messages are kept for a new one.
+ * fault, so the messages are kept for a new one. 400 can mean either: Teams sends it while a workflow is
+ * turned off, and Mattermost whenever it cannot load the webhook.
  */
-const REFUSALS: readonly number[] = [400, 413, 422];
+const REFUSALS: readonly number[] = [413, 422];
 
 export interface QueuedNotification {
   readonly id: string;

@@ -351,14 +351,39 @@ test('nothing is posted before Retry-After, not even a freeze, but the wait is a
 
 test('a message that is refused for good is sent once, blocks nothing, and is reported until a reload', async () => {
   const { notifications, state, posts, pass, wait, freeze, accepted, reload, stored } = start();
-  state.answer = ({ event }) => ({ status: event === 'frozen' ? 400 : 200 });
+  state.answer = ({ event }) => ({ status: event === 'frozen' ? 413 : 200 });
   freeze();
   wait('a');
   await pass(100);
   assert.deepEqual([posts.length, accepted(), [...stored.keys()]], [2, ['a'], ['user a']]);
-  assert.match(notifications.problem!, /not be sent again: the webhook refused "frozen" with status 400/);
+  assert.match(notifications.problem!, /not be sent again: the webhook refused "frozen" with status 413/);
   reload();
   assert.equal(notifications.problem, undefined);
+});
+
+test('no message is lost while a webhook that is switched off answers 400', async () => {
+  const { notifications, state, pass, wait, freeze, accepted, reload } = start();
+  state.answer = () => ({ status: 400 });
+  wait('a');
+  freeze();
+  await pass(100, 60_000);
+  assert.equal(notifications.problem, '2 notifications are not delivered yet: status 400');
+  state.answer = () => ({ status: 200 });
+  reload();
+  await pass(3);
+  assert.deepEqual([accepted(), notifications.problem], [['frozen', 'a'], undefined]);
+});
+
+test('a message that always gets 400 lets the others pass, and is given up after a day', async () => {
+  const { notifications, state, pass, wait, freeze, accepted } = start();
+  state.answer = ({ event }) => ({ status: event === 'frozen' ? 400 : 200 });
+  freeze();
+  await pass(100);
+  wait('a');
+  await pass(5);
+  assert.deepEqual(accepted(), ['a']);
+  await pass(25, 3_600_000);
+  assert.match(notifications.problem!, /^1 notification was not delivered.* for a day \(status 400\)$/);
 });
 
 test('messages that keep failing hold up only later messages about the same request', async () => {
