@@ -93,7 +93,17 @@ trap - EXIT
 systemctl link "$unit"
 systemctl enable "ecdsa-mpc@$party"
 systemctl restart "ecdsa-mpc@$party"
-echo "The daemon of $party runs. What it says: journalctl -u ecdsa-mpc@$party"
+log="journalctl -u ecdsa-mpc@$party"
+# In a chroot, as when an image is built, systemctl starts nothing and prints no state.
+if [[ -z $(systemctl is-active "ecdsa-mpc@$party" 2>/dev/null) ]]; then
+  echo "systemd is not running here, so the daemon of $party starts with the machine."
+# `restart` succeeds as soon as the process exists. `reload` waits for the daemon's answer, and has the options of the unit and its drop-ins.
+# That answer may come from a daemon that was started by hand. The service then soon fails, because the state folder is locked.
+elif systemctl reload "ecdsa-mpc@$party" && sleep 3 && systemctl is-active --quiet "ecdsa-mpc@$party"; then
+  echo "The daemon of $party runs. What it says: $log"
+else
+  fail "the daemon of $party has not started. See why with \`$log\`, and then run this script again"
+fi
 
 if has_copy; then
   if $has_file; then as_user shred -u "$passphrase"; fi

@@ -77,6 +77,37 @@ test("seals each party's passphrase, verifies it before shredding its file, and 
   assert.match(stdout, /^sound$/m);
 });
 
+/** Stands in for systemd, whose `restart` succeeds even if the daemon exits at once. */
+const SYSTEMCTL = `#!/bin/sh
+case $1 in
+  reload) exit $RELOAD_STATUS ;;
+  is-active) [ $2 = --quiet ] || echo $UNIT_STATE; [ $UNIT_STATE = active ] ;;
+esac
+`;
+
+test('says that the daemon runs, and shreds the passphrase, only if the service has answered', {
+  skip: NO_COPY || (!existsSync('/usr/bin/systemd-creds') && 'systemd is not installed'),
+}, async () => {
+  const service = `${join(REPOSITORY, 'scripts', 'service.sh')} alice --copy <(echo secret)`;
+  writeFileSync(join(folder, 'systemctl'), SYSTEMCTL);
+  const script = `
+    export PATH=/opt/systemd:$PATH
+    useradd --system --user-group --create-home --home-dir /var/lib/ecdsa-mpc ecdsa-mpc
+    cd /var/lib/ecdsa-mpc
+    install -D ${join(folder, 'systemctl')} /opt/systemd/systemctl
+    echo secret | install -m 600 -o ecdsa-mpc /dev/stdin passphrase
+    if RELOAD_STATUS=1 UNIT_STATE=active ${service}; then exit 1; fi
+    if RELOAD_STATUS=0 UNIT_STATE=activating ${service}; then exit 1; fi
+    [ -s passphrase ]
+    echo repaired
+    RELOAD_STATUS=0 UNIT_STATE=active ${service}
+    [ ! -e passphrase ]`;
+  const { status, stdout, stderr } = await onCopy(script, folder).ended;
+  assert.equal(status, 0, stdout + stderr);
+  assert.match(stdout, /^repaired\nThe daemon of alice runs/);
+  assert.equal(stderr.match(/has not started.*journalctl -u ecdsa-mpc@alice/g)?.length, 2);
+});
+
 /**
  * Runs `systemd-creds` with an emulated TPM. The emulator has no resource manager that would free sessions,
  * so it boots for each call. As firmware does, the script then extends PCR 7 with the state of Secure Boot.
