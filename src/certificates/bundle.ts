@@ -19,12 +19,13 @@ import { type ClusterConfig, clusterParty, loadCluster, parseCluster, partiesOf 
 import { parseFields, parseJson } from '../config/json-file.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { evaluateCertificate, fingerprintOf, keyFingerprint, pinOf } from '../network/certificate.js';
-import { displayPath, exists, MAX_FILE_BYTES, PUBLIC, putInPlace, readText } from '../storage/files/files.js';
+import { displayPath, exists, MAX_FILE_BYTES, readText } from '../storage/files/files.js';
+import { changeTogether } from '../storage/files/together.js';
 import { type ClusterFile, clusterChanges, clusterJsonOf, policyChange } from './cluster-changes.js';
 import { asidePath, certificateIn, certifiedKey, nextKeyPath, readCertificate } from './files.js';
 import { certificateAt, type InstalledCertificate, install } from './install.js';
-import { installedBundles, noteInstalled } from './installed-bundles.js';
-import { checkNotReplaced, isReplaced, noteReplaced } from './replaced-keys.js';
+import { installedBundles, installedNote } from './installed-bundles.js';
+import { checkNotReplaced, isReplaced, type KeySuccession, replacedNote } from './replaced-keys.js';
 import { unmarkRestored } from './restored.js';
 
 /** The schema of a `NAME.bundle` file. */
@@ -108,13 +109,13 @@ export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType =
       ca: ca.toString(),
       certificate: certificates.get(party)?.toString() ?? null,
     };
-    return { path, contents: textOf(bundle) };
+    return { path, publicText: textOf(bundle) };
   });
-  if (files.some(({ contents }) => Buffer.byteLength(contents) > MAX_FILE_BYTES))
+  if (files.some(({ publicText }) => Buffer.byteLength(publicText) > MAX_FILE_BYTES))
     throw new MpcError('CONFIG', `${displayPath(cluster.path)} is too large for a bundle of 1 MiB`, {
       hint: 'shorten its lists',
     });
-  for (const { path, contents } of files) putInPlace(path, contents, PUBLIC);
+  changeTogether(files);
   return { bundles: files.map(({ path }) => path), missing, clusterHash };
 }
 
@@ -165,7 +166,7 @@ export interface InstalledBundle extends InstalledCertificate {
  * so does a certificate that was renewed after the bundle was made.
  *
  * If the bundle is invalid, or belongs to another party or CA, changes nothing and throws `CONFIG`,
- * `CERTIFICATE` or `USAGE`.
+ * `CERTIFICATE` or `USAGE`. If a file cannot be written, changes nothing and throws `FILE`.
  */
 export function installBundle(
   clusterPath: string,
@@ -212,29 +213,32 @@ export function installBundle(
         };
   const next = withLocalAddress({ config: cluster, text: bundle.cluster }, installedCluster, bundle.party);
   const certificate = laterOf(issued.certificate, certificateAt(cluster, certPath), cluster, authority, now);
-  const { kept, ...installed } = install(
+  // A bundle that goes back to a replaced key may be an old one, and says nothing against the newer key.
+  const successions = installedCluster.parties.flatMap((party): KeySuccession[] => {
+    const pinned = cluster.parties.find(({ name }) => name === party.name)?.publicKey;
+    if (pinned !== undefined && !isReplaced(cluster, pinned))
+      return [[party.publicKey ?? certifiedKey(party), pinned]];
+    return [];
+  });
+  const differsBeyondPins = withoutPins(old.text) !== withoutPins(next.text);
+  const preservedPath = differsBeyondPins ? asidePath(cluster.path, now) : undefined;
+  const installed = install(
     cluster,
     bundle.party,
     { path: issued.path, certificate, authority, mayKeepKey: true },
     now,
+    [
+      // This comes while the cluster file still has the old pins, so that a crash loses none of them.
+      ...replacedNote(cluster, successions),
+      ...(old.text === next.text ? [] : [{ path: cluster.path, publicText: next.text, preservedPath }]),
+      // This comes last. Otherwise, after a crash, the old address would look like a local edit.
+      installedNote(cluster, bundle.party, { hash: sha256(readText(file)), address }),
+    ],
   );
-  // Do this while the cluster file still has the old pins, so that an interruption loses none of them.
-  // A bundle that goes back to a replaced key may be an old one, and says nothing against the newer key.
-  for (const party of installedCluster.parties) {
-    const pinned = cluster.parties.find(({ name }) => name === party.name)?.publicKey;
-    if (pinned !== undefined && !isReplaced(cluster, pinned))
-      noteReplaced(cluster, party.publicKey ?? certifiedKey(party), pinned);
-  }
-  const differsBeyondPins = withoutPins(old.text) !== withoutPins(next.text);
-  const aside = differsBeyondPins ? asidePath(cluster.path, now) : undefined;
-  if (old.text !== next.text) putInPlace(cluster.path, next.text, PUBLIC, aside);
   unmarkRestored(cluster.path);
-  // Write this file last. Otherwise, after an interruption, the old address would look like a local edit.
-  noteInstalled(cluster, bundle.party, { hash: sha256(readText(file)), address });
   const listening = clusterParty(next.config, bundle.party).address;
   return {
     ...installed,
-    kept: aside === undefined ? kept : [...kept, aside],
     clusterHash: sha256(bundle.cluster),
     changes: clusterChanges(old, next),
     keptAddress: listening === address ? undefined : { listening, dialled: address },

@@ -24,6 +24,7 @@ import {
   readPem,
   writeNewFile,
 } from '../storage/files/files.js';
+import { changeTogether } from '../storage/files/together.js';
 import {
   asidePath,
   type CertificateDetails,
@@ -49,7 +50,7 @@ import {
   nameExtension,
   type X509Library,
 } from './issue.js';
-import { checkNotReplaced, noteReplaced, reinstateKey } from './replaced-keys.js';
+import { checkNotReplaced, reinstateKey, replacedNote } from './replaced-keys.js';
 import { newKey } from './trial-ca.js';
 
 // The steps on the party's machine
@@ -186,7 +187,7 @@ export async function signCsrs(
   // A certificate that is written elsewhere changes no pin.
   if (options.out === undefined)
     for (const { party, key } of requests.values()) {
-      noteReplaced(cluster, certifiedKey(party) ?? party.publicKey, keyFingerprint(key));
+      changeTogether(replacedNote(cluster, [[certifiedKey(party) ?? party.publicKey, keyFingerprint(key)]]));
       reinstateKey(cluster, keyFingerprint(key));
     }
   const signed: SignedCertificate[] = [];

@@ -4,15 +4,8 @@ import { dirname, resolve } from 'node:path';
 import { type ClusterConfig, type ClusterParty, clusterParty } from '../config/cluster.js';
 import { DAY_MILLIS } from '../core/duration.js';
 import type { PartyName } from '../core/errors.js';
-import {
-  displayPath,
-  exists,
-  makeFolder,
-  moveInPlace,
-  PUBLIC,
-  putInPlace,
-  writeNewFile,
-} from '../storage/files/files.js';
+import { displayPath, exists, makeFolder } from '../storage/files/files.js';
+import { changeTogether, type FileChange } from '../storage/files/together.js';
 import {
   asidePath,
   type CertificateDetails,
@@ -40,7 +33,8 @@ export interface InstalledCertificate extends CertificateDetails {
  * key, installs that key too. Replaced files are kept with a timestamp in their names. It is safe to run this
  * again after an interruption.
  *
- * If the party could not run with this certificate, changes nothing and throws `CERTIFICATE`.
+ * If the party could not run with this certificate, changes nothing and throws `CERTIFICATE`. If a file
+ * cannot be written, changes nothing and throws `FILE`.
  */
 export function installCertificate(
   cluster: ClusterConfig,
@@ -69,13 +63,14 @@ interface CertificateWithIssuer {
 
 /**
  * Installs a certificate that has already been read. Also installs the CA's certificate if the party has none
- * yet.
+ * yet. The `further` changes are made last, and either all files change or none.
  */
 export function install(
   cluster: ClusterConfig,
   self: PartyName,
   { path, certificate, authority, mayKeepKey = false }: CertificateWithIssuer,
   now: Date,
+  further: readonly FileChange[] = [],
 ): InstalledCertificate {
   const party = clusterParty(cluster, self);
   const isFirst = !exists(cluster.caCertPath);
@@ -87,26 +82,22 @@ export function install(
   checkAuthority(cluster, authority, now);
   checkPartyCertificate(cluster, { ...party, certPath: path }, certificate, authority, now);
   const keyPath = keyOf(cluster, party, certificate, path, mayKeepKey);
-  const kept: (string | undefined)[] = [];
+  const changes: FileChange[] = [];
   makeFolder(dirname(party.certPath));
   if (isFirst) {
     makeFolder(dirname(cluster.caCertPath));
-    writeNewFile(cluster.caCertPath, authority.toString(), PUBLIC);
+    changes.push({ path: cluster.caCertPath, publicText: authority.toString() });
   }
-  // Install the certificate before the key. Writing the certificate can fail on a full disk, while renaming
-  // the key needs no space. In the opposite order, a full disk would leave the new key with the old
-  // certificate.
-  if (!certificateAt(cluster, party.certPath)?.raw.equals(certificate.raw)) {
-    const aside = asidePath(party.certPath, now);
-    kept.push(putInPlace(party.certPath, certificate.toString(), PUBLIC, aside));
-  }
+  if (!certificateAt(cluster, party.certPath)?.raw.equals(certificate.raw))
+    changes.push({
+      path: party.certPath,
+      publicText: certificate.toString(),
+      preservedPath: asidePath(party.certPath, now),
+    });
   if (keyPath !== party.keyPath)
-    kept.push(moveInPlace(keyPath, party.keyPath, asidePath(party.keyPath, now)));
-  return {
-    ...certificateDetails(self, party.certPath, certificate, authority),
-    key: party.keyPath,
-    kept: kept.filter((path) => path !== undefined),
-  };
+    changes.push({ path: party.keyPath, from: keyPath, preservedPath: asidePath(party.keyPath, now) });
+  const kept = changeTogether([...changes, ...further]);
+  return { ...certificateDetails(self, party.certPath, certificate, authority), key: party.keyPath, kept };
 }
 
 /**

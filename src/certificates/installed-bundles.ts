@@ -5,7 +5,8 @@
 import { dirname, join } from 'node:path';
 import { type ClusterConfig, clusterParty } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
-import { exists, PUBLIC, putInPlace, readText } from '../storage/files/files.js';
+import { exists, readText } from '../storage/files/files.js';
+import type { FileChange } from '../storage/files/together.js';
 
 interface BundleRecord {
   readonly hash: string;
@@ -21,8 +22,8 @@ export function installedBundles(cluster: ClusterConfig, party: PartyName): Bund
   return [...lines].map(([, hash = '', address = '']) => ({ hash, address }));
 }
 
-export function noteInstalled(cluster: ClusterConfig, party: PartyName, latest: BundleRecord): void {
+export function installedNote(cluster: ClusterConfig, party: PartyName, latest: BundleRecord): FileChange {
   const earlier = installedBundles(cluster, party).filter(({ hash }) => hash !== latest.hash);
   const lines = [...earlier, latest].map(({ hash, address }) => `${hash} ${address}\n`);
-  putInPlace(pathOf(cluster, party), lines.join(''), PUBLIC);
+  return { path: pathOf(cluster, party), publicText: lines.join('') };
 }

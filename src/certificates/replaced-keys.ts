@@ -6,7 +6,8 @@
 import { dirname, join } from 'node:path';
 import type { ClusterConfig } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
-import { exists, PUBLIC, putInPlace, readText } from '../storage/files/files.js';
+import { exists, readText } from '../storage/files/files.js';
+import { changeTogether, type FileChange } from '../storage/files/together.js';
 import { certificateError } from './files.js';
 
 const pathOf = (cluster: ClusterConfig): string => join(dirname(cluster.caCertPath), 'replaced-keys.txt');
@@ -14,14 +15,17 @@ const pathOf = (cluster: ClusterConfig): string => join(dirname(cluster.caCertPa
 const replacedKeys = (cluster: ClusterConfig): string[] =>
   (exists(pathOf(cluster)) ? readText(pathOf(cluster)) : '').match(/\S+/g) ?? [];
 
-function write(cluster: ClusterConfig, keys: readonly string[]): void {
-  const text = [...new Set(keys)].map((key) => `${key}\n`).join('');
-  putInPlace(pathOf(cluster), text, PUBLIC);
-}
+const listOf = (cluster: ClusterConfig, keys: readonly string[]): FileChange => ({
+  path: pathOf(cluster),
+  publicText: [...new Set(keys)].map((key) => `${key}\n`).join(''),
+});
 
-/** Records that the key `next` takes the place of the key `previous`, if they differ. */
-export function noteReplaced(cluster: ClusterConfig, previous: string | undefined, next: string): void {
-  if (previous !== undefined && previous !== next) write(cluster, [...replacedKeys(cluster), previous]);
+export type KeySuccession = readonly [previous: string | undefined, next: string];
+
+/** Returns the change that records each previous key that differs from its next one, if there is any. */
+export function replacedNote(cluster: ClusterConfig, successions: readonly KeySuccession[]): FileChange[] {
+  const replaced = successions.flatMap(([previous, next]) => (previous === next ? [] : (previous ?? [])));
+  return replaced.length > 0 ? [listOf(cluster, [...replacedKeys(cluster), ...replaced])] : [];
 }
 
 export const isReplaced = (cluster: ClusterConfig, key: string): boolean =>
@@ -30,11 +34,8 @@ export const isReplaced = (cluster: ClusterConfig, key: string): boolean =>
 /** Allows a key again, because the operator has named it. */
 export function reinstateKey(cluster: ClusterConfig, key: string): void {
   const keys = replacedKeys(cluster);
-  if (keys.includes(key))
-    write(
-      cluster,
-      keys.filter((each) => each !== key),
-    );
+  const others = keys.filter((each) => each !== key);
+  if (others.length < keys.length) changeTogether([listOf(cluster, others)]);
 }
 
 /** Throws `CERTIFICATE` if `key`, which is from the file `shown`, has been replaced. */

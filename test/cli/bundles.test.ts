@@ -1,15 +1,17 @@
 // Tests that a bundle gives a party everything that it needs to run, and that a tampered bundle is refused.
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { installBundle } from '#src/certificates/bundle.js';
 import { signCsrs } from '#src/certificates/csr.js';
 import { loadIdentity } from '#src/certificates/identity.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { keyFingerprint } from '#src/network/certificate.js';
 import { command, type Ended } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { onFaultyDisk } from '../support/storage/faulty-disk.js';
 import { PASSPHRASE, temporaryFolder } from '../support/storage/stored-keys.js';
 import '../support/shortcuts.js';
 
@@ -211,6 +213,39 @@ test("the party on the CA's machine keeps its identity until it installs its new
   );
   for (const party of ['bob', 'alice']) await installAt(party);
   assert.notEqual(inUse(), before);
+});
+
+test('a disk that fails at any step leaves all files as they were, or installs the whole bundle', async () => {
+  await says('bob', 'certs', 'request', '--new-key');
+  cpSync(at('bob', 'certs', 'bob.csr'), at('alice', 'bob.csr'));
+  await says('alice', 'certs', 'sign', 'bob.csr');
+  const filesIn = (folder: string): string[] =>
+    readdirSync(at(folder), { recursive: true, encoding: 'utf8' })
+      .filter((name) => statSync(at(folder, name)).isFile())
+      .map((name) => `${name} ${readFileSync(at(folder, name), 'utf8')}`)
+      .toSorted();
+  const now = new Date();
+  const installOnCopy = (failingCall: number) => {
+    rmSync(at('copy'), { recursive: true, force: true });
+    cpSync(at('bob'), at('copy'), { recursive: true });
+    const { calls, error } = onFaultyDisk(
+      () => installBundle(at('copy', 'cluster.json'), at('alice', 'bob.bundle'), 'bob', now),
+      { at: failingCall, kind: 'fails' },
+    );
+    return { calls, error, files: filesIn('copy') };
+  };
+  const [before, whole] = [filesIn('bob'), installOnCopy(Infinity)];
+  assert.equal(whole.error, undefined);
+  for (const [call, { name, path }] of whole.calls.entries()) {
+    const { error, files } = installOnCopy(call);
+    if (error !== undefined) assert.deepEqual(files, before, `${name} ${path}`);
+    else
+      assert.deepEqual(
+        files.filter((file) => !/^\S+\.tmp /.test(file)),
+        whole.files,
+      );
+  }
+  for (const party of PARTIES) await installAt(party);
 });
 
 test('delivers a renewed certificate in a bundle, and updates the other parties through their bundles', async () => {

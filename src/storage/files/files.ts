@@ -2,6 +2,7 @@
  * This folder holds the file system helpers that the stores and commands share:
  *
  * - This file reads and writes whole files.
+ * - together.ts replaces several files, or none of them.
  * - private.ts checks owners and permissions.
  * - append.ts handles append-only files, and blocks.ts reads large files.
  * - folder.ts accesses the files of the key store.
@@ -237,7 +238,7 @@ export function writeTemporary(path: string, contents: string | Uint8Array, mode
  *
  * Without this, a command that is run with sudo would leave a file that the daemon's user cannot read.
  */
-function ownerFor(path: string): fs.Stats | undefined {
+export function ownerFor(path: string): fs.Stats | undefined {
   if (process.getuid?.() !== 0) return undefined;
   return fs.lstatSync(path, { throwIfNoEntry: false }) ?? fs.statSync(dirname(path));
 }
@@ -319,7 +320,7 @@ export const moveInPlace = (from: string, path: string, preservedPath?: string):
  * If a file exists at `path`, gives it the second name `preservedPath`. Uses a hard link, or a copy if the
  * file system has no hard links.
  */
-function preserveOldFile(path: string, preservedPath: string | undefined): string | undefined {
+export function preserveOldFile(path: string, preservedPath: string | undefined): string | undefined {
   if (preservedPath === undefined || !exists(path)) return undefined;
   if (exists(preservedPath))
     throw new MpcError('FILE', `${displayPath(preservedPath)} exists already`, {
