@@ -14,7 +14,7 @@ import { recoveryStateOf } from '../../party/backups/losses.js';
 import { sharesSince } from '../../party/share-age.js';
 import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
-import { nameOf } from '../../storage/keystore/attributes.js';
+import { isDeletionDue, nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { PublicContext } from '../context.js';
 
@@ -346,10 +346,13 @@ export class RefreshSchedule implements Disposable {
     return retry?.sharing === printId(inForce(key).sharing.shid) ? retry : undefined;
   }
 
+  /**
+   * A deletion can be cancelled, so its key is refreshed like any other. That ends when the deletion is due,
+   * because some holders may then have erased their shares.
+   */
   #keys(): readonly ListedKey[] {
-    return this.#options.context.store
-      .list()
-      .filter((key) => !isPending(inForce(key)) && key.terms.deletedAt === null);
+    const { store, clock } = this.#options.context;
+    return store.list().filter((key) => !isPending(inForce(key)) && !isDeletionDue(key.terms, clock.now()));
   }
 
   /**

@@ -39,8 +39,9 @@ export interface ChosenKeys {
  * Selects the keys that the command applies to, and reports skipped and damaged keys to `tally`. Throws
  * `USAGE` or `CONFIG` if the command as a whole is invalid.
  *
- * A key that is pending deletion is skipped, unless a party must be removed from it (`needsRemoval`).
- * Otherwise that party would still hold the key if somebody cancelled the deletion.
+ * A key that is pending deletion is skipped only by a resharing that takes no share away: it neither removes
+ * a party from the key (`needsRemoval`), nor declares a share lost. A refresh skips none. Otherwise the old
+ * shares would work again if somebody cancelled the deletion.
  */
 export function chooseKeys(
   params: BatchOperationParams,
@@ -69,12 +70,16 @@ export function chooseKeys(
   const idsOf = (names: readonly string[]) =>
     new Set(names.map((name) => printId(chooseKey(store, name).keyId)));
   const [only, except] = [params.keys && idsOf(params.keys), idsOf(params.except ?? [])];
+  const revokesNoShare = (key: ListedKey): boolean =>
+    changesHolders(params) &&
+    !needsRemoval(key) &&
+    !possibleHolders(key).some((name) => lostBy(params).includes(name));
   const keys: StoredKey[] = [];
   for (const listed of all) {
     const id = printId(listed.keyId);
     if (only?.has(id) === false) continue;
     if (except.has(id)) tally.skip(batchKeyOf(listed), 'named by --except');
-    else if (listed.terms.state === 'pending-deletion' && !needsRemoval(listed))
+    else if (listed.terms.state === 'pending-deletion' && revokesNoShare(listed))
       tally.skip(batchKeyOf(listed), 'to be deleted');
     else
       keys.push(
@@ -130,7 +135,8 @@ export function whyUnchanged(
   if (lost.length === 0) return 'held as wanted already';
   // Trust `hasShare` only if every known sharing of the key is `confirmed`: all its holders have proved that
   // they have their shares. Otherwise the reported share could be left over from an interrupted resharing.
-  const isSettled = knownSharingsOf(key).every(({ confirmed }) => confirmed);
+  // Daemons do not compare the shares of a key that is pending deletion.
+  const isSettled = key.terms.deletedAt === null && knownSharingsOf(key).every(({ confirmed }) => confirmed);
   return !params.again && isSettled && lost.every(hasShare)
     ? `${lost.join(', ')} already reports a share; --again includes such keys`
     : undefined;

@@ -29,7 +29,12 @@ import {
   sharingOfRecord,
 } from '../../protocol/stored-sharing.js';
 import type { KnownSharing } from '../../protocol/succession.js';
-import { attributesSchema, type KeyAttributes, maxRevisionAt } from '../../storage/keystore/attributes.js';
+import {
+  attributesSchema,
+  type KeyAttributes,
+  maxRevisionAt,
+  nameOf,
+} from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { backupField } from '../backups/backup-field.js';
 import { newTarget, type WrittenBackup } from '../backups/stored-backup.js';
@@ -140,6 +145,11 @@ export const reshare: CallableOperation<
     if (missing.length > 0)
       throw new MpcError('UNREACHABLE', `${missing.join(', ')} cannot be reached, and would get a share`, {
         hint: 'see why: ecdsa-mpc status',
+      });
+    // `keptState` would advise cancelling the deletion, which is impossible while a holder has no share.
+    if (lost.length > 0 && added.length > 0 && stored.terms.state === 'pending-deletion')
+      throw new MpcError('USAGE', `the key ${nameOf(stored)} is to be deleted, and so gets no new holder`, {
+        hint: `make the lost share useless: ecdsa-mpc reshare --key ${nameOf(stored)} --lost ${lost.join()} --remove ${lost.join()}`,
       });
     // `keptState` throws for a key that is pending deletion. Skip it if the resharing only removes a party.
     // Otherwise one holder could block the cancellation of the deletion, which needs all holders, and nobody

@@ -213,6 +213,32 @@ test('dave is removed from a key that is to be deleted, since the deletion can b
   assert.equal((await remove(holders)).skipped, 1);
 });
 
+test('`refresh --all` includes a key that is to be deleted, and leaves it so', async () => {
+  const holders = await start();
+  await holders.runOperation('alice', 'delete', {});
+  assert.equal((await submitBatchOperation(holders.at('alice'), 'refresh-all')).done, 1);
+  const { terms, sharings } = holders.key('alice')!;
+  assert.deepEqual(
+    [terms.state, sharings[0]!.sharing.epoch],
+    ['pending-deletion', holders.sharing.epoch + 1],
+  );
+});
+
+test('`--lost` reports a key whose deletion is pending, and its hint makes the lost share useless', async () => {
+  const holders = await start();
+  await holders.runOperation('alice', 'delete', {});
+  assert.equal((await remove(holders, { add: ['dave'] })).skipped, 1);
+  const hints: unknown[] = [];
+  await failure(
+    submitBatchOperation(holders.at('alice'), 'reshare-all', { lost: ['bob'] }, (event) => {
+      if (event.event === 'lot-key') hints.push(event.hint);
+    }),
+  );
+  assert.match(hints.join(), /reshare --key \w+ --lost bob --remove bob$/);
+  await holders.runOperation('alice', 'reshare', { lost: ['bob'], remove: ['bob'] });
+  assert.deepEqual(possibleHolders(holders.key('alice')!), ['alice', 'charlie']);
+});
+
 test('reports a key whose generation dave has interrupted', async () => {
   const holders = await start();
   await withhold(

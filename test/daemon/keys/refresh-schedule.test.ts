@@ -118,6 +118,20 @@ test("three parties with the setting refresh once per period, and a share's age 
   assert.deepEqual([epochs(), state.asked], [[2, 2, 2], 2]);
 });
 
+test('refreshes a key that awaits deletion, until the deletion is due', async () => {
+  const { daemons, sharing, state, pass, epochs } = await start(['alice']);
+  const deletedAt = new Date(daemons.at('alice').context.clock.now().getTime() + 40 * DAY).toISOString();
+  for (const self of PARTIES) {
+    const { keystore } = daemons.at(self);
+    const { terms } = keystore.key(sharing.keyId)!;
+    keystore.changeAttributes(sharing.keyId, { ...terms, state: 'pending-deletion', deletedAt });
+  }
+  await pass(31 * DAY);
+  assert.deepEqual(epochs(), [1, 1, 1]);
+  await pass(31 * DAY);
+  assert.equal(state.asked, 1);
+});
+
 test('requests no refresh while a holder is down, and the last party in turn requests it once the holder is back', async () => {
   const { daemons, state, schedules, begin, pass, epochs } = await start(['charlie']);
   daemons.kill('bob');

@@ -37,7 +37,7 @@ const REMOVAL: readonly Row[] = [
   [
     'a key that is to be deleted is skipped',
     'party/batch-operations/choose-keys',
-    ['!needsRemoval(listed)', 'true'],
+    ['!needsRemoval(key)', 'true'],
     'is to be deleted',
   ],
   ['new keys go unnoticed', LEFTOVERS, ['removal.concerns(key)', 'false'], 'while the batch waits'],
