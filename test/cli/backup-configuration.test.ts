@@ -139,7 +139,7 @@ test('a recovery needs only the folder, asks first, and says what must be set ag
 
   const { status, stdout, stderr } = await recover(cwd, copy, '', 'yes\n');
   assert.equal(status, 0, stderr);
-  assert.doesNotMatch(stderr, /warning: (?!.*payment ids)/);
+  assert.doesNotMatch(stderr, /warning: /);
   for (const missing of ['nodes add', '"console": .*web.pem', 'notification script', 'clients add'])
     assert.match(stdout, new RegExp(missing));
   assert.deepEqual(

@@ -209,10 +209,7 @@ test('recovery from a single file warns of a newer recovery key, even if the sha
 test('recovery with the old key prints no warning if the settings name the key of the newer backups', async () => {
   const { run } = await machine('newer', 'b.pub.pem');
   const file = join(folderOf({ ...manifest, 'a.backup': toA, 'b.backup': toB }), 'a.backup');
-  assert.doesNotMatch(
-    await run(`backup recover ${file} --recovery-key=a.key.pem`),
-    /warning: (?!.*payment ids)/,
-  );
+  assert.doesNotMatch(await run(`backup recover ${file} --recovery-key=a.key.pem`), /warning: /);
   await run('backup create --all');
 });
 

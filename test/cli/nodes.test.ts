@@ -236,5 +236,6 @@ test('once all holders have lost the payment ids, status names the command that 
   assert.doesNotMatch((await daemons.run('alice', 'status')).stdout, LOST);
   const { stderr } = await daemons.run('alice', 'approvals', 'ignore-totals', 'bob');
   assert.match(stderr, /no part in payments that are submitted at bob/);
+  assert.doesNotMatch(stderr, /paid again/);
   await daemons.stopAll();
 });

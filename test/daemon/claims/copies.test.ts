@@ -69,6 +69,23 @@ test('a key that version 0.4 has reshared pays with two of three holders', async
   await pay(cluster, 'alice');
 });
 
+test('nobody is warned of lost ids after the loss of one machine of three', async () => {
+  const cluster = await heldBy(THREE);
+  await pay(cluster, 'alice');
+  await replaceMachine(cluster.daemons, 'alice');
+  await cluster.up('alice');
+  await cluster.pass(5_000);
+  assert.deepEqual(
+    THREE.map((self) => problemsAt(cluster, self)),
+    ['', '', ''],
+  );
+  await pay(cluster, 'alice');
+  assert.equal(cluster.ledger.paid.length, 1);
+  await cluster.run('alice', 'ignore-totals', { peer: 'charlie', on: true });
+  await cluster.pass(5_000);
+  for (const self of THREE) assert.doesNotMatch(problemsAt(cluster, self), /paid again/);
+});
+
 test('each holder waits for its operator once one of them has given up a party whose ids it needs', async () => {
   const cluster = await heldBy(THREE);
   await cluster.kill('charlie');
