@@ -72,6 +72,9 @@ const CLOSING_MILLIS = 5_000;
 /** How long operations may take to end once they have been aborted. */
 const ABORTED_MILLIS = 2_000;
 
+/** `status` must stay quick with thousands of keys, so it leaves the other keys to `checkKeys`. */
+const VERIFIED_BY_STATUS = 100;
+
 /** The content of the configuration files, which a daemon can read again while it runs. */
 export interface ServeFiles {
   readonly cluster: ClusterConfig;
@@ -333,6 +336,8 @@ class DaemonServer implements ServiceControl {
         // First check whether the party has a new TLS certificate. An operator who has just installed one
         // runs `status` to see whether it is in use.
         await renewal.check();
+        // A read from a stalled disk could block the answer that reports the stall.
+        if (!context.disks.isStalled(self)) store.verifySome(VERIFIED_BY_STATUS);
         return this.#status();
       },
       reload: async () => {
@@ -455,7 +460,7 @@ class DaemonServer implements ServiceControl {
     return {
       ...this.#status(),
       allKeys,
-      damaged: store.faults.length,
+      damaged: store.damage.length,
       expiries: this.#expiries(),
       webhooksPending: this.#webhooks?.pending,
       capacity: await capacityOf({ ...this.#host, clients: this.#clients! }),

@@ -97,6 +97,11 @@ export const status = z.strictObject({
   version: z.string(),
   since: time,
   address: z.string(),
+  /**
+   * The SHA-256 of the cluster file that the daemon has loaded, in hex. Sent only with `limits`, and never to
+   * clients.
+   */
+  clusterHash: z.string().optional(),
   certificateExpires: time,
   /**
    * Messages about web certificates of the console that have expired, or expire soon. Missing if there are

@@ -3,7 +3,8 @@
 // daemon.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
@@ -72,6 +73,11 @@ const sign = (self: PartyName, message: string, ...args: readonly string[]): Sig
   ended: daemons.run(self, 'sign', '--json', `--message=${message}`, ...args),
 });
 
+const clusterHash = (): string =>
+  createHash('sha256')
+    .update(readFileSync(join(daemons.cwd, 'cluster.json')))
+    .digest('hex');
+
 const ends = (self: PartyName) => daemons.records(self).at(-1)!;
 
 /** Returns the event names of all audit records that `self` has for the request `id`. */
@@ -99,6 +105,7 @@ describe('without daemons', () => {
     const found = await daemons.run('alice', 'status', '--json');
     const { event, running } = JSON.parse(found.stdout);
     assert.deepEqual([event, running, found.status], ['status', false, exitStatus('UNREACHABLE')]);
+    assert.equal(JSON.parse(found.stdout).clusterHash, clusterHash());
     const { status, stderr } = await daemons.run('alice', 'requests');
     assert.equal(status, exitStatus('UNREACHABLE'));
     assert.match(
@@ -110,6 +117,21 @@ describe('without daemons', () => {
 
 describe('requests', () => {
   before(() => daemons.startAll());
+
+  test('`status` shows the hash of the cluster file, and a share that is damaged while the daemon runs', async () => {
+    const status = async (...args: string[]) => (await daemons.run('bob', 'status', ...args)).stdout;
+    assert.match(await status(), new RegExp(`^Cluster: +SHA-256 ${clusterHash()}$`, 'm'));
+    assert.equal(JSON.parse(await status('--json')).clusterHash, clusterHash());
+    const name = readdirSync(daemons.stateOf('bob')).find((each) => each.endsWith('.share'))!;
+    const path = join(daemons.stateOf('bob'), name);
+    const intact = readFileSync(path);
+    writeFileSync(path, intact.subarray(0, -1));
+    const [damaged, { metrics }] = [await status(), await scrape('first')];
+    writeFileSync(path, intact);
+    assert.match(damaged, new RegExp(`^Damaged: .*${name} is damaged`, 'm'));
+    assert.match(metrics, /^ecdsa_mpc_keys{state="damaged"} 1$/m);
+    assert.doesNotMatch(await status(), /Damaged/);
+  });
 
   test('are shown to the participants, wait for them, and complete when all have approved', async () => {
     const signing = sign('alice', 'first of March', '--out=sig.der');

@@ -6,6 +6,7 @@ import type { CommandContext } from '../options.js';
 
 const EXAMPLES = `  $ ecdsa-mpc status --self alice
   Party:         alice, version 0.6.0, up since 2026-11-22T10:02:03.456Z
+  Cluster:       SHA-256 5d41c7e0…
   Certificate:   until 2028-02-25
   Approval:      manual
   Peer:          bob is connected, version 0.6.0

@@ -37,6 +37,7 @@ import {
   listManifest,
   manifestFile,
   setupFile,
+  shareFile,
 } from './manifest.js';
 import { type DecryptedFile, FILE_VERSION, open, SEALED_MAX_BYTES, seal, versionOf } from './sealed.js';
 
@@ -75,6 +76,8 @@ export class KeyFiles implements Disposable {
    */
   readonly #named = new Map<string, Uint8Array>();
   writeFailed: (error: MpcError) => void = () => {};
+  /** What {@link verify} has last found wrong with each key, by key id in hex. */
+  readonly #damage = new Map<string, MpcError>();
   readonly #folder: SecretFolder;
   readonly #party: PartyName;
   readonly #key: Secret;
@@ -128,6 +131,39 @@ export class KeyFiles implements Disposable {
   /** Returns the errors of the manifests that were found to be unreadable so far. */
   faults(): MpcError[] {
     return [...this.#listed.values()].filter((listed) => listed instanceof MpcError);
+  }
+
+  /** Like {@link faults}, but also with the errors that {@link verify} has found. There is one for each key. */
+  damage(): MpcError[] {
+    return [...this.#listed].flatMap(([id, listed]) =>
+      listed instanceof MpcError ? listed : (this.#damage.get(id) ?? []),
+    );
+  }
+
+  /**
+   * Reads and decrypts the manifest and the shares of a key, bypassing the cache. Returns the error if a file
+   * is damaged or missing.
+   */
+  verify(id: string): MpcError | undefined {
+    try {
+      for (const { keyId, sharings } of this.list([id]))
+        for (const file of [
+          manifestFile(keyId),
+          ...sharings.map((each) => shareFile(keyId, each.sharing.shid)),
+        ])
+          this.readSecret(keyId, file).dispose();
+      this.#damage.delete(id);
+    } catch (error) {
+      if (!(error instanceof MpcError && error.code === 'FILE')) throw error;
+      if (!isTransient(error)) this.#damage.set(id, error);
+    }
+    return this.#damage.get(id);
+  }
+
+  /** Verifies up to `count` keys. The damaged ones come first, so that a repair shows at once. */
+  verifySome(count: number): void {
+    for (const id of [...new Set([...this.#damage.keys(), ...this.#listed.keys()])].slice(0, count))
+      this.verify(id);
   }
 
   /**

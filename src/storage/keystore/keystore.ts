@@ -127,7 +127,7 @@ type OwnFile = (typeof OWN_FILES)[number];
  * and `losses` are included, because they are not secret: they are encrypted only to prevent tampering.
  */
 export interface PublicStore
-  extends Pick<Keystore, 'folder' | 'party' | 'list' | 'find' | 'key' | 'departed' | 'faults'> {
+  extends Pick<Keystore, 'folder' | 'party' | 'list' | 'find' | 'key' | 'departed' | 'faults' | 'damage'> {
   readonly readOwn: (file: 'freezes' | 'losses') => Secret | undefined;
   readonly writeOwn: (file: 'freezes' | 'losses', content: Secret) => void;
 }
@@ -231,11 +231,25 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * One error for each key whose manifest cannot be read. A damaged share file is not reported here, but when
-   * the share is loaded.
+   * One error for each key whose manifest cannot be read. Such a key is missing from {@link list}.
    */
   get faults(): readonly MpcError[] {
     return this.#files.faults();
+  }
+
+  /** The {@link faults}, and one error for each listed key whose files were damaged when last verified. */
+  get damage(): readonly MpcError[] {
+    return this.#files.damage();
+  }
+
+  /** Reads the manifest and the shares of a key from the disk, and updates its entry in {@link damage}. */
+  verify(keyId: Uint8Array): MpcError | undefined {
+    return this.#files.verify(toHex(keyId));
+  }
+
+  /** Verifies up to `count` keys, beginning with the damaged ones. */
+  verifySome(count: number): void {
+    this.#files.verifySome(count);
   }
 
   /**

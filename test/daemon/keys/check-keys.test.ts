@@ -45,3 +45,38 @@ test('reports damaged manifests at once and damaged shares as they are read, unt
   await checked;
   areTold(...damaged.slice(0, 2));
 });
+
+test('finds files that are damaged later, and notices their repair', async () => {
+  const folder = folderInMemory();
+  using store = Keystore.inMemory('alice', folder);
+  for (let count = 0; count < 3; count += 1) {
+    using share = testKey().share(0);
+    store.addSharing(share, 'keygen');
+  }
+  const [clock, end] = [new TestClock(), new AbortController()];
+  const checked = checkKeys({ store, clock, signal: end.signal }, () => {});
+  const passRound = async (): Promise<void> => {
+    for (let step = 0; step < 4; step += 1) {
+      clock.pass(3_600_000);
+      await new Promise(setImmediate);
+    }
+  };
+  await passRound();
+  for (const type of ['.key', '.share']) {
+    const name = folder.list().findLast((each) => each.endsWith(type))!;
+    const intact = folder.read(name, 1e6, '')!;
+    folder.replace(name, randomBytes(100));
+    store.verifySome(2);
+    assert.equal(store.damage.length, 0);
+    await passRound();
+    assert.match(
+      store.damage.map(({ message }) => message).join(),
+      new RegExp(`^\\S+${name} is damaged[^/]*$`),
+    );
+    folder.replace(name, intact);
+    store.verifySome(1);
+    assert.equal(store.damage.length, 0);
+  }
+  end.abort(new Error('the daemon has ended'));
+  await checked;
+});
