@@ -157,7 +157,9 @@ export class ApprovalExchange {
     return this.#isStarting || unconfirmed.length === peers.length;
   }
 
-  /** Whether `peer` is recovering a key, or has another approval policy that is not newer than this party's. */
+  /**
+   * Whether `peer` is recovering a key, or has another approval policy that is not newer than this party's.
+   */
   isUnwell(peer: PartyName): boolean {
     const { policy, signer } = this.#greetings.get(peer) ?? {};
     const differs = signer?.mode === 'policy' && this.#ownHash !== undefined && policy !== this.#ownHash;

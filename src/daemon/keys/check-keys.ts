@@ -24,7 +24,9 @@ const PAUSE_MILLIS = 20;
 
 const REPEAT_MILLIS = 3_600_000;
 
-/** Reads all shares every hour until the daemon stops, and calls `failed` for each key that cannot be used. */
+/**
+ * Reads all shares every hour until the daemon stops, and calls `failed` for each key that cannot be used.
+ */
 export async function checkKeys(
   { store, clock, signal }: Pick<DaemonContext, 'store' | 'clock' | 'signal'>,
   failed: (error: MpcError) => void,

@@ -4,8 +4,8 @@
  * A peer can be out of the way in three degrees:
  *
  * - It is *put last* after a failed attempt, and another quorum is tried.
- * - It *counts as down* while it is disconnected, or has a {@link Trouble}. Another quorum takes over if there
- *   is one, and otherwise the request waits.
+ * - It *counts as down* while it is disconnected, or has a {@link Trouble}. Another quorum takes over if
+ *   there is one, and otherwise the request waits.
  * - It is *excluded* for good (`withheld` in the code) if it refuses the request, or fails a check of the
  *   protocol. If no quorum is left, the request ends.
  *
@@ -210,8 +210,8 @@ export class Chooser {
   }
 
   /**
-   * Proposes the best quorum of the peers that satisfy `isPresent`, if that is a new one. A running attempt is
-   * aborted instead, and its request comes back here. Returns whether there is such a quorum.
+   * Proposes the best quorum of the peers that satisfy `isPresent`, if that is a new one. A running attempt
+   * is aborted instead, and its request comes back here. Returns whether there is such a quorum.
    */
   #moveOn(own: OwnRequest, isPresent = (peer: PartyName) => this.#isWell(own, peer)): boolean {
     const { quorumTracker, request } = own;
@@ -356,7 +356,9 @@ export class Chooser {
     );
   }
 
-  /** Returns `error` with a hint that says why a signer was down, or names another quorum which could sign. */
+  /**
+   * Returns `error` with a hint that says why a signer was down, or names another quorum which could sign.
+   */
   withHints(own: OwnRequest, error: MpcError): MpcError {
     const { self, isUp } = this.#context;
     const { request, quorumTracker } = own;

@@ -477,7 +477,8 @@ export class Participant implements Disposable {
       signal.throwIfAborted();
       open.decoded(valid);
       recordFacts(this.#context, valid);
-      // The approval policy waits for the recovery by itself, so that the console can take approvals meanwhile.
+      // The approval policy waits for the recovery by itself, so that the console can take approvals
+      // meanwhile.
       if (this.#recoveryDelayOf(open) && !policyApprovals.decides(valid.operation.name)) {
         await this.#waitOut(open, () => this.#recoveryDelayOf(open));
         return this.#consider(open);

@@ -37,7 +37,9 @@ export interface QuorumTrackerContext extends KeyHolder {
   readonly failuresOf: (peer: PartyName) => number;
 }
 
-/** What a failed attempt adds to a peer's rank for the same request. It outweighs the peer's earlier record. */
+/**
+ * What a failed attempt adds to a peer's rank for the same request. It outweighs the peer's earlier record.
+ */
 const SETBACK = 10_000;
 
 const partiesIn = ({ participants }: ValidRequest): readonly PartyName[] => participants.parties;

@@ -3,7 +3,8 @@
  * key. If a step fails, as on a full disk, all files stay as they were.
  *
  * Everything that needs space is done first: the new contents are written under temporary names, and the old
- * files get second names. Only renames follow, in the given order. A crash can still stop between two of them.
+ * files get second names. Only renames follow, in the given order. A crash can still stop between two of
+ * them.
  */
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';

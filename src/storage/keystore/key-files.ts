@@ -133,7 +133,9 @@ export class KeyFiles implements Disposable {
     return [...this.#listed.values()].filter((listed) => listed instanceof MpcError);
   }
 
-  /** Like {@link faults}, but also with the errors that {@link verify} has found. There is one for each key. */
+  /**
+   * Like {@link faults}, but also with the errors that {@link verify} has found. There is one for each key.
+   */
   damage(): MpcError[] {
     return [...this.#listed].flatMap(([id, listed]) =>
       listed instanceof MpcError ? listed : (this.#damage.get(id) ?? []),
