@@ -140,8 +140,7 @@ export interface DetachOptions extends Omit<SignOptions, 'detach'> {
  * overload gets its types from a type parameter, which TypeScript ignores when it checks the mock. The other
  * overload declares an unused type parameter, `_C`. Without it, the mock's arguments would be untyped.
  */
-// biome-ignore lint/suspicious/noExplicitAny: a mock may read `detach`, or pass its options on as
-// `SignOptions`
+// biome-ignore lint/suspicious/noExplicitAny: a mock may read `detach`, or pass its options on as `SignOptions`
 interface SignOverload<Options = Omit<SignOptions, 'detach'> & { readonly detach?: any }, Result = unknown> {
   readonly options: Options;
   readonly result: Result;
