@@ -321,6 +321,8 @@ export const CONTROL_SCHEMAS = {
         z.strictObject({
           key: keyIdField,
           held: z.strictObject({ oldest: epochField, newest: epochField }).nullable(),
+          /** Set if the sender's share comes from a backup. `held` means that it is still recovering. */
+          recovered: z.enum(['held', 'released']).exactOptional(),
           /** The key's name, for a receiver that has no share and therefore does not know the name. */
           name: keyNameField.exactOptional(),
         }),
@@ -344,9 +346,14 @@ export const CONTROL_SCHEMAS = {
   unconfirmed: z.strictObject({ key: keyIdField, above: epochField }),
   /**
    * The confirmation of a sharing: the proof that all parties of the sharing have stored their shares. It has
-   * nothing to do with TLS certificates, despite the name of the message and the field.
+   * nothing to do with TLS certificates, despite the name of the message and the field. `recovering` is set
+   * while the sender is recovering the key.
    */
-  certificate: z.strictObject({ sharing: recordField, certificate: confirmationSchema }),
+  certificate: z.strictObject({
+    sharing: recordField,
+    certificate: confirmationSchema,
+    recovering: z.literal(true).exactOptional(),
+  }),
   /**
    * The shares of a deleted key are erased only after a waiting period. By the sender's clock, that period
    * ended at the time `at` (milliseconds since 1970). The sender asks whether the receiver agrees.

@@ -4,6 +4,7 @@
  * holders have proved that they have stored their shares.
  */
 import { invariant } from '../core/errors.js';
+import { formatPolicy, type Policy } from '../crypto/access/policy.js';
 import type { ListedSharing } from '../storage/keystore/keystore.js';
 
 /** A stored key, or its entry in the list of keys. */
@@ -18,13 +19,29 @@ interface WithSharings<S extends ListedSharing> {
 export const isPending = ({ origin, confirmed }: ListedSharing): boolean =>
   !confirmed && origin !== 'refresh' && origin !== 'backup';
 
+/** The list of keys has no signing policies. */
+type MayHavePolicy = ListedSharing & { readonly sharing: { readonly policy?: Policy } };
+
+/**
+ * Whether a recovered sharing is unconfirmed and comes from a resharing. A backup does not say so, but
+ * another signing policy than that of the confirmed sharing proves it.
+ */
+export const isRecoveredResharing = (
+  { sharings }: WithSharings<MayHavePolicy>,
+  { origin, confirmed, sharing: { policy } }: MayHavePolicy,
+): boolean =>
+  origin === 'backup' &&
+  !confirmed &&
+  policy !== undefined &&
+  sharings.some((each) => each.confirmed && formatPolicy(each.sharing.policy!) !== formatPolicy(policy));
+
 /**
  * Returns the sharings that the parties may use, newest first. Pending sharings are included only if the key
  * has no others.
  */
-export const usableOf = <S extends ListedSharing>({ sharings }: WithSharings<S>): readonly S[] => {
-  const usable = sharings.filter((info) => !isPending(info));
-  return usable.length > 0 ? usable : sharings;
+export const usableOf = <S extends ListedSharing>(key: WithSharings<S>): readonly S[] => {
+  const usable = key.sharings.filter((info) => !isPending(info) && !isRecoveredResharing(key, info));
+  return usable.length > 0 ? usable : key.sharings;
 };
 
 /** The usable sharing of the highest epoch. */

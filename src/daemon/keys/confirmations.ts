@@ -5,7 +5,8 @@
  *
  * A party that was disconnected during a refresh or resharing may have missed the confirmation. It asks its
  * peers with an `unconfirmed` message. Any peer can answer with a `certificate` message, which contains the
- * confirmation.
+ * confirmation. One answer is not enough for a sharing that this party has recovered from a backup, if that
+ * would replace a confirmed one: see `recovered-shares.ts`.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -13,6 +14,7 @@ import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { withHint } from '../../core/with-hint.js';
 import type { TransportLogger } from '../../network/log.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import { ownRecordOf } from '../../party/operations/reshare.js';
 import { inForce } from '../../party/sharings.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
@@ -21,6 +23,7 @@ import type { ConfirmedSharing, ListedKey, StoredKey } from '../../storage/keyst
 import { BusyError } from '../busy-error.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
+import { areBelieved } from './recovered-shares.js';
 
 type ConfirmationsContext = Pick<
   DaemonContext,
@@ -64,10 +67,15 @@ export class Confirmations {
    */
   readonly #openQuestions = new Set<string>();
   /**
-   * The peers that have asked this party for a confirmation, by key id in hex. The value is the id of this
-   * party's last confirmed sharing at the time of the question.
+   * The peers that have asked this party for a confirmation, by key id in hex. The value is what this party
+   * could tell them at that time: see `#answerId`.
    */
   readonly #askingPeers = new Map<string, Map<PartyName, string | undefined>>();
+  /**
+   * The peers that have sent a valid confirmation of a recovered sharing, by its id in hex. Each maps to
+   * whether it was recovering.
+   */
+  readonly #witnesses = new Map<string, Map<PartyName, boolean>>();
   /**
    * The ids (in hex) of the keys for which the command `keys forget` is running. With that command, the
    * operator agrees that this party's share may be erased.
@@ -110,7 +118,7 @@ export class Confirmations {
       const askingPeers = this.#askingPeers.get(toHex(key)) ?? new Map();
       this.#askingPeers.set(
         toHex(key),
-        askingPeers.set(from, lastConfirmed && printId(lastConfirmed.sharing.shid)),
+        askingPeers.set(from, lastConfirmed && this.#answerId(lastConfirmed)),
       );
     } catch (error) {
       this.#reportDamagedKey(from, error);
@@ -118,16 +126,17 @@ export class Confirmations {
   }
 
   /**
-   * Called when the key may have a new confirmed sharing. Sends the confirmation to the peers that asked
-   * before this party had it.
+   * Called when the key may have a new confirmed sharing, or its recovery may have ended. Sends the
+   * confirmation to the peers that asked before that.
    */
   changed(keyId: Uint8Array): void {
     const askingPeers = this.#askingPeers.get(toHex(keyId));
     const lastConfirmed = askingPeers && this.#context.store.lastConfirmed(keyId);
     if (askingPeers === undefined || lastConfirmed === undefined) return;
     for (const [peer, known] of askingPeers) {
-      if (known === printId(lastConfirmed.sharing.shid)) continue;
-      askingPeers.delete(peer);
+      if (known === this.#answerId(lastConfirmed)) continue;
+      if (this.#isRecovering(keyId)) askingPeers.set(peer, this.#answerId(lastConfirmed));
+      else askingPeers.delete(peer);
       this.#sendConfirmation(peer, lastConfirmed);
     }
   }
@@ -156,24 +165,48 @@ export class Confirmations {
    */
   #actionFor(
     from: PartyName,
-    { sharing: told, certificate: confirmation }: ControlBody<'certificate'>,
+    { sharing: told, certificate: confirmation, recovering }: ControlBody<'certificate'>,
   ): (() => void) | undefined {
     const { store, self, keys } = this.#context;
     const stored = store.key(told.keyId);
     if (stored === undefined) return undefined;
     const isForgotten =
-      this.#keysBeingForgotten.has(toHex(told.keyId)) && removesThisParty(stored, told, self);
+      this.#keysBeingForgotten.has(toHex(told.keyId)) && !recovering && removesThisParty(stored, told, self);
     const sharing = isForgotten ? told : ownRecordOf(stored, told, self);
     if (sharing === undefined || sharing === store.lastConfirmed(told.keyId)?.sharing) return undefined;
     this.#openQuestions.delete(questionOf(from, told.keyId));
-    if (verifyConfirmation(sharing, confirmation))
-      return () =>
-        isForgotten ? keys.forget({ sharing, confirmation }) : keys.confirm(sharing, confirmation);
+    if (verifyConfirmation(sharing, confirmation)) {
+      if (isForgotten) return () => keys.forget({ sharing, confirmation });
+      if (this.#mayConfirm(stored, sharing, from, recovering === true))
+        return () => keys.confirm(sharing, confirmation);
+      // The peer answers again when its recovery has ended.
+      if (recovering) this.#openQuestions.add(questionOf(from, told.keyId));
+      return undefined;
+    }
     this.#logger.warn(
       { peer: from, reason: 'not all parties have proved their shares' },
       'a peer sent a false confirmation',
     );
     return undefined;
+  }
+
+  /** Notes that `from` has sent a valid confirmation of `sharing`, and returns whether that is enough. */
+  #mayConfirm(key: StoredKey, sharing: Sharing, from: PartyName, isRecovering: boolean): boolean {
+    const current = inForce(key);
+    const isRecovered = key.sharings.some((info) => info.sharing === sharing && info.origin === 'backup');
+    if (!isRecovered || !current.confirmed || current.sharing === sharing) return true;
+    const witnesses = this.#witnesses.get(printId(sharing.shid)) ?? new Map<PartyName, boolean>();
+    this.#witnesses.set(printId(sharing.shid), witnesses.set(from, isRecovering));
+    return areBelieved(this.#context, witnesses, [current.sharing, sharing]);
+  }
+
+  #isRecovering(keyId: Uint8Array): boolean {
+    return recoveryStateOf(this.#context.store).isHeld(printId(keyId));
+  }
+
+  /** Changes whenever this party's answer about the key does. */
+  #answerId({ sharing }: ConfirmedSharing): string {
+    return `${printId(sharing.shid)} ${this.#isRecovering(sharing.keyId)}`;
   }
 
   /**
@@ -235,7 +268,9 @@ export class Confirmations {
   }
 
   #sendConfirmation(peer: PartyName, { sharing, confirmation }: ConfirmedSharing): void {
-    this.#context.post(peer, 'certificate', { sharing, certificate: confirmation });
+    const answer = { sharing, certificate: confirmation };
+    const isRecovering = this.#isRecovering(sharing.keyId);
+    this.#context.post(peer, 'certificate', isRecovering ? { ...answer, recovering: true } : answer);
   }
 
   /**

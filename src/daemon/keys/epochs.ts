@@ -1,18 +1,22 @@
 /**
  * Detects parties with stale (outdated) shares, for example after a state folder was restored from an old
  * copy. When two daemons connect, they send each other the epochs of their shares. What a peer sends for one
- * key is called a claim. A claim cannot be verified, so it never changes anything on disk.
+ * key is called a claim. A claim cannot be verified, so it never changes anything on disk. A recovered share
+ * does not make another one stale by its epoch alone: see `recovered-shares.ts`.
  */
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied, MAX_PARTIES } from '../../crypto/access/policy.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
+import { unlessFileFails } from '../../storage/files/files.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_EPOCHS } from '../control-messages.js';
+import { abandonedHint, areBelieved } from './recovered-shares.js';
 
-type EpochsContext = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
+type EpochsContext = Pick<DaemonContext, 'self' | 'cluster' | 'store' | 'isUp' | 'post'>;
 type EpochClaim = ControlBody<'epochs'>['keys'][number];
 /** The lowest and the highest epoch of a party's shares of a key, or `null` if the party has no share. */
 type EpochRange = EpochClaim['held'];
@@ -40,9 +44,7 @@ export class Epochs {
    * The peers' claims, by peer and then by key id in hex. A claim is stored only if it did not match this
    * party's shares when it arrived.
    */
-  readonly #claims = new Map<PartyName, Map<string, EpochRange>>();
-  /** The key names that came with the claims in `#claims`, by peer and then by key id in hex. */
-  readonly #names = new Map<PartyName, Map<string, string>>();
+  readonly #claims = new Map<PartyName, Map<string, Omit<EpochClaim, 'key'>>>();
   /** The epochs that were last announced to the holders after a change, keyed by key id in hex. */
   readonly #announced = new Map<string, string>();
 
@@ -57,13 +59,12 @@ export class Epochs {
     for (let at = 0; at < keys.length; at += MAX_EPOCHS)
       this.#context.post(peer, 'epochs', {
         isAnswer: false,
-        keys: keys.slice(at, at + MAX_EPOCHS).map(epochClaimOf),
+        keys: keys.slice(at, at + MAX_EPOCHS).map((key) => this.#claimOf(key)),
       });
   }
 
   lost(peer: PartyName): void {
     this.#claims.delete(peer);
-    this.#names.delete(peer);
   }
 
   /**
@@ -73,8 +74,8 @@ export class Epochs {
     const { self, isUp, post } = this.#context;
     const key = this.#listed(keyId);
     if (key === undefined || !isInUse(key)) return;
-    const claimed = epochClaimOf(key);
-    const text = JSON.stringify(claimed.held);
+    const claimed = this.#claimOf(key);
+    const text = JSON.stringify([claimed.held, claimed.recovered]);
     if (this.#announced.get(printId(keyId)) === text) return;
     this.#announced.set(printId(keyId), text);
     for (const peer of inForce(key).sharing.parties)
@@ -87,20 +88,16 @@ export class Epochs {
    * party has are announced.
    */
   received(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
-    const claims = this.#claims.get(peer) ?? new Map<string, EpochRange>();
+    const claims = this.#claims.get(peer) ?? new Map<string, Omit<EpochClaim, 'key'>>();
     this.#claims.set(peer, claims);
     const answers: EpochClaim[] = [];
-    const names = this.#names.get(peer) ?? new Map<string, string>();
-    this.#names.set(peer, names);
-    for (const { key: keyId, held, name } of keys) {
+    for (const { key: keyId, ...claim } of keys) {
       const key = this.#listed(keyId);
       const own = epochRangeOf(key);
       claims.delete(printId(keyId));
-      names.delete(printId(keyId));
-      if (!isBehind(own, held) && !isBehind(held, own)) continue;
-      if (key !== undefined || claims.size < MAX_UNKNOWN) claims.set(printId(keyId), held);
-      if (name !== undefined && claims.has(printId(keyId))) names.set(printId(keyId), name);
-      answers.push({ key: keyId, held: own });
+      if (!isBehind(own, claim.held) && !isBehind(claim.held, own)) continue;
+      if (key !== undefined || claims.size < MAX_UNKNOWN) claims.set(printId(keyId), claim);
+      answers.push(key === undefined ? { key: keyId, held: null } : this.#sharesOf(key));
     }
     if (!isAnswer && answers.length > 0)
       this.#context.post(peer, 'epochs', { isAnswer: true, keys: answers });
@@ -111,7 +108,7 @@ export class Epochs {
    * is the key id in hex.
    */
   differs(peer: PartyName, key: string): boolean {
-    const held = this.#claims.get(peer)?.get(key);
+    const held = this.#claims.get(peer)?.get(key)?.held;
     if (held === undefined) return false;
     const own = epochRangeOf(this.#listed(fromHex(key)!));
     return isBehind(own, held) || isBehind(held, own);
@@ -123,7 +120,6 @@ export class Epochs {
     for (const key of claims?.keys() ?? []) {
       if (this.differs(peer, key)) return true;
       claims?.delete(key);
-      this.#names.get(peer)?.delete(key);
     }
     return false;
   }
@@ -171,15 +167,15 @@ export class Epochs {
   }
 
   #staleOf(id: string): StaleShare[] {
-    const { self } = this.#context;
+    const { self, store } = this.#context;
     const key = this.#listed(fromHex(id)!);
     if (key !== undefined && !isInUse(key)) return [];
     const own = epochRangeOf(key);
     const claims = [...this.#claims].flatMap(([peer, byKey]) => {
-      const held = byKey.get(id);
-      return held === undefined ? [] : [{ peer, held }];
+      const claim = byKey.get(id);
+      return claim === undefined ? [] : [{ peer, ...claim }];
     });
-    const claimed = new Set(claims.map(({ peer }) => this.#names.get(peer)?.get(id)));
+    const claimed = new Set(claims.map((claim) => claim.name));
     const name =
       key === undefined ? (claimed.size === 1 ? [...claimed][0] : undefined) : (key.terms.name ?? undefined);
     const stale = (party: PartyName, held: EpochRange, newer: string): StaleShare => ({
@@ -189,18 +185,49 @@ export class Epochs {
       epoch: held?.newest,
       message: `${party} has ${held === null ? 'no share' : `a share of epoch ${held.newest}`} of the key ${name ?? id}, and ${newer}`,
       hint:
-        `recover the newest backups at ${party} with \`ecdsa-mpc backup recover FOLDER\`, or give ${party} new shares with \`ecdsa-mpc reshare --all --lost ${party}\`; ` +
-        'delete nothing before that works: perhaps its state folder comes from an old copy',
+        `run \`ecdsa-mpc reshare --all --lost ${party}\` at another holder; if too few have shares, ` +
+        `recover the newest backups at ${party} with \`ecdsa-mpc backup recover FOLDER\`${held === null ? '' : '; delete nothing before that works'}`,
+    });
+    const doubtful = (party: PartyName, held: EpochRange, lower: string): StaleShare => ({
+      ...stale(
+        party,
+        held,
+        `${lower}; the share of ${party} comes from a backup, and too few holders confirm it`,
+      ),
+      hint: `${abandonedHint(party)}; otherwise recover the newest backups of the other holders`,
     });
     const ahead = claims.filter(({ held }) => isBehind(own, held));
     const reports = ahead.map(({ peer, held }) => `${peer} reports epoch ${held!.oldest}`);
     const holders = key === undefined ? [] : inForce(key).sharing.parties;
-    return [
-      ...(ahead.length === 0 ? [] : [stale(self, own, reports.toSorted().join(', '))]),
-      ...claims
-        .filter(({ peer, held }) => holders.includes(peer) && isBehind(held, own))
-        .map(({ peer, held }) => stale(peer, held, `${self} has epoch ${own!.oldest}`)),
-    ];
+    const behind = claims.filter(({ peer, held }) => holders.includes(peer) && isBehind(held, own));
+    const found: StaleShare[] = [];
+    if (key !== undefined && ahead.length > 0 && !this.#outrank(ahead, key))
+      found.push(...ahead.map(({ peer, held }) => doubtful(peer, held, `${self} has epoch ${own!.newest}`)));
+    else if (ahead.length > 0) found.push(stale(self, own, reports.toSorted().join(', ')));
+    // While this party is recovering, `recovery-step.ts` finds out whose share is right.
+    for (const { peer, held } of behind)
+      if (held === null || !recoveryStateOf(store).isHeld(id))
+        found.push(stale(peer, held, `${self} has epoch ${own!.oldest}`));
+    return found;
+  }
+
+  /** Whether these claims of higher epochs are enough to call this party's share stale. */
+  #outrank(ahead: readonly (Pick<EpochClaim, 'recovered'> & { peer: PartyName })[], key: ListedKey): boolean {
+    if (ahead.some(({ recovered }) => recovered === undefined)) return true;
+    const stored = unlessFileFails(() => this.#context.store.key(key.keyId));
+    const witnesses = new Map(ahead.map(({ peer, recovered }) => [peer, recovered === 'held']));
+    return stored === undefined || areBelieved(this.#context, witnesses, [inForce(stored).sharing]);
+  }
+
+  #sharesOf(key: ListedKey): EpochClaim {
+    const claim = { key: key.keyId, held: epochRangeOf(key) };
+    if (inForce(key).origin !== 'backup') return claim;
+    const isHeld = recoveryStateOf(this.#context.store).isHeld(printId(key.keyId));
+    return { ...claim, recovered: isHeld ? 'held' : 'released' };
+  }
+
+  #claimOf(key: ListedKey): EpochClaim {
+    return key.terms.name === null ? this.#sharesOf(key) : { ...this.#sharesOf(key), name: key.terms.name };
   }
 
   #listed(keyId: Uint8Array): ListedKey | undefined {
@@ -222,11 +249,6 @@ function epochRangeOf(key: ListedKey | undefined): EpochRange {
   // are known to have stored the sharing (`confirmed`).
   const { confirmed, origin } = inForce(key);
   return { oldest: origin === 'backup' && !confirmed ? 0 : Math.min(...epochs), newest: Math.max(...epochs) };
-}
-
-function epochClaimOf(key: ListedKey): EpochClaim {
-  const claimed = { key: key.keyId, held: epochRangeOf(key) };
-  return key.terms.name === null ? claimed : { ...claimed, name: key.terms.name };
 }
 
 /**

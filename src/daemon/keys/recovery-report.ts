@@ -5,7 +5,7 @@
 import type { PartyName } from '../../core/errors.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import { sharesSince } from '../../party/share-age.js';
-import { inForce, isPending } from '../../party/sharings.js';
+import { inForce, isPending, usableOf } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { MAX_REPORTED } from './recovery-messages.js';
@@ -19,8 +19,8 @@ export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | und
   // if this party is recovering the key too, and trusts `peer` (`backup recover --trust`). Such parties may
   // agree to use a pending sharing.
   const offersAll = recoveryState.isRecovering(id) && recoveryState.trusted.includes(peer);
-  const sharings = key.sharings
-    .filter((info) => info.sharing.parties.includes(peer) && (offersAll || !isPending(info)))
+  const sharings = (offersAll ? key.sharings : usableOf(key).filter((info) => !isPending(info)))
+    .filter(({ sharing }) => sharing.parties.includes(peer))
     .slice(-MAX_REPORTED)
     .map(({ sharing }) => sharing.shid);
   const { shid, parties } = inForce(key).sharing;

@@ -26,6 +26,7 @@ import type { Sharing } from '../../protocol/key-share.js';
 import { effectiveRevisionOf, type KeyAttributes, maxRevisionAt } from '../../storage/keystore/attributes.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import type { ControlBody } from '../control-messages.js';
+import { abandonedHint } from './recovered-shares.js';
 
 export type RecoveryReport = Omit<ControlBody<'terms-held'>['keys'][number], 'key'>;
 
@@ -240,7 +241,9 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
   if (reports.get(peer)?.held === 'removed')
     return `${peer} reports that ${self} is not a holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
   if (isAhead(evidence, peer))
-    return `${peer} reports newer shares; recover the newest backups, or run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}`;
+    return reports.get(peer)!.unverified
+      ? `${peer} has recovered shares of a higher epoch; ${abandonedHint(peer)}; otherwise recover the newest backups`
+      : `${peer} reports newer shares; run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}, or recover the newest backups`;
   // Normally a report conflicts only if its attributes are newer. But the manifest of an unconfirmed sharing
   // may be forged, with a high `number`. In that case any difference is a conflict, unless the peer is
   // recovering too.
@@ -256,6 +259,22 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
   // conflict with a report that allows at least as much.
   if (stage === 'single' && allowsDefaults) return undefined;
   return `${peer} reports other attributes (${textOf(attributes)}), and too few holders confirm them; run \`ecdsa-mpc keys terms\` at ${peer}`;
+}
+
+/**
+ * Returns the holders that are not recovering and have none of this party's sharings, unless another such
+ * holder uses one of them. The recovered shares may then be of an abandoned epoch, even if a quorum has them.
+ */
+function usersOfOtherShares({ key, reports }: RecoveryEvidence, sharers: readonly PartyName[]): PartyName[] {
+  const users: PartyName[] = [];
+  for (const peer of inForce(key).sharing.parties.toSorted()) {
+    const { held, unverified } = reports.get(peer) ?? {};
+    if (typeof held !== 'object' || unverified) continue;
+    if (key.sharings.some(({ sharing }) => equalBytes(sharing.shid, held.shid)) && sharers.includes(peer))
+      return [];
+    if (!sharers.includes(peer)) users.push(peer);
+  }
+  return users;
 }
 
 /** Returns the reason why the recovered key must not be used yet, or undefined if it can be released. */
@@ -282,7 +301,11 @@ function whyNotReleased(evidence: RecoveryEvidence): string | undefined {
   );
   const objection = [...objections.values()].find((each) => each !== undefined);
   if (objection !== undefined && !isCredible(evidence, supporters)) return `${objection}, or ${TRUST_HINT}`;
-  if (!isSatisfied(inForce(key).sharing.policy, new Set([self, ...sharers])))
+  const canSign = isSatisfied(inForce(key).sharing.policy, new Set([self, ...sharers]));
+  const users = usersOfOtherShares(evidence, sharers);
+  if (users.length > 0 && !(canSign && trustedAmong(evidence, holders).length > 0))
+    return `too few holders have shares that fit epoch ${inForce(key).sharing.epoch} of ${self}, and other shares are in use at ${users.join(', ')}; ${abandonedHint(self)}; otherwise recover the newest backups of each, or ${TRUST_HINT}`;
+  if (!canSign)
     return silent.length > 0
       ? noAnswer
       : `too few holders have shares that fit those of ${self}; recover the newest backups of each, or ${TRUST_HINT}`;

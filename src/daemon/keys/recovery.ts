@@ -268,8 +268,7 @@ export class Recovery {
       if (typeof held === 'object') store.backdateSharing(keyId, held.shid, held.since);
     if (stage !== 'single') this.#reports.delete(printId(keyId));
     const deleted = key.terms.deletedAt === null ? undefined : 'deleted';
-    this.#recoveryState.setStage(printId(keyId), stage === 'single' ? 'usable' : deleted);
-    this.changed(keyId);
+    keys.release(keyId, stage === 'single' ? 'usable' : deleted);
   }
 
   #sendReports(peer: PartyName, keyIds: readonly Uint8Array[]): void {

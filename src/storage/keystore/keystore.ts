@@ -25,7 +25,7 @@
 import { concatBytes, equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
 import { type Clock, systemClock } from '../../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
-import { formatPolicy, MAX_PARTIES } from '../../crypto/access/policy.js';
+import { MAX_PARTIES } from '../../crypto/access/policy.js';
 import {
   type Confirmation,
   type KeyShare,
@@ -372,16 +372,7 @@ export class Keystore implements Disposable {
     const successors = manifest.successors.filter((_, at) => isCreatedAfter(known[at]!, sharing, known));
     const isNew =
       info !== undefined && (!info.confirmed || (confirmation !== null && info.confirmation === null));
-    // A share from a resharing must not be used until it is confirmed. A backup does not say whether its
-    // share came from a resharing, but a different signing policy proves it. Find such unconfirmed sharings,
-    // and mark them as pending below.
-    const reshared = manifest.sharings.filter(
-      (each) =>
-        each.origin === 'backup' &&
-        !each.confirmed &&
-        formatPolicy(each.sharing.policy) !== formatPolicy(sharing.policy),
-    );
-    if (!isNew && obsolete.length + reshared.length === 0 && successors.length === known.length) {
+    if (!isNew && obsolete.length === 0 && successors.length === known.length) {
       this.#files.eraseCondemned(manifest);
       return;
     }
@@ -393,7 +384,6 @@ export class Keystore implements Disposable {
     }
     const sharings = manifest.sharings
       .filter((each) => !obsolete.includes(each))
-      .map((each) => (reshared.includes(each) ? asPending(each) : each))
       .map((each) =>
         each === info ? { ...info, confirmed: true, confirmation: confirmation ?? info.confirmation } : each,
       );

@@ -60,7 +60,7 @@ test('all parties report a party whose share predates a refresh, and choose it l
   assert.deepEqual(named.culprits, ['bob']);
   const own = await failure(sign(bob));
   assert.match(own.message, /^bob has a share of epoch 0 of the key \w+, and alice reports epoch 1/);
-  assert.match(own.hint ?? '', /^ask at another party, and recover/);
+  assert.match(own.hint ?? '', /^ask at another party, and run `ecdsa-mpc reshare --all --lost bob`/);
 
   await operate(alice, 'reshare', { lost: ['bob'] });
   await until(() => [alice, bob, charlie].flatMap(staleAt).length === 0, 'the new share of bob');

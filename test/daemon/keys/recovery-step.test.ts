@@ -146,6 +146,21 @@ test('without attributes, only a key from a single backup file can sign, and onl
   waits(after('unverified', { kinds: ['bytes'] }), /other attributes/);
 });
 
+test('a recovered share stays held while the holders that are not recovering use other shares', () => {
+  const abandoned = stored(2, 3, 2);
+  const other: Says = { held: { terms: OWN, shid: twoOfThree.sharing.shid, since: '' }, sharings: [] };
+  const recovering: Says = { unverified: true };
+  waits(
+    stepOf(abandoned, { bob: recovering, charlie: other }),
+    /in use at charlie; if that epoch was abandoned/,
+  );
+  waits(stepOf(abandoned, { bob: { ...other, ...holding(abandoned) }, charlie: other }), /in use at charlie/);
+  released(stepOf(abandoned, { bob: recovering, charlie: other }, { trusted: ['bob'] }));
+  released(stepOf(abandoned, { bob: {}, charlie: other }));
+  released(stepOf(abandoned, { bob: recovering, charlie: { ...other, ...recovering } }));
+  waits(stepOf(twoOfThree, { bob: { ...recovering, confirmed: 2 }, charlie: {} }), /higher epoch; if that/);
+});
+
 test('a quorum with mutual trust uses its newest common sharing if it cannot use a confirmed one', () => {
   const all = [unconfirmed(3), unconfirmed(2), unconfirmed(1)] as const;
   const [bob, trusted] = [holding(all[1], all[2]), ['bob']];
