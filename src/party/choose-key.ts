@@ -31,7 +31,7 @@ export function chooseKey(store: PublicStore, wanted: string | undefined): Store
   const keys = store.list();
   if (keys.length + damaged === 0)
     throw new MpcError('USAGE', `${folder} holds no key yet`, {
-      hint: 'create a key with `ecdsa-mpc keygen`, or recover one with `ecdsa-mpc backup recover`',
+      hint: `create a key with \`ecdsa-mpc keygen\`; after a loss, run \`ecdsa-mpc reshare --all --lost ${store.party}\` at another holder, or \`ecdsa-mpc backup recover\` here`,
     });
   const what =
     wanted === undefined

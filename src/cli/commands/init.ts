@@ -1,6 +1,6 @@
 /** Flags and help of `ecdsa-mpc init`. */
 
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
 import { withConsoleOptions } from './console.js';
@@ -23,6 +23,12 @@ export function initCommand(context: CommandContext): Command {
     .option(
       '--threshold <number>',
       'how many parties must sign together, for a new cluster file (default: all but one, and at least 2)',
+    )
+    .addOption(
+      new Option(
+        '--approval <mode>',
+        'who decides on requests: the operator (manual, the default), or the approval policy, which denies everything until it is installed',
+      ).choices(['manual', 'policy']),
     )
     .option(
       '--backup-to <file>',

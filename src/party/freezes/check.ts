@@ -78,7 +78,9 @@ export function checkResharing(store: PublicStore, { sharing, policy, holders }:
   throw new MpcError(
     'DISAGREEMENT',
     `the key ${keyDisplayName(store, sharing.keyId)} is frozen at ${self} by its operator, and the new holders could sign without ${self}`,
-    { hint: `choose a policy that needs ${self}, or lift the freeze first: ecdsa-mpc keys unfreeze ${key}` },
+    {
+      hint: `${isSame ? 'have an approver freeze the key, and' : `choose a policy that needs ${self}, or`} lift the freeze first: ecdsa-mpc keys unfreeze ${key}`,
+    },
   );
 }
 

@@ -24,7 +24,7 @@ export const HEADER_MAX_BYTES = 4096;
 
 /** The hint for a file of the state folder that cannot be used. */
 export const RESTORE_HINT =
-  'nothing was changed: move the state folder away, and run `ecdsa-mpc backup recover`. Never restore a copy of the folder, which forgets payments and freezes';
+  'nothing was changed: move the state folder away, and replace this party as docs/operate/recovery.md says: with `init` and `reshare --all --lost`, or with `backup recover`. Never restore a copy of the folder, which forgets payments and freezes';
 
 /** The cost parameters of scrypt. It needs 128·N·r bytes of memory, and runs p times. */
 export interface ScryptCost {

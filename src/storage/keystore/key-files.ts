@@ -59,7 +59,7 @@ export function hintFor(file: string): string {
     return 'nothing was changed: delete this file, and a new pairwise setup will be created';
   if (!isKeyFile(file)) return RESTORE_HINT;
   const id = file.slice(0, file.indexOf('.'));
-  return `nothing was changed, and other keys are not affected: stop the daemon, move all files ${id}.* out of the folder, and recover the share from a backup`;
+  return `nothing was changed, and other keys are not affected: stop the daemon, move all files ${id}.* out of the folder, and get a new share with \`reshare --all --lost\` at another holder, or recover the share from a backup`;
 }
 
 export class KeyFiles implements Disposable {
