@@ -25,11 +25,12 @@ export function signedFreeze(
   person: Approver,
   signed: Pick<ApproverFreeze, 'key' | 'policy'> & { readonly id?: string },
   origin: string,
+  rpId = 'localhost',
 ): ApproverFreeze {
   const { key, policy, id = toHex(randomBytes(16)) } = signed;
   const challenge = Buffer.from(freezeChallenge({ key, policy, id })).toString('base64url');
   const decided = { person, decision: 'approved', until: 0, policy } as const;
-  const made = PEOPLE[person].approve(policy, decided, { origin, clientData: { challenge } });
+  const made = PEOPLE[person].approve(policy, decided, { origin, rpId, clientData: { challenge } });
   const { decision: _decision, until: _until, reason: _reason, ...assertion } = made;
   return { key, id, ...assertion };
 }
