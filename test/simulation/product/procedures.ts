@@ -336,7 +336,10 @@ export interface Recovery extends Partial<Pace> {
   readonly beforeLastPeers?: () => Promise<void>;
 }
 
-/** docs/operate/recovery.md, "Recover a lost machine", steps 1 to 4, and "If a key does not recover". */
+/**
+ * docs/operate/recovery.md, "Replace a lost machine", steps 1 to 4, "Recover from a backup", steps 1 to 3, and
+ * "If a key does not recover".
+ */
 export async function recover(cluster: Cluster, site: Site, recovery: Recovery): Promise<void> {
   const { trust, hasNewCa, stale = [], pause = 0, interruption } = recovery;
   const operators = new Operators(cluster, { pause, interruption });
@@ -345,9 +348,8 @@ export async function recover(cluster: Cluster, site: Site, recovery: Recovery):
   if (stale.includes('settings')) site.restoreSettings(true);
   if (stale.includes('approvals')) site.installPolicy(site.offSitePolicy);
   await site.recoverShares(stale.includes('backups'), trust, recovery.epoch);
-  // A party without a usable folder is set up anew, and takes the approval policy from another party.
+  // A party without a usable folder is set up anew.
   site.restoreSettings(false);
-  if (!site.hasPolicyFile) site.installPolicy(cluster.agreedPolicy);
   if (hasNewCa) newCa(cluster, site);
   if (authority.bundleOf(site.name)) authority.certify(site.name, true);
   const start = (): void => {
@@ -362,6 +364,11 @@ export async function recover(cluster: Cluster, site: Site, recovery: Recovery):
   }
   await operators.inTurn(site, (each) => operators.reload(each));
   start();
+  if (!site.hasPolicyFile) {
+    // It denies everything until `approvals setup` has taken the approval policy from another party.
+    await cluster.world.sleep(2 * SECOND);
+    await operators.install(site, cluster.agreedPolicy);
+  }
   if (stale.includes('backups')) {
     await cluster.world.sleep(5 * SECOND);
     await operators.pause();
