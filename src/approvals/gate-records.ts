@@ -25,9 +25,9 @@ export const gateDigest = (id: string): Uint8Array => hash('gate record', [id]);
  * - It is in `senders`: it has told this party directly that the request has taken effect. This covers a
  *   party whose old version makes no gate records.
  *
- * A machine's replacement does not undo its vote, so a record of a replaced key counts beside those. But that
- * key may have been stolen. So its record does not count if the request `isOpposed`: this party knows of a
- * rejection or a cancellation, or the approvals are too few without those of suspended approvers.
+ * A machine's replacement does not undo its vote, so a record of a replaced key counts beside a sender. But
+ * that key may have been stolen. So its record does not count if the request `isOpposed`: this party knows of
+ * a rejection, cancellation or expiry, or the approvals are too few without those of suspended approvers.
  *
  * If `senders` alone are a majority, the initiator is not needed.
  */
@@ -35,7 +35,7 @@ export function isCommittedByMajority(
   { cluster, identity }: { readonly cluster: ClusterConfig; readonly identity: PartyIdentity },
   { id, from, isOpposed }: { readonly id: string; readonly from: PartyName; readonly isOpposed: boolean },
   records: readonly PartySignature[],
-  senders: ReadonlySet<PartyName> = new Set(),
+  senders: ReadonlySet<PartyName>,
 ): boolean {
   const all = partiesOf(cluster);
   if (2 * all.filter((party) => senders.has(party)).length > all.length) return true;
@@ -43,7 +43,7 @@ export function isCommittedByMajority(
     const record = records.find((each) => each.party === party);
     return senders.has(party) ? 'current' : record && identity.verify(record, gateDigest(id));
   });
-  const counting = isOpposed || !statuses.includes('current') ? ['current'] : ['current', 'replaced'];
+  const counting = isOpposed ? ['current'] : ['current', 'replaced'];
   const committed = all.filter((_, at) => counting.includes(statuses[at] ?? 'invalid'));
   return committed.includes(from) && 2 * committed.length > all.length;
 }

@@ -186,6 +186,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
       rows,
       identity: peers.identity,
       isBehind: (initiator) => assembled?.daemon.exchange.isBehind(initiator) ?? false,
+      mayHaveSuccessor: (peer) => assembled?.daemon.exchange.mayHaveSuccessor(peer) ?? false,
       statements: (): Statements => statements,
     },
     folder,

@@ -177,9 +177,9 @@ export const CONTROL_SCHEMAS = {
   waits: z.strictObject({ id }),
   /**
    * The sender cannot decide on the receiver's request yet, whatever approvers do. This cancels any earlier
-   * `answer` or `waits`, and one of those follows when the sender is ready.
+   * `answer` or `waits`. It holds until one of those follows, or this message without `why`.
    */
-  'not-now': z.strictObject({ id, why: z.enum(DELAYS) }),
+  'not-now': z.strictObject({ id, why: z.enum(DELAYS).exactOptional() }),
   /**
    * Some parties have approved the sender's request, but the parties in `by` are still waiting for approvers.
    * The receiver then asks the approvers at its own console to give the missing approvals.

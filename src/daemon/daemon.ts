@@ -323,13 +323,14 @@ export class Daemon implements Disposable {
     void this.#runOrShutDown(() => {
       this.#options.context.disks.receiveReport(peer, 'ok');
       this.clocks.lost(peer);
-      this.exchange.lost(peer);
       this.#options.context.statements.reports.lost(peer);
       this.epochs.lost(peer);
       this.claims.calls.lost(peer);
       this.claims.otherNonces.lost(peer);
       this.#options.context.pool.dropPeer(peer);
+      // This comes while the peer's greeting is still known.
       this.initiator.answers.lost(peer, error);
+      this.exchange.lost(peer);
       this.participant.lost(peer, error);
       this.#refiller.lost(peer, error);
       this.#options.context.limits.exchange.peersChanged();
@@ -418,7 +419,10 @@ export class Daemon implements Disposable {
       return this.exchange.greeted(from, body);
     },
     waits: (from, body) => this.initiator.answers.waits(from, toHex(body.id)),
-    'not-now': (from, body) => this.initiator.answers.waits(from, toHex(body.id), body.why),
+    'not-now': (from, { id, why }) =>
+      why
+        ? this.initiator.answers.waits(from, toHex(id), why)
+        : this.initiator.answers.isReady(from, toHex(id)),
     'approvals-wanted': (from, body) => this.participant.approvalsWanted(from, toHex(body.id), body.by),
     request: async (from, body) => {
       this.reviews.opened();

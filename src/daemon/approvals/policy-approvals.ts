@@ -178,8 +178,9 @@ export class PolicyApprovals {
    */
   delayOf(request: ApprovalRequest): Delay | undefined {
     if (this.#isRecovering(request)) return 'recovery';
-    if (this.isBehind(request.from)) return 'policy';
-    return this.needsNoApprover(request) ? 'totals' : undefined;
+    if (this.#context.mayHaveSuccessor(request.from)) return 'policy';
+    if (!this.needsNoApprover(request)) return undefined;
+    return this.isBehind(request.from) ? 'policy' : 'totals';
   }
 
   /** Whether the request waits only for this party to catch up. Approvers are not notified of it. */

@@ -26,6 +26,8 @@ export interface PolicyContext extends PolicyFileContext {
    * `initiator`. The answer depends on which policy `initiator` says that it has.
    */
   readonly isBehind: (initiator: PartyName) => boolean;
+  /** Whether `peer` has announced another approval policy, which may follow this party's. */
+  readonly mayHaveSuccessor: (peer: PartyName) => boolean;
   readonly statements: () => Statements;
 }
 

@@ -123,6 +123,12 @@ export class Chooser {
     return texts.join(', and ') || undefined;
   }
 
+  /** The peer is also put last for later requests, some of which must name their signers in advance. */
+  countAsDown({ quorumTracker }: OwnRequest, peer: PartyName, trouble: Trouble): void {
+    if (quorumTracker.troubleOf(peer) === undefined) this.#failed(peer);
+    quorumTracker.isUnready(peer, trouble);
+  }
+
   heardFrom(peer: PartyName): void {
     this.#heardAt.set(peer, this.#context.clock.millis());
   }
@@ -194,6 +200,16 @@ export class Chooser {
     if (culprits.length > 0 && own.attempts >= BUSY_ATTEMPTS && mayMove) this.putLast(own, culprits);
   }
 
+  /**
+   * Called when a peer of the quorum has restarted. It keeps its place once, so that it can finish an
+   * interrupted attempt. But a daemon with a full disk is back every few seconds, and never gets any further.
+   */
+  lost(own: OwnRequest, peer: PartyName): void {
+    if (!own.isRunning && !this.#peers.answersAtOnce(peer)) return;
+    own.quorumTracker.putLast([peer]);
+    if (own.quorumTracker.setbacksOf(peer) > 1) this.#failed(peer);
+  }
+
   /** Turns to a quorum without `peer`, which has not reconnected in time, if there is one. */
   replaceAbsentPeer(own: OwnRequest, peer: PartyName): void {
     if (own.isApproved || !own.peers.includes(peer) || !this.#moveOn(own)) return;
@@ -241,11 +257,7 @@ export class Chooser {
     const { clock, isUp } = this.#context;
     const silent = (): PartyName[] =>
       own.peers.filter(
-        (peer) =>
-          own.notified.has(peer) &&
-          !own.quorumTracker.hasAnswered(peer) &&
-          isUp(peer) &&
-          this.#peers.answersAtOnce(peer),
+        (peer) => !own.quorumTracker.hasAnswered(peer) && isUp(peer) && this.#peers.answersAtOnce(peer),
       );
     if (own.request.operation.name !== 'sign' || silent().length === 0) own.stopTimer('silent');
     else
@@ -253,10 +265,8 @@ export class Chooser {
         clock.after(ABSENT_MILLIS, () => {
           own.stopTimer('silent');
           for (const peer of silent())
-            if (clock.millis() >= (this.#heardAt.get(peer) ?? -Infinity) + ABSENT_MILLIS) {
-              own.quorumTracker.isUnready(peer, 'silence');
-              this.#failed(peer);
-            }
+            if (clock.millis() >= (this.#heardAt.get(peer) ?? -Infinity) + ABSENT_MILLIS)
+              this.countAsDown(own, peer, 'silence');
           this.consider(own);
         }),
       );
@@ -286,9 +296,13 @@ export class Chooser {
    * {@link PROPOSED_MILLIS} for the proposed quorum.
    */
   consider(own: OwnRequest, isLate = false): void {
-    const isHeldUp = own.peers.some((peer) => this.#troubleOf(own, peer) !== undefined) && !this.#moveOn(own);
+    const hasTrouble = own.peers.some((peer) => this.#troubleOf(own, peer) !== undefined);
+    const keepsFailing = own.peers.some((peer) => own.quorumTracker.setbacksOf(peer) > 1);
+    const hasMoved = (hasTrouble || keepsFailing) && this.#moveOn(own);
+    const isHeldUp = hasTrouble && !hasMoved;
     // An attempt that has the key to itself would keep the healthy parties from signing.
-    if (isHeldUp && own.mode === 'exclusive') own.group?.abort(new BusyError('a party cannot go on for now'));
+    if (isHeldUp && own.mode === 'exclusive' && own.commitState !== 'partial-released')
+      own.group?.abort(new BusyError('a party cannot go on for now'));
     if (own.step !== 'waiting' || own.ending !== undefined) return;
     const before = own.chosen;
     const mayRun = !isHeldUp || own.mode !== 'exclusive';
@@ -390,7 +404,13 @@ export class Chooser {
     const areUp = peers.every(isUp);
     if (proposed !== undefined && areUp) return proposed;
     if (quorumTracker.approvals.size === 1) return undefined;
-    const other = quorumTracker.approved((peer) => this.#isWell(own, peer));
+    // Waiting for an operator is no failure, so the request does not go back to a peer that was put last.
+    const worst = peers.every((peer) => this.#isWell(own, peer))
+      ? Math.max(...peers.map((peer) => quorumTracker.setbacksOf(peer)))
+      : Infinity;
+    const other = quorumTracker.approved(
+      (peer) => this.#isWell(own, peer) && quorumTracker.setbacksOf(peer) <= worst,
+    );
     if (other === undefined || isLate || !areUp) return other ?? proposed;
     own.startTimer('proposed', () =>
       clock.after(PROPOSED_MILLIS, () => {

@@ -449,6 +449,8 @@ export class Participant implements Disposable {
     this.#reportIfWaiting(open);
     await open.condition.until(() => delayOf() === undefined, open.signal);
     open.delay = undefined;
+    // An operator or a hook may take long to decide, and sends no `waits` meanwhile.
+    this.#context.post(open.request.from, 'not-now', { id: open.id });
   }
 
   #recoveryDelayOf({ request: { operation, facts } }: PeerRequest): Delay | undefined {

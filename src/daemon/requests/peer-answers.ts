@@ -103,7 +103,10 @@ export class PeerAnswers {
     for (const own of asked) {
       own.losePeer(peer);
       own.headStart?.callOff();
-      if (own.peers.includes(peer)) own.group?.abort(error);
+      if (own.peers.includes(peer)) {
+        this.#chooser.lost(own, peer);
+        own.group?.abort(error);
+      }
       // A request that is part of a batch operation (an operation on many keys) cannot continue. It depends
       // on the peer's approval of the batch operation, and that approval is gone.
       if (own.request.facts.lot !== undefined) own.endAfterAttempt({ error, state: 'failed' });
@@ -143,8 +146,8 @@ export class PeerAnswers {
   answer(from: PartyName, id: string, body: ControlBody<'answer'>): void {
     const { approved, reason, quorum, refusal = { type: 'operator', reason } } = body;
     const own = this.#own.get(id);
-    this.#chooser.heardFrom(from);
     if (!awaitsAnswer(own, from)) return;
+    this.#chooser.heardFrom(from);
     const { approvals, asked } = own.quorumTracker;
     // Ignore an approval that is for a quorum that was proposed earlier. The peer will discard that approval
     // too, when it receives the current proposal.
@@ -179,16 +182,24 @@ export class PeerAnswers {
    */
   waits(from: PartyName, id: string, delay?: Delay): void {
     const own = this.#own.get(id);
-    this.#chooser.heardFrom(from);
     // Ignore the report for a batch operation that is already running. From then on, the peer decides on each
     // key's request separately.
     if (!awaitsAnswer(own, from) || (own.caller.runBatchOperation && own.isApproved)) return;
+    this.#chooser.heardFrom(from);
     this.#noteSpeed(own, from, false);
     if (delay === undefined) own.quorumTracker.lacksApprovals(from);
-    else own.quorumTracker.isUnready(from, delay);
+    else this.#chooser.countAsDown(own, from, delay);
     own.headStart?.callOff();
     if (own.peers.includes(from)) own.group?.abort(new BusyError(`a request waits at ${from}`));
     if (delay === undefined) this.#chooser.askAll(own);
+    this.#chooser.consider(own);
+  }
+
+  /** Handles the report that the delay at `from` is over, and that it now decides on the request `id`. */
+  isReady(from: PartyName, id: string): void {
+    const own = this.#own.get(id);
+    if (own?.quorumTracker.troubleOf(from) === undefined) return;
+    own.quorumTracker.forgetAnswer(from);
     this.#chooser.consider(own);
   }
 

@@ -10,6 +10,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import type { KeyHolder } from '../../party/operation.js';
 import type { Refusal } from '../approvals/refusal.js';
+import { MAX_ATTEMPTS } from '../control-messages.js';
 import type { Trouble } from '../not-now.js';
 import { holdersOf, type ValidRequest, withDecoding, withParties } from '../validate-request.js';
 
@@ -37,10 +38,8 @@ export interface QuorumTrackerContext extends KeyHolder {
   readonly failuresOf: (peer: PartyName) => number;
 }
 
-/**
- * What a failed attempt adds to a peer's rank for the same request. It outweighs the peer's earlier record.
- */
-const SETBACK = 10_000;
+/** What a failed attempt adds to a peer's rank for the same request. Only a freeze weighs more. */
+const SETBACK = 2 ** 30;
 
 const partiesIn = ({ participants }: ValidRequest): readonly PartyName[] => participants.parties;
 
@@ -54,8 +53,8 @@ export class QuorumTracker {
   #lackingApprovals: readonly PartyName[] = [];
   /** The peers that have answered `not-now`, or nothing. Most requests never need this map. */
   #unready: Map<PartyName, Trouble> | undefined;
-  /** For each failed attempt, the peers that may have caused the failure. */
-  #setbacks: readonly PartyName[] = [];
+  /** For each peer, the number of attempts whose failure it may have caused. */
+  #setbacks: Map<PartyName, number> | undefined;
   /** The quorums that are not proposed again while another is left, because they would fail again. */
   #failed: readonly (readonly PartyName[])[] = [];
   #isToAll = false;
@@ -137,15 +136,23 @@ export class QuorumTracker {
   }
 
   isUnready(peer: PartyName, trouble: Trouble): void {
-    if (this.#approvals.has(peer)) this.#lapses += 1;
+    if (this.#approvals.has(peer)) {
+      this.#lapses += 1;
+      this.putLast([peer]);
+    }
     this.forgetAnswer(peer);
     this.#unready = new Map(this.#unready).set(peer, trouble);
   }
 
   /** Makes `suspects` the last choice. `quorum` is given if it would probably fail again. */
   putLast(suspects: readonly PartyName[], quorum?: readonly PartyName[]): void {
-    this.#setbacks = this.#setbacks.concat(suspects);
+    this.#setbacks ??= new Map();
+    for (const peer of suspects) this.#setbacks.set(peer, Math.min(this.setbacksOf(peer) + 1, MAX_ATTEMPTS));
     if (quorum !== undefined) this.#failed = [...this.#failed, quorum];
+  }
+
+  setbacksOf(peer: PartyName): number {
+    return this.#setbacks?.get(peer) ?? 0;
   }
 
   hasFailed(request: ValidRequest): boolean {
@@ -272,7 +279,7 @@ export class QuorumTracker {
     const isUp = (peer: PartyName): boolean => !this.#withheld.has(peer) && isPresent(peer);
     const failuresOf = (peer: PartyName): number =>
       context.failuresOf(peer) +
-      SETBACK * (this.#setbacks.filter((each) => each === peer).length + (this.troubleOf(peer) ? 100 : 0));
+      SETBACK * (this.setbacksOf(peer) + (this.troubleOf(peer) ? MAX_ATTEMPTS : 0));
     try {
       const parties = operation.choice?.choose(content, context, { ...context, isUp, failuresOf, first });
       return parties && withParties(context, this.#proposal, parties);

@@ -196,13 +196,15 @@ export class Decisions {
     return all;
   }
 
-  /** Whether this party knows that the request `id` of `from` was rejected or cancelled. */
+  /** Whether this party knows that the request `id` of `from` was rejected, or has ended without effect. */
   isStopped(from: PartyName, id: string): boolean {
-    const { audit } = this.#context;
+    const { self, audit } = this.#context;
+    const begun = audit.begun(from);
     return (
       (this.rejectionOf(id) ?? this.#storedRejection(from, id)) !== undefined ||
       audit.unfinished().get(id)?.approvals.some(isRejection) === true ||
-      ['refused', 'rejected', 'cancelled'].includes(audit.begun(from).endOf(id) ?? '') ||
+      (begun.endOf(id) ?? 'done') !== 'done' ||
+      (from === self && begun.failures.has(id)) ||
       this.#requests.isCancelled(from, id)
     );
   }

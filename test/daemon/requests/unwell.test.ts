@@ -101,6 +101,35 @@ test('a party is the last choice for new requests while it is recovering', async
   await until(() => !isLast(), 'the next greeting');
 });
 
+test('a party says when its recovery is over, although its operator has yet to decide', async () => {
+  const { sign, setRecovering, reason, alice } = await start({ isManual: true });
+  setRecovering(true);
+  sign(true).catch(() => {});
+  await until(() => reason() !== undefined, 'the reason');
+  setRecovering(false);
+  await until(() => reason() === undefined, 'the end of the delay');
+  assert.equal(alice.daemon.initiator.failuresOf('bob'), 1, 'bob comes last for later requests');
+});
+
+test('a request that has left a failing peer waits for the operator of another', async ({ mock }) => {
+  const clock = new TestClock();
+  const { daemons, sharing } = await shared.make();
+  for (const self of ['alice', 'bob'])
+    await daemons.start(self, { clock, approval: async () => ({ decision: 'approved', by: 'policy' }) });
+  const charlie = await daemons.start('charlie', { clock, isManual: true });
+  const { daemon, context } = daemons.at('alice');
+  const attempts = mock.method(context, 'during', () => Promise.reject(new MpcError('TIMEOUT', 'too slow')));
+  const signed = daemon.ask(signContent(sharing, { receiver: 'alice' }), { ...nobody(), isDurable: true });
+  const id = await until(() => charlie.waiting.waiting[0], 'the question to the operator');
+  const before = attempts.mock.callCount();
+  clock.pass(5_000);
+  await settled();
+  assert.equal(attempts.mock.callCount(), before);
+  attempts.mock.restore();
+  charlie.waiting.approve(id);
+  await signed;
+});
+
 test('the gate passes no signing with a key that is being recovered', async () => {
   const { daemons, sharing, alice, setRecovering } = await start();
   const request = await alice.daemon.validate(signContent(sharing));
@@ -138,7 +167,10 @@ test('a party that should answer at once and stays silent is replaced, but an op
 test('another quorum is tried after a failure that names nobody, and each quorum only once', async ({
   mock,
 }) => {
-  const { alice, sign, signedBy } = await start();
+  const { daemons, alice, sign, signedBy } = await start();
+  // This makes charlie the last choice, although charlie can sign with this key.
+  recoveryStateOf(daemons.at('charlie').keystore).setStage('ab'.repeat(16), 'agreed');
+  await until(() => alice.daemon.exchange.isUnwell('charlie'), 'the greeting');
   const { during } = alice.context;
   let failing = ['bob'];
   const tried = new Set<string>();

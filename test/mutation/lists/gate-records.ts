@@ -45,16 +45,9 @@ export const mutants: readonly Mutant[] = [
     named: 'a majority must send',
   },
   {
-    name: 'gate records of replaced keys count by themselves',
-    file: 'approvals/gate-records',
-    edits: [["|| !statuses.includes('current')", '']],
-    test: 'daemon/approvals/gate-records',
-    named: 'the gate record of a replaced key counts beside a current one',
-  },
-  {
     name: 'the gate record of a replaced key outranks an objection',
     file: 'approvals/gate-records',
-    edits: [['isOpposed ||', '']],
+    edits: [['= isOpposed ?', '= false ?']],
     test: 'daemon/approvals/gate-records',
     named: 'the gate record of a replaced key does not outrank',
   },

@@ -7,7 +7,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a party that is not ready keeps its place in the quorum',
     file: 'daemon/requests/chooser',
-    edits: [['&& !this.#moveOn(own);', ';']],
+    edits: [['(hasTrouble || keepsFailing) &&', 'false &&']],
     test,
     named: 'another quorum signs at once in place of a recovering party',
   },

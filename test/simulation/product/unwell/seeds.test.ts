@@ -58,6 +58,9 @@ test('finds that the others wait for a party that is recovering', async ({ mock 
   assert.deepEqual(await checksFailedBy(steps), ['G8 healthy quorum pays', 'G8 healthy quorum signs']);
 });
 
+test('a signer that exits in each attempt, and is restarted, loses its place', () =>
+  assertNothingNew(3_000_179));
+
 test('a leader with a slow disk does not keep its nonce from the others for long', async () => {
   const slow = { ...unwell(0, 'slow'), slowMillis: 3_000, afterMessages: 12 } as Step;
   assert.deepEqual(await checksFailedBy([{ ...invoice(0, 1), party: 'bob' }, slow, invoice(2, 1)]), []);
