@@ -36,7 +36,7 @@ export interface AdmissionContext {
 export class Admission implements Disposable {
   readonly #context: AdmissionContext;
   readonly #requests: readonly ApprovalRequest[];
-  readonly #reservation: Reservation | undefined;
+  #reservation: Reservation | undefined;
   /** For each request, the spend totals as they were before this session's reservation. */
   readonly #seen: readonly Map<string, string>[];
   #judgements: readonly PolicyEvaluation[];
@@ -76,6 +76,7 @@ export class Admission implements Disposable {
 
   [Symbol.dispose](): void {
     this.#reservation?.[Symbol.dispose]();
+    this.#reservation = undefined;
   }
 
   #evaluate(): PolicyEvaluation[] {

@@ -4,6 +4,7 @@ import { Condition } from '../../core/condition.js';
 import type { PartyName } from '../../core/errors.js';
 import type { ClaimMessage, Vote } from './claim-messages.js';
 import type { ClaimsContext } from './copies.js';
+import { majorityOf } from './votes.js';
 
 /**
  * How long votes are collected. The limit also matters for safety: a holder that has voted cannot lose its
@@ -33,13 +34,17 @@ export class Calls {
     this.#context = context;
   }
 
-  /** Returns the votes once all connected holders have answered, `isEnough` holds, or the time is up. */
+  /**
+   * Returns the votes once all connected holders have answered, `isEnough` holds, or the time is up. A holder
+   * with a slow disk is waited for only if a majority needs it. Two leaders that want one nonce would
+   * otherwise both wait for it, keep their reservations meanwhile, and refuse each other again and again.
+   */
   async make(
     call: Call,
     own: readonly Vote[],
     isEnough: (votes: Votes, awaited: ReadonlySet<PartyName>) => boolean,
   ): Promise<Votes> {
-    const { self, isUp, post, clock, random, signal, synced } = this.#context;
+    const { self, isUp, post, clock, random, signal, synced, disks } = this.#context;
     // With a random start, the answers to an earlier process cannot pass for new ones.
     this.#last = (this.#last ?? Number(bytesToBigint(random(6)))) + 1;
     const number = this.#last;
@@ -53,7 +58,9 @@ export class Calls {
     try {
       for (const peer of awaited) post(peer, 'claim-call', { ...call, call: number });
       await synced();
-      await this.#condition.until(() => awaited.size === 0 || isEnough(votes, awaited), signal);
+      const isNeeded = (party: PartyName): boolean =>
+        votes.size < majorityOf(call.holders) || disks.conditionOf(party) === 'ok';
+      await this.#condition.until(() => ![...awaited].some(isNeeded) || isEnough(votes, awaited), signal);
       return votes;
     } finally {
       this.#open.delete(number);

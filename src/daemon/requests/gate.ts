@@ -10,6 +10,7 @@
  * There is one gate for each session. A session is one run of the protocol, and may serve several requests.
  */
 import type { CountedSpend } from '../../approvals/spending.js';
+import { whenAborted } from '../../core/abort-signal.js';
 import { toHex } from '../../core/bytes.js';
 import type { ErrorCode, MpcError } from '../../core/errors.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
@@ -70,7 +71,7 @@ const WRONG_PARTIAL: readonly ErrorCode[] = ['EQUIVOCATION', 'PROTOCOL'];
 /**
  * The gate of one session. It reserves the amounts of the session's requests, so that concurrent sessions
  * cannot together exceed a spending limit. The reservation lasts until the amounts are added to the spend
- * totals, or until the gate is disposed.
+ * totals, until the session is aborted, or until the gate is disposed.
  */
 export class AttemptGate implements Disposable {
   readonly partials: AttemptPartials;
@@ -84,6 +85,7 @@ export class AttemptGate implements Disposable {
   readonly #isResend: boolean;
   readonly #session: SigningSession;
   readonly #admission: Admission | undefined;
+  readonly #unlisten: () => void;
   #counted: CountedSpend | undefined;
 
   /**
@@ -105,6 +107,8 @@ export class AttemptGate implements Disposable {
     context.limits.followMode();
     if (this.#isDecidedByPolicy())
       this.#admission = context.policyApprovals.admit(requests.map(approvalRequest), this.#session);
+    // An aborted session can wait for a hanging disk for minutes, but it cannot pass the gate any more.
+    this.#unlisten = whenAborted(options.signal, () => this.#admission?.[Symbol.dispose]());
   }
 
   /**
@@ -190,6 +194,7 @@ export class AttemptGate implements Disposable {
   [Symbol.dispose](): void {
     // The outcome of whatever is still counted here is unknown. Another quorum may sign the same messages.
     this.#counted?.ended(() => true);
+    this.#unlisten();
     this.#admission?.[Symbol.dispose]();
   }
 

@@ -31,7 +31,14 @@ function* duePayments(trace: Trace, unwell: Fact<'unwell'>) {
     const asked = trace
       .all('requested', { role: 'payment request' })
       .filter((each) => rows.some(({ payment }) => paymentsIn(each).includes(payment)));
-    const due = Math.max(time, ...rows.map((each) => dueAt(trace, each)?.time ?? Infinity));
+    // A console confirms an approval, and passes it on, only when its disk has it.
+    const isUnconfirmed =
+      unwell.isSlow &&
+      asked.some(({ id }) =>
+        trace.all('approved', { id, party: unwell.party }).some(({ n }) => n > unwell.n),
+      );
+    const times = rows.map((each) => dueAt(trace, each)?.time ?? Infinity);
+    const due = Math.max(time, isUnconfirmed ? unwell.until : 0, ...times);
     // A change of the policy voids the approvals so far.
     const isVoided = asked.some(({ n }) => trace.all('policy').some((each) => each.id && each.n > n));
     const isNamed = asked.some(({ quorum }) => quorum?.includes(unwell.party));

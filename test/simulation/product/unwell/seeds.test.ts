@@ -61,6 +61,12 @@ test('finds that the others wait for a party that is recovering', async ({ mock 
 test('a signer that exits in each attempt, and is restarted, loses its place', () =>
   assertNothingNew(3_000_179));
 
+test('two leaders that want one nonce do not wait for a holder with a slow disk', () =>
+  assertNothingNew(3_000_943));
+
+test('an aborted session that waits for a disk does not keep a limit reserved', () =>
+  assertNothingNew(3_001_181));
+
 test('a leader with a slow disk does not keep its nonce from the others for long', async () => {
   const slow = { ...unwell(0, 'slow'), slowMillis: 3_000, afterMessages: 12 } as Step;
   assert.deepEqual(await checksFailedBy([{ ...invoice(0, 1), party: 'bob' }, slow, invoice(2, 1)]), []);
