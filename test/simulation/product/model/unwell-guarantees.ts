@@ -31,18 +31,14 @@ function* duePayments(trace: Trace, unwell: Fact<'unwell'>) {
     const asked = trace
       .all('requested', { role: 'payment request' })
       .filter((each) => rows.some(({ payment }) => paymentsIn(each).includes(payment)));
+    const due = Math.max(time, ...rows.map((each) => dueAt(trace, each)?.time ?? Infinity));
     // A console confirms an approval, and passes it on, only when its disk has it.
-    const isUnconfirmed =
-      unwell.isSlow &&
-      asked.some(({ id }) =>
-        trace.all('approved', { id, party: unwell.party }).some(({ n }) => n > unwell.n),
-      );
-    const times = rows.map((each) => dueAt(trace, each)?.time ?? Infinity);
-    const due = Math.max(time, isUnconfirmed ? unwell.until : 0, ...times);
+    const givenThere = asked.flatMap(({ id }) => trace.all('approved', { id, party: unwell.party }));
+    const isUnconfirmed = unwell.isSlow && givenThere.some(({ n }) => n > unwell.n);
     // A change of the policy voids the approvals so far.
     const isVoided = asked.some(({ n }) => trace.all('policy').some((each) => each.id && each.n > n));
     const isNamed = asked.some(({ quorum }) => quorum?.includes(unwell.party));
-    if (!isVoided) yield { invoiced, due, isNamed };
+    if (!isVoided) yield { invoiced, due, isNamed, isUnconfirmed };
   }
 }
 
@@ -61,9 +57,10 @@ export const UNWELL_CHECKS = {
 
   *'G8 healthy quorum pays'(trace) {
     const unwell = unwellIn(trace);
-    for (const { invoiced, due, isNamed } of unwell ? duePayments(trace, unwell) : []) {
+    for (const { invoiced, due, isNamed, isUnconfirmed } of unwell ? duePayments(trace, unwell) : []) {
       const { id, wei } = invoiced;
-      const late = trace.facts.find(({ time }) => time > due + PROMPT_MILLIS);
+      const from = isUnconfirmed ? Math.max(due, unwell!.until) : due;
+      const late = trace.facts.find(({ time }) => time > from + PROMPT_MILLIS);
       if (late === undefined || isNamed || trace.last('offered', { wei }, late.n)) continue;
       const end = trace.last('told', { id, state: 'failed' }) ?? trace.last('invoice refused', { id });
       if (!/approval policy|exceed a limit/.test(end?.reason ?? ''))
