@@ -127,7 +127,9 @@ describe('requests', () => {
     const intact = readFileSync(path);
     writeFileSync(path, intact.subarray(0, -1));
     const [damaged, { metrics }] = [await status(), await scrape('first')];
+    const { stdout: listed } = await daemons.run('bob', 'keys', '--json');
     writeFileSync(path, intact);
+    assert.equal(JSON.parse(listed).damagedKeys, undefined, '`keys` lists the key once');
     assert.match(damaged, new RegExp(`^Damaged: .*${name} is damaged`, 'm'));
     assert.match(metrics, /^ecdsa_mpc_keys{state="damaged"} 1$/m);
     assert.doesNotMatch(await status(), /Damaged/);

@@ -35,8 +35,8 @@ export class Calls {
   }
 
   /**
-   * Returns the votes once all connected holders have answered, `isEnough` holds, or the time is up. A holder
-   * with a slow disk is waited for only if a majority needs it. Two leaders that want one nonce would
+   * Returns the votes once all connected holders have answered, `isEnough` holds, or the time is up. A ballot
+   * waits for a holder with a slow disk only if a majority needs it. Two leaders that want one nonce would
    * otherwise both wait for it, keep their reservations meanwhile, and refuse each other again and again.
    */
   async make(
@@ -59,7 +59,7 @@ export class Calls {
       for (const peer of awaited) post(peer, 'claim-call', { ...call, call: number });
       await synced();
       const isNeeded = (party: PartyName): boolean =>
-        votes.size < majorityOf(call.holders) || disks.conditionOf(party) === 'ok';
+        call.step === 'read' || votes.size < majorityOf(call.holders) || disks.conditionOf(party) === 'ok';
       await this.#condition.until(() => ![...awaited].some(isNeeded) || isEnough(votes, awaited), signal);
       return votes;
     } finally {

@@ -4,12 +4,14 @@
  * each key, unfinished.ts lets an interrupted run resume, and one-shot.ts runs a batch operation without
  * daemons.
  */
+
 import { join } from 'node:path';
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { printId } from '../../protocol/key-share.js';
 import { displayPath } from '../../storage/files/files.js';
+import { isDeletionDue } from '../../storage/keystore/attributes.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { backupStem } from '../backups/auto-backup.js';
 import { type BackupTarget, newTarget } from '../backups/stored-backup.js';
@@ -40,8 +42,9 @@ export interface ChosenKeys {
  * `USAGE` or `CONFIG` if the command as a whole is invalid.
  *
  * A key that is pending deletion is skipped only by a resharing that takes no share away: it neither removes
- * a party from the key (`needsRemoval`), nor declares a share lost. A refresh skips none. Otherwise the old
- * shares would work again if somebody cancelled the deletion.
+ * a party from the key (`needsRemoval`), nor declares a share lost. Otherwise the old shares would work again
+ * if somebody cancelled the deletion. A refresh skips the key once the deletion is due, because some holders
+ * may then have erased their shares.
  */
 export function chooseKeys(
   params: BatchOperationParams,
@@ -70,16 +73,16 @@ export function chooseKeys(
   const idsOf = (names: readonly string[]) =>
     new Set(names.map((name) => printId(chooseKey(store, name).keyId)));
   const [only, except] = [params.keys && idsOf(params.keys), idsOf(params.except ?? [])];
-  const revokesNoShare = (key: ListedKey): boolean =>
-    changesHolders(params) &&
-    !needsRemoval(key) &&
-    !possibleHolders(key).some((name) => lostBy(params).includes(name));
+  const isLeftToDeletion = (key: ListedKey): boolean =>
+    changesHolders(params)
+      ? !needsRemoval(key) && !possibleHolders(key).some((name) => lostBy(params).includes(name))
+      : isDeletionDue(key.terms, now);
   const keys: StoredKey[] = [];
   for (const listed of all) {
     const id = printId(listed.keyId);
     if (only?.has(id) === false) continue;
     if (except.has(id)) tally.skip(batchKeyOf(listed), 'named by --except');
-    else if (listed.terms.state === 'pending-deletion' && revokesNoShare(listed))
+    else if (listed.terms.state === 'pending-deletion' && isLeftToDeletion(listed))
       tally.skip(batchKeyOf(listed), 'to be deleted');
     else
       keys.push(

@@ -149,7 +149,7 @@ export const reshare: CallableOperation<
     // `keptState` would advise cancelling the deletion, which is impossible while a holder has no share.
     if (lost.length > 0 && added.length > 0 && stored.terms.state === 'pending-deletion')
       throw new MpcError('USAGE', `the key ${nameOf(stored)} is to be deleted, and so gets no new holder`, {
-        hint: `make the lost share useless: ecdsa-mpc reshare --key ${nameOf(stored)} --lost ${lost.join()} --remove ${lost.join()}`,
+        hint: `if ${lost.join(', ')} still has this share, leave the key out with --except; otherwise make the share useless: ecdsa-mpc reshare --key ${nameOf(stored)} --lost ${lost.join()} --remove ${lost.join()}`,
       });
     // `keptState` throws for a key that is pending deletion. Skip it if the resharing only removes a party.
     // Otherwise one holder could block the cancellation of the deletion, which needs all holders, and nobody

@@ -224,6 +224,16 @@ test('`refresh --all` includes a key that is to be deleted, and leaves it so', a
   );
 });
 
+test('`refresh --all` skips a key whose deletion is due, since a holder may have erased its share', async () => {
+  const clock = new TestClock();
+  const holders = await start({ clock });
+  await holders.runOperation('alice', 'delete', {});
+  const due = new Date(holders.key('alice')!.terms.deletedAt!);
+  clock.now = () => due;
+  const { done, skipped } = await submitBatchOperation(holders.at('alice'), 'refresh-all');
+  assert.deepEqual([done, skipped], [0, 1]);
+});
+
 test('`--lost` reports a key whose deletion is pending, and its hint makes the lost share useless', async () => {
   const holders = await start();
   await holders.runOperation('alice', 'delete', {});
@@ -234,7 +244,7 @@ test('`--lost` reports a key whose deletion is pending, and its hint makes the l
       if (event.event === 'lot-key') hints.push(event.hint);
     }),
   );
-  assert.match(hints.join(), /reshare --key \w+ --lost bob --remove bob$/);
+  assert.match(hints.join(), /--except; .* reshare --key \w+ --lost bob --remove bob$/);
   await holders.runOperation('alice', 'reshare', { lost: ['bob'], remove: ['bob'] });
   assert.deepEqual(possibleHolders(holders.key('alice')!), ['alice', 'charlie']);
 });
