@@ -28,7 +28,7 @@ test('decodes the control message with the largest number of values', () => {
 });
 
 /** These messages all have the same body, so they differ only in their subject. */
-const ID_ONLY: readonly string[] = ['ended', 'lasting', 'recall', 'recalled', 'waits'];
+const ID_ONLY: readonly string[] = ['ended', 'lasting', 'not-now', 'recall', 'recalled', 'waits'];
 
 test('every message survives a round trip, and is rejected under any other subject', () => {
   for (const [subject, bytes] of MESSAGES) {
