@@ -261,7 +261,7 @@ test('an approval triggers a review of its own request, and a suspension a revie
     await bob.daemon.receive('alice', 'request', encodeControl('request', { content: signContent(sharing) }));
   await until(() => policyApprovals.waiting.length === 90, 'all wait');
   const id = await waitingAt(bob);
-  const { mock } = context.mock.method(policyApprovals, 'verdictOn');
+  const { mock } = context.mock.method(policyApprovals, 'settle');
   bob.context.statements.decide(id, decisionAt(bob, 'ann', id));
   assert.equal(mock.callCount(), 1);
   bob.context.statements.prohibitions.suspend('ann', true);
