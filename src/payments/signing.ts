@@ -77,13 +77,7 @@ export class Signer {
       if (service.daemon.durable.isOpen(request)) {
         // A signing of 0.5 would lose its approvals, so it waits while too few holders are upgraded.
         const isKept = states[0]!.grant.ceiling === undefined && !claims.hasBallot(alike[0]!.name);
-        if (this.#hasStalled(states[0]!, isKept || this.#getsOn(request)))
-          for (const job of alike) {
-            // A row whose signer is away is not due, and must be first in line when that is back.
-            const { asked } = states[0]!.grant;
-            const isAway = asked && awayText(this.#parts, asked);
-            this.#interrupt(job, 'its signers have not signed it in time', isAway ? 0 : TICK_MILLIS);
-          }
+        if (this.#hasStalled(states[0]!, isKept || this.#getsOn(request))) this.#giveUp(alike, request);
         continue;
       }
       const signed = await signedOf(
@@ -329,7 +323,26 @@ export class Signer {
     const { daemon, context } = this.#parts.service;
     const own = daemon.initiator.find(request);
     const areWell = own?.peers.every(context.isUp) === true && !daemon.initiator.troubleOf(request);
-    return areWell && (own.isApproved || hasHook(this.#parts, this.#account.key));
+    const mayRun = areWell && (own.isApproved || hasHook(this.#parts, this.#account.key));
+    return mayRun && this.#failingIn(request) === undefined;
+  }
+
+  /** Returns a signer that keeps failing. One with a full disk is back every few seconds, and seems well. */
+  #failingIn(request: string): string | undefined {
+    const own = this.#parts.service.daemon.initiator.find(request);
+    return own?.peers.find((peer) => own.quorumTracker.setbacksOf(peer) > 1);
+  }
+
+  /**
+   * Ends a signing that has stalled. An approved row has named signers. If one keeps failing, the row lets
+   * the other payments pass. If one is away, the row is not due, and must be first in line when that is back.
+   */
+  #giveUp(jobs: readonly SigningJob[], request: string): void {
+    const { asked } = jobs[0]!.state.grant;
+    const failing = asked && this.#failingIn(request);
+    const millis = failing ? RESERVATION_MILLIS : asked && awayText(this.#parts, asked) ? 0 : TICK_MILLIS;
+    const why = failing ? `${failing} keeps failing` : 'its signers have not signed it in time';
+    for (const job of jobs) this.#interrupt(job, why, millis);
   }
 
   /** One crash must not stop the account, so a nonce that stays unsigned becomes free again. */

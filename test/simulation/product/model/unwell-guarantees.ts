@@ -42,12 +42,27 @@ function* duePayments(trace: Trace, unwell: Fact<'unwell'>) {
   }
 }
 
+/**
+ * A party creates one partial signature for a request. If it has done so for a quorum with the party that is
+ * unwell, it is lost to all other quorums.
+ */
+function hasHealthyQuorum(trace: Trace, unwell: Fact<'unwell'>, { party, call }: Fact<'called'>): boolean {
+  const { id = '' } = trace.last('accepted', { call }) ?? {};
+  const bound = trace
+    .all('signing', { id })
+    .flatMap((each) => (each.quorum.includes(unwell.party) ? each.party : []));
+  const { policy } = sharingOf(trace, 'releases')!;
+  const free = holdersOf(policy).filter((each) => each !== unwell.party && !bound.includes(each));
+  return free.includes(party) && satisfies(free, policy);
+}
+
 export const UNWELL_CHECKS = {
   *'G8 healthy quorum signs'(trace) {
     const unwell = unwellIn(trace);
     for (const called of unwell ? trace.all('called', { operation: 'sign' }) : []) {
       const { party, call, keys, time } = called;
       if (party === unwell!.party || keys[0] !== 'releases' || time > unwell!.until) continue;
+      if (!hasHealthyQuorum(trace, unwell!, called)) continue;
       const answer = trace.last('answered', { call });
       if (answer?.end !== 'done') yield [answer ?? called, `a text is not signed: ${answer?.reason}`];
       else if (answer.time > time + PROMPT_MILLIS)
@@ -71,8 +86,10 @@ export const UNWELL_CHECKS = {
   /** The check `G8 payment without obstacle` shows that such a payment does not fail. */
   *'G8 named signer'(trace) {
     const unwell = unwellIn(trace);
-    for (const { invoiced, due, isNamed } of unwell ? duePayments(trace, unwell) : []) {
+    for (const { invoiced, due, isNamed, isUnconfirmed } of unwell ? duePayments(trace, unwell) : []) {
       const { id, party } = invoiced;
+      // A party that follows another leader knows only that an approval is missing.
+      if (isUnconfirmed && trace.all('invoiced', { id }).some((each) => each.party !== party)) continue;
       for (const told of isNamed ? trace.all('told', { id, party, state: 'waiting' }) : []) {
         const { time, reason = '' } = told;
         const isExplained = reason.includes(unwell!.party) || /its file|has had it signed|limit/.test(reason);

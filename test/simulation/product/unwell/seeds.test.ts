@@ -61,6 +61,10 @@ test('finds that the others wait for a party that is recovering', async ({ mock 
 test('a signer that exits in each attempt, and is restarted, loses its place', () =>
   assertNothingNew(3_000_179));
 
+test('a signing whose signer keeps restarting does not keep its nonce from the others', async () => {
+  for (const seed of [3_001_553, 3_002_191]) await assertNothingNew(seed);
+});
+
 test('two leaders that want one nonce do not wait for a holder with a slow disk', () =>
   assertNothingNew(3_000_943));
 
