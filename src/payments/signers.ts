@@ -12,6 +12,8 @@ import type { Grant } from './state.js';
 
 type Signer = NonNullable<Greeting['signer']>;
 
+type Asked = NonNullable<Grant['asked']>;
+
 /** Returns undefined for a peer that is not connected. */
 export function signerOf(
   { service: { context, daemon } }: PaymentParts,
@@ -73,13 +75,24 @@ export function areSigners({ service }: PaymentParts, key: string, signers: read
   );
 }
 
+/**
+ * Returns a named signer with a slow disk, if the key has a quorum without one. A signing with it would keep
+ * its nonce for a minute or more, and the payments of that quorum would wait.
+ */
+export function slowSignerOf(parts: PaymentParts, { request, signers }: Asked): PartyName | undefined {
+  const { context, daemon } = parts.service;
+  const isQuick = (party: PartyName): boolean => context.disks.conditionOf(party) === 'ok';
+  const slow = isQuick(context.self) ? signers.find((party) => !isQuick(party)) : undefined;
+  const key = slow && daemon.initiator.find(request)?.request.facts.key;
+  return key && signersFor(parts, key, isQuick) ? slow : undefined;
+}
+
 /** Says why the named signers of a payment request cannot all sign now. Returns undefined if they can. */
-export function awayText(
-  { service: { context, daemon } }: PaymentParts,
-  { request, signers }: NonNullable<Grant['asked']>,
-): string | undefined {
-  const away = signers.filter((name) => name !== context.self && !context.isUp(name));
-  const trouble = daemon.initiator.troubleOf(request);
+export function awayText(parts: PaymentParts, asked: Asked): string | undefined {
+  const { context, daemon } = parts.service;
+  const away = asked.signers.filter((name) => name !== context.self && !context.isUp(name));
+  const slow = slowSignerOf(parts, asked);
+  const trouble = daemon.initiator.troubleOf(asked.request) ?? (slow && `${slow} has a slow disk`);
   const advice = 'speed it up to ask again with other signers';
   if (away.length > 0)
     return `waits for ${away.join(', ')}, which must sign it and is not connected: ${advice}`;

@@ -19,7 +19,7 @@ import type { Leading } from './leading.js';
 import { type ChainAccount, groupsOf, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
 import { type Failure, failureOf, signedOf, signingsOf, submit } from './requests.js';
-import { awayText, hasHook, hasRulesOnlyAtPeers, isByPeople } from './signers.js';
+import { awayText, hasHook, hasRulesOnlyAtPeers, isByPeople, slowSignerOf } from './signers.js';
 import { grantOf, requestOf, type State } from './state.js';
 
 /** The maximum number of an account's payments that are signed, but not mined. */
@@ -77,7 +77,9 @@ export class Signer {
       if (service.daemon.durable.isOpen(request)) {
         // A signing of 0.5 would lose its approvals, so it waits while too few holders are upgraded.
         const isKept = states[0]!.grant.ceiling === undefined && !claims.hasBallot(alike[0]!.name);
-        if (this.#hasStalled(states[0]!, isKept || this.#getsOn(request))) this.#giveUp(alike, request);
+        const { asked } = states[0]!.grant;
+        const getsOn = this.#getsOn(request) && !(asked && slowSignerOf(this.#parts, asked));
+        if (this.#hasStalled(states[0]!, isKept || getsOn)) this.#giveUp(alike, request);
         continue;
       }
       const signed = await signedOf(

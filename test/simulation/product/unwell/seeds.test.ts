@@ -65,6 +65,9 @@ test('a signing whose signer keeps restarting does not keep its nonce from the o
   for (const seed of [3_001_553, 3_002_191]) await assertNothingNew(seed);
 });
 
+test('an approved payment waits for a signer with a slow disk, and lets the others pass', () =>
+  assertNothingNew(3_002_264));
+
 test('two leaders that want one nonce do not wait for a holder with a slow disk', () =>
   assertNothingNew(3_000_943));
 
