@@ -5,6 +5,8 @@ import { holdersOf, satisfies, sharingOf } from './state.js';
 import type { Fact, Trace } from './trace.js';
 
 const PROMPT_MILLIS = 60_000;
+/** After this long, a request must have left a signer that is unwell. */
+const NOTICE_MILLIS = 15_000;
 
 const CALM = ['unwell', 'invoice', 'repeat-invoice', 'sign-text', 'refresh', 'change-policy', 'keygen'];
 
@@ -46,10 +48,12 @@ function* duePayments(trace: Trace, unwell: Fact<'unwell'>) {
  * A party creates one partial signature for a request. If it has done so for a quorum with the party that is
  * unwell, it is lost to all other quorums.
  */
-function hasHealthyQuorum(trace: Trace, unwell: Fact<'unwell'>, { party, call }: Fact<'called'>): boolean {
+function hasHealthyQuorum(trace: Trace, unwell: Fact<'unwell'>, called: Fact<'called'>): boolean {
+  const { party, call, time } = called;
   const { id = '' } = trace.last('accepted', { call }) ?? {};
   const bound = trace
     .all('signing', { id })
+    .filter((each) => each.time < time + NOTICE_MILLIS)
     .flatMap((each) => (each.quorum.includes(unwell.party) ? each.party : []));
   const { policy } = sharingOf(trace, 'releases')!;
   const free = holdersOf(policy).filter((each) => each !== unwell.party && !bound.includes(each));

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ApprovalExchange } from '#src/daemon/approvals/exchange.js';
+import { DiskWatch } from '#src/daemon/disk-watch.js';
 import { Chooser } from '#src/daemon/requests/chooser.js';
 import { Initiator } from '#src/daemon/requests/initiator.js';
 import { QuorumTracker } from '#src/daemon/requests/quorum-tracker.js';
@@ -83,5 +84,6 @@ test('finds that an approved payment does not say that its signer is unwell', as
   const steps = [invoice(0, 30, 40_000), unwell(2, 'slow')];
   assert.deepEqual(await checksFailedBy(steps), []);
   mock.method(Initiator.prototype, 'troubleOf', () => undefined);
+  mock.method(DiskWatch.prototype, 'conditionOf', () => 'ok');
   assert.deepEqual(await checksFailedBy(steps), ['G8 named signer']);
 });
