@@ -422,7 +422,7 @@ export class Daemon implements Disposable {
     'not-now': (from, { id, why }) =>
       why
         ? this.initiator.answers.waits(from, toHex(id), why)
-        : this.initiator.answers.isReady(from, toHex(id)),
+        : this.initiator.answers.delayEnded(from, toHex(id)),
     'approvals-wanted': (from, body) => this.participant.approvalsWanted(from, toHex(body.id), body.by),
     request: async (from, body) => {
       this.reviews.opened();

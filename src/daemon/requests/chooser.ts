@@ -17,6 +17,7 @@ import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import { withOtherQuorum } from '../../party/quorum.js';
 import { BusyError } from '../busy-error.js';
+import { failureForPeer } from '../control-messages.js';
 import { type Trouble, troubleText } from '../not-now.js';
 import { paymentRequestOf, requestEvent, type ValidRequest } from '../validate-request.js';
 import type { Announcer } from './announcer.js';
@@ -126,7 +127,7 @@ export class Chooser {
   /** The peer is also put last for later requests, some of which must name their signers in advance. */
   countAsDown({ quorumTracker }: OwnRequest, peer: PartyName, trouble: Trouble): void {
     if (quorumTracker.troubleOf(peer) === undefined) this.#failed(peer);
-    quorumTracker.isUnready(peer, trouble);
+    quorumTracker.noteTrouble(peer, trouble);
   }
 
   heardFrom(peer: PartyName): void {
@@ -207,7 +208,7 @@ export class Chooser {
   lost(own: OwnRequest, peer: PartyName): void {
     if (!own.isRunning && !this.#peers.answersAtOnce(peer)) return;
     own.quorumTracker.putLast([peer]);
-    if (own.quorumTracker.setbacksOf(peer) > 1) this.#failed(peer);
+    if (own.quorumTracker.keepsFailing(peer)) this.#failed(peer);
   }
 
   /** Turns to a quorum without `peer`, which has not reconnected in time, if there is one. */
@@ -234,13 +235,15 @@ export class Chooser {
     if (own.ending !== undefined || own.commitState === 'partial-released') return false;
     if (own.step !== 'waiting' && own.commitState !== 'uncommitted') return false;
     // The peers of an attempt with stored partial signatures may have released theirs, and then cannot sign
-    // this request again.
+    // this request again. If one has, it says so when the next attempt begins, and the stored one is resumed.
     const earlier = own.partialSignature === 'none' ? [] : (own.cutOff ?? request).participants.parties;
-    const other = quorumTracker.findQuorum((peer) => isPresent(peer) && !earlier.includes(peer));
+    const without = (peers: readonly PartyName[]): ValidRequest | undefined =>
+      quorumTracker.findQuorum((peer) => isPresent(peer) && !peers.includes(peer));
+    const other = without(earlier) ?? without(quorumTracker.released);
     if (other === undefined || quorumTracker.hasFailed(other)) return false;
     if (other.participants.parties.join() === request.participants.parties.join()) return false;
     own.headStart?.callOff();
-    if (own.step !== 'waiting') own.group?.abort(new BusyError('another quorum can sign sooner'));
+    if (own.step !== 'waiting') this.#callOff(own);
     else {
       // This leaves the stored partial signature on disk until the next attempt stores a new one. If the peer
       // comes back before that, the interrupted attempt can still be finished.
@@ -250,6 +253,14 @@ export class Chooser {
       this.#propose(own, other);
     }
     return true;
+  }
+
+  /** A peer whose disk hangs does not notice the end of the session, and would keep its amounts reserved. */
+  #callOff({ id, attemptNumber: attempt, peers, group, isRunning }: OwnRequest): void {
+    const error = new BusyError('another quorum can sign sooner');
+    group?.abort(error);
+    for (const peer of isRunning ? peers : [])
+      this.#context.post(peer, 'failed', { id, attempt, ...failureForPeer(error) });
   }
 
   /** A peer that should answer at once, and has answered no request for a while, counts as down. */
@@ -297,7 +308,7 @@ export class Chooser {
    */
   consider(own: OwnRequest, isLate = false): void {
     const hasTrouble = own.peers.some((peer) => this.#troubleOf(own, peer) !== undefined);
-    const keepsFailing = own.peers.some((peer) => own.quorumTracker.setbacksOf(peer) > 1);
+    const keepsFailing = own.peers.some((peer) => own.quorumTracker.keepsFailing(peer));
     const hasMoved = (hasTrouble || keepsFailing) && this.#moveOn(own);
     const isHeldUp = hasTrouble && !hasMoved;
     // An attempt that has the key to itself would keep the healthy parties from signing.

@@ -81,6 +81,7 @@ export class CutOffAttempts {
     const { id } = own.request;
     const stored = partials.attemptOf(id);
     if (stored?.quorum.includes(from) && equalBytes(stored.name, name)) {
+      own.quorumTracker.noteRelease(from);
       this.#resumeStoredAttempt(own, stored);
       return;
     }

@@ -201,8 +201,9 @@ export class Participant implements Disposable {
       return key;
     }
     open.reportEnd(report);
-    // If the initiator reports success, this party's session may still be running. Let it finish.
-    if (report.state === 'done') this.#requests.endAfterAttempt(open, reportedEnding(from, report));
+    // If this party has helped to sign, its session may still be running. Let it finish.
+    const mayRun = report.state === 'done' && report.parties?.includes(this.#context.self) !== false;
+    if (mayRun) this.#requests.endAfterAttempt(open, reportedEnding(from, report));
     else this.#requests.end(open, reportedEnding(from, report));
     return open.request.facts.key;
   }

@@ -196,7 +196,7 @@ export class PeerAnswers {
   }
 
   /** Handles the report that the delay at `from` is over, and that it now decides on the request `id`. */
-  isReady(from: PartyName, id: string): void {
+  delayEnded(from: PartyName, id: string): void {
     const own = this.#own.get(id);
     if (own?.quorumTracker.troubleOf(from) === undefined) return;
     own.quorumTracker.forgetAnswer(from);

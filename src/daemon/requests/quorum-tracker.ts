@@ -57,6 +57,7 @@ export class QuorumTracker {
   #setbacks: Map<PartyName, number> | undefined;
   /** The quorums that are not proposed again while another is left, because they would fail again. */
   #failed: readonly (readonly PartyName[])[] = [];
+  #released: readonly PartyName[] = [];
   #isToAll = false;
   #lapses = 0;
   readonly #context: QuorumTrackerContext;
@@ -106,6 +107,11 @@ export class QuorumTracker {
     return this.#lackingApprovals;
   }
 
+  /** The peers that have reported their partial signature as released in the stored attempt. */
+  get released(): readonly PartyName[] {
+    return this.#released;
+  }
+
   /** How many times a peer has approved and then gone back to waiting for approvers. */
   get lapses(): number {
     return this.#lapses;
@@ -135,7 +141,7 @@ export class QuorumTracker {
     return this.#approvals.has(peer) || this.#lackingApprovals.includes(peer) || !!this.troubleOf(peer);
   }
 
-  isUnready(peer: PartyName, trouble: Trouble): void {
+  noteTrouble(peer: PartyName, trouble: Trouble): void {
     if (this.#approvals.has(peer)) {
       this.#lapses += 1;
       this.putLast([peer]);
@@ -153,6 +159,15 @@ export class QuorumTracker {
 
   setbacksOf(peer: PartyName): number {
     return this.#setbacks?.get(peer) ?? 0;
+  }
+
+  /** A peer with a full disk is back every few seconds, and seems well in between. */
+  keepsFailing(peer: PartyName): boolean {
+    return this.setbacksOf(peer) > 1;
+  }
+
+  noteRelease(peer: PartyName): void {
+    if (!this.#released.includes(peer)) this.#released = this.#released.concat(peer);
   }
 
   hasFailed(request: ValidRequest): boolean {

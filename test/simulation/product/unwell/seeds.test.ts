@@ -54,7 +54,7 @@ test('finds that the others wait for a party that is recovering', async ({ mock 
   assert.deepEqual(await checksFailedBy(steps), []);
   mock.method(ApprovalExchange.prototype, 'isUnwell', () => false);
   assert.deepEqual(await checksFailedBy(steps), []);
-  mock.method(QuorumTracker.prototype, 'isUnready', () => {});
+  mock.method(QuorumTracker.prototype, 'noteTrouble', () => {});
   mock.method(Chooser.prototype, 'failuresOf', () => 0);
   assert.deepEqual(await checksFailedBy(steps), ['G8 healthy quorum pays', 'G8 healthy quorum signs']);
 });
@@ -87,3 +87,16 @@ test('finds that an approved payment does not say that its signer is unwell', as
   mock.method(DiskWatch.prototype, 'conditionOf', () => 'ok');
   assert.deepEqual(await checksFailedBy(steps), ['G8 named signer']);
 });
+
+test('a signer of an interrupted attempt signs with others, unless it has released its partial signature', async () => {
+  for (const seed of [3_002_297, 3_002_427]) await assertNothingNew(seed);
+});
+
+test('a signer whose disk hangs frees its reservation when the request goes to another quorum', () =>
+  assertNothingNew(3_002_805));
+
+test('a failed signing keeps its nonces for no longer than one reservation in all', () =>
+  assertNothingNew(3_001_639));
+
+test('a party that follows a payment says that one of its signers has frozen the key', () =>
+  assertNothingNew(3_002_822));
