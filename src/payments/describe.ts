@@ -5,6 +5,7 @@ import { loadEthSigner } from '../content/packages.js';
 import { memoized } from '../core/memoized.js';
 import { hasEnded, type Payment } from '../core/payment.js';
 import { type Claim, chosenOf, type NonceBinding, nameOf, type Order } from '../daemon/claims/claim.js';
+import { paymentRequestOf } from '../daemon/validate-request.js';
 import { storedName } from '../party/choose-key.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import {
@@ -156,7 +157,11 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
     return state.is === 'signing' && hasHook(parts, order.key) ? 'waits for approval' : 'is being signed';
   };
   const freezes = freezesOf(context.store);
-  const frozenAt = [leader, ...((own && grantOf(own.state)?.asked?.signers) ?? [])].find((party) =>
+  const { content, facts } = daemon.participant.find(request ?? '')?.request ?? {};
+  const signers = own
+    ? grantOf(own.state)?.asked?.signers
+    : content && paymentRequestOf(content) && facts?.quorum;
+  const frozenAt = [leader, ...(signers ?? [])].find((party) =>
     party === self ? freezes.isFrozen(order.key) : freezes.isFrozenAt(party, order.key),
   );
   const frozen =

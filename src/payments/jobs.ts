@@ -99,9 +99,9 @@ export class Job {
   isClear = false;
   /** The time before which this party does not work on the payment again. */
   pausedUntil = 0;
-  /** When it was first found not to be ready, and when a signing of it has first failed. */
+  /** When it was first found not to be ready, and when its first failed signing has begun. */
   waitsSince: number | undefined;
-  failedAt: number | undefined;
+  triedAt: number | undefined;
   /** When a peer was last seen to lead the payment. */
   followedAt: number | undefined;
   /** The ballot of the payment's latest leader, when this party has found that nobody works on it. */

@@ -26,6 +26,8 @@ import { grantOf, requestOf, type State } from './state.js';
 const MAX_UNMINED = 64;
 /** A turn that has waited this long is prepared again. An open signing renews its reservation this often. */
 const RENEWAL_MILLIS = RESERVATION_MILLIS / 3;
+/** A signing that is older than a reservation gets this long after its latest progress, as for a restart. */
+const GRACE_MILLIS = 10_000;
 /** While the account has as many unmined payments as it may have, the node is asked this often. */
 const FULL_MILLIS = 1_000;
 /** The errors of a signing that another one would get, too. */
@@ -49,8 +51,8 @@ export class Signer {
   /** Calls take turns. This has, for each job, the number of the latest turn of its call. */
   readonly #served = new WeakMap<Job, number>();
   #turns = 0;
-  /** For each open signing or signed job, the monotonic time since which it has not got on. */
-  readonly #stalledSince = new WeakMap<State, number>();
+  /** For each signing or signed job, the monotonic times at which it was first seen, and last got on. */
+  readonly #progress = new WeakMap<State, { readonly since: number; at: number }>();
   #renewedAt = 0;
   /** The account's transaction count in the node's latest answer, with those that are not mined. */
   #pending: number | undefined;
@@ -87,10 +89,12 @@ export class Signer {
         states.map(({ signing }) => signing),
       );
       const failure = signed === undefined ? failureOf(this.#parts, request) : undefined;
+      const { since = service.context.clock.millis() } = this.#progress.get(states[0]!) ?? {};
+      this.#progress.delete(states[0]!);
       for (const [at, job] of alike.entries())
         if (job.state !== states[at]) continue;
         else if (signed !== undefined) job.signed = signed[at];
-        else this.#failed(job, failure);
+        else this.#failed(job, failure, since);
     }
   }
 
@@ -229,7 +233,7 @@ export class Signer {
       all.flatMap((job) => ((job.tried ?? -1) >= first ? [[job.tried!, job] as const] : [])),
     );
     const [kept, now] = [tried.get(first), parts.service.context.clock.millis()];
-    if (kept && !due.includes(kept) && now < (kept.failedAt ?? -Infinity) + RESERVATION_MILLIS) return [];
+    if (kept && !due.includes(kept) && now < (kept.triedAt ?? -Infinity) + RESERVATION_MILLIS) return [];
     const others = due.filter((job) => tried.get(job.tried!) !== job);
     const head = kept && due.includes(kept) ? kept : (others[0] ?? due[0]!);
     const isAlike = (job: Job): boolean => signingKeyOf(parts, job) === signingKeyOf(parts, head);
@@ -329,10 +333,9 @@ export class Signer {
     return mayRun && this.#failingIn(request) === undefined;
   }
 
-  /** Returns a signer that keeps failing. One with a full disk is back every few seconds, and seems well. */
   #failingIn(request: string): string | undefined {
     const own = this.#parts.service.daemon.initiator.find(request);
-    return own?.peers.find((peer) => own.quorumTracker.setbacksOf(peer) > 1);
+    return own?.peers.find((peer) => own.quorumTracker.keepsFailing(peer));
   }
 
   /**
@@ -350,14 +353,16 @@ export class Signer {
   /** One crash must not stop the account, so a nonce that stays unsigned becomes free again. */
   #hasStalled(state: State, getsOn: boolean): boolean {
     const now = this.#parts.service.context.clock.millis();
-    if (getsOn || !this.#stalledSince.has(state)) this.#stalledSince.set(state, now);
-    return now >= this.#stalledSince.get(state)! + RESERVATION_MILLIS;
+    const progress = this.#progress.get(state) ?? { since: now, at: now };
+    this.#progress.set(state, progress);
+    if (getsOn) progress.at = now;
+    return now >= Math.max(progress.since + RESERVATION_MILLIS, progress.at + GRACE_MILLIS);
   }
 
-  #failed(job: SigningJob, failure: Failure | undefined): void {
+  #failed(job: SigningJob, failure: Failure | undefined, since: number): void {
     const { reason = 'the daemon has stopped', refusal, error } = failure ?? {};
     const { asked, ceiling } = job.state.grant;
-    job.failedAt ??= this.#parts.service.context.clock.millis();
+    job.triedAt ??= since;
     const isRefused = refusal === 'hook' || refusal === 'operator' || refusal === 'person';
     const isDenied =
       refusal === 'policy' && asked && this.#asking.isApproved(job.state) && !isByPeople(this.#parts, asked);
