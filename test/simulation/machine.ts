@@ -79,6 +79,8 @@ export interface Watcher {
   /** Called before the daemon writes an audit record. */
   recording?(event: AuditEvent): void;
   recorded(machine: Machine, event: AuditEvent): void;
+  /** Called with the audit records that a sync has just made safe. */
+  synced?(events: readonly AuditEvent[]): void;
   /** Called after a control message has been passed to the daemon. */
   heard(machine: Machine, from: PartyName, subject: string, body: Uint8Array): void;
   /** Called when the request `id` starts to wait for approvers. `over` is aborted when the wait ends. */
@@ -552,6 +554,7 @@ export class Machine {
   /** Makes the first `length` records survive a power cut. */
   #sync(isAlive: () => boolean, length: number): void {
     this.#write(isAlive, () => {
+      this.#options.watcher?.synced?.(this.disk.log.slice(this.#synced, length));
       this.#synced = Math.max(this.#synced, length);
       this.#written = Math.max(this.#written, length);
       this.#takeImage();

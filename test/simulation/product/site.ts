@@ -152,6 +152,10 @@ export class Site {
                 recoveryKey: this.#recoveryKeys.indexOf(event.recipient),
               });
           },
+          synced: (events) => {
+            for (const event of events)
+              if (event.event === 'signing') cluster.note({ type: 'released', party: name, id: event.id });
+          },
           heard: (_, from, subject) => {
             world.log(name, `hears ${subject} from ${from}`);
             if (subject === 'statements') this.#observer.heardStatements();

@@ -25,7 +25,7 @@ const row = (payment: number) => ({
 const ROW = { ...row(7), fee: 100 };
 const ASKED = make('requested', { id: 'asked', operation: 'sign', role: 'payment request', message: ROW })();
 
-/** Returns a signing of the row of `ASKED`, and the gates of those signers that release their parts. */
+/** Returns a signing of the row of `ASKED`, at which `parties` get as far as releasing their parts. */
 const signed = (
   id: string,
   { nonce = 5, payment = 7, fee = 100 },
@@ -34,9 +34,10 @@ const signed = (
   make('requested', { id, operation: 'sign', role: 'signing', of: 'asked' })({
     message: { ...ROW, fee, transaction: { payment, nonce } },
   }),
-  ...parties.map((party) =>
+  ...['alice', 'bob'].map((party) =>
     make('signing', { id, quorum: ['alice', 'bob'], rule: 'large', approvers: ['ann'] })({ party }),
   ),
+  ...parties.map((party) => make('released', { id })({ party })),
 ];
 
 const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observation | false)[]> = {
@@ -111,7 +112,7 @@ function failedChecks(entries: readonly (Observation | false)[], pause = 11_000)
 
 for (const [check, entries] of Object.entries(EXAMPLES))
   test(check, () => {
-    const pause = check === 'G8 prompt invoice' ? 60_000 : undefined;
+    const pause = { 'G8 prompt invoice': 60_000, 'G3 one approval pays once': 0 }[check];
     assert.deepEqual(
       [failedChecks(entries(true), pause), failedChecks(entries(false), pause)],
       [[check], []],
@@ -145,4 +146,22 @@ test('an approval gives no other content and no higher fee, and only complete si
     [second(make('restored', { problems: [] })()), 0],
   ] as const;
   for (const [entries, count] of cases) assert.equal(failedChecks([ASKED, ...entries], 0).length, count);
+});
+
+test('a row that a smaller call may have taken does not count for its file', () => {
+  const file = [1, 2, 3].map((number) => invoiced({ id: `invoice-${number}`, sum: 12 }));
+  const single = invoiced({ id: 'invoice-2', sum: 4 });
+  const answers = [1, 2, 3].map((number) => told({ id: `invoice-${number}`, state: 'waiting' }));
+  const checksAfter = (...later: Observation[]): string[] => {
+    const trace = new Trace({ parties: ['alice', 'bob'], dishonest: [], approval: 'policy' });
+    for (const each of file) trace.add(each, 0);
+    for (const each of [
+      ...later,
+      make('requested', { id: 'part', operation: 'sign', message: row(1) })(),
+      make('signing', { id: 'part', quorum: [], rule: undefined, approvers: [] })(),
+    ])
+      trace.add(each, 1);
+    return [...INVOICE_CHECKS['G3 whole file'](trace)].map(([, text]) => text);
+  };
+  assert.deepEqual([checksAfter(single, ...answers).length, checksAfter(...answers, single).length], [0, 1]);
 });

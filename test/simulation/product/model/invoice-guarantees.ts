@@ -57,6 +57,15 @@ const unapprovedSignings = (trace: Trace): Fact<'signing'>[] =>
     return !approvedBefore.some((each) => idsIn(each.id).some((row) => rows.includes(row)));
   });
 
+/** Returns the sum of a call without the rows that smaller calls may have taken before it was answered. */
+function restOf(trace: Trace, { party, time, sum }: Fact<'invoiced'>): number {
+  const rows = trace.all('invoiced', { party, sum }).filter((row) => row.time === time);
+  const answers = rows.map(({ id }) => trace.all('told', { party, id }).find((told) => told.time > time));
+  const end = Math.max(...answers.map((told) => told?.n ?? Infinity));
+  const rest = rows.filter(({ id }) => trace.all('invoiced', { id }, end).every((each) => each.sum >= sum));
+  return (sum * rest.length) / rows.length;
+}
+
 /** The actions that give no reason for a payment to fail. */
 const HARMLESS = [
   ...['invoice', 'repeat-invoice', 'look-up-invoice', 'speed-up-invoice', 'raise-fees', 'undo-blocks'],
@@ -156,12 +165,13 @@ export const INVOICE_CHECKS = {
    */
   *'G3 one approval pays once'(trace) {
     const nonces = new Map<string, number>();
-    for (const gate of trace.honest('signing')) {
-      const { id, quorum, n } = gate;
+    for (const gate of trace.honest('released')) {
+      const { id, n } = gate;
+      const { quorum } = trace.last('signing', { id, party: gate.party }, n)!;
       const signing = trace.last('requested', { id })!;
       const asked = paymentRequestOf(trace, signing);
       const hasReleased = (party: string): boolean =>
-        !trace.isHonest(party) || trace.last('signing', { id, party }, n + 1) !== undefined;
+        !trace.isHonest(party) || trace.last('released', { id, party }, n + 1) !== undefined;
       if (asked === undefined || !quorum.every(hasReleased)) continue;
       for (const signed of partsOf(signing.message)) {
         const [row, { nonce }] = [rowOf(asked, signed), signed.transaction!];
@@ -218,7 +228,7 @@ export const INVOICE_CHECKS = {
       const calls = trace.all('invoiced', { id: `invoice-${payment}` }, signing.n);
       if (calls.some(({ party }) => !trace.isHonest(party))) continue;
       const needsApprovers = (call: Fact<'invoiced'>): boolean =>
-        call.sum > mostAt(trace, signing) && !mayExceedBudget(trace, call.sum, call, signing);
+        restOf(trace, call) > mostAt(trace, signing) && !mayExceedBudget(trace, call.sum, call, signing);
       if (calls.length > 0 && calls.every(needsApprovers))
         yield [signing, 'a part of a file is signed without the approvers whom the whole file needs'];
     }
@@ -253,7 +263,7 @@ export const INVOICE_CHECKS = {
       .all('requested')
       .filter((each) => paymentsIn(each).some((payment) => trace.last('transacted', { payment })))
       .map(({ id }) => id);
-    for (const fact of trace.all('still waiting')) {
+    for (const fact of trace.honest('still waiting')) {
       const { id, party, reason, requests, n } = fact;
       const isUndecided = [...requests, ...withNonce].some((request) =>
         trace.all('shown', { id: request }).some((each) => each.n > n),
@@ -302,6 +312,9 @@ export const INVOICE_CHECKS = {
     if (!trace.actions().every((action) => HARMLESS.includes(action))) return;
     for (const told of trace.all('told', { state: 'failed' })) {
       const { id, reason = '' } = told;
+      // A party without rules can ask for a payment that no limit ever has room for. Its operator cancels it.
+      const isHopeless = trace.last('still waiting', { id })?.reason.startsWith('waits for a limit');
+      if (isHopeless && trace.all('invoiced', { id }).some(({ party }) => !trace.isHonest(party))) continue;
       if (!/denied by the approval policy|exceed a limit|belongs to a payment/.test(reason))
         yield [told, `${id} fails without a reason to: ${reason}`];
     }

@@ -161,6 +161,8 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   began: { id: string };
   /** The party releases its partial signature. `rule` and `approvers` are the values in its audit record. */
   signing: { id: string; quorum: readonly string[]; rule: string | undefined; approvers: readonly string[] };
+  /** The record of a signing is on the disk. The party's partial signature does not leave before that. */
+  released: { id: string };
   /**
    * The request has taken effect at the party: there is a signature, or something has changed. A payment
    * request takes effect with the first signature of one of its rows.
