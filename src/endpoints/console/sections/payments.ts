@@ -16,7 +16,8 @@ import { nameOf } from '../../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';
 import { addressesIn } from './keys.js';
 import type { ConsoleCall, ConsoleSection } from './section.js';
-import { hasSend, paymentChallenge, perform, review, senderOf, withLabel } from './sending.js';
+import { hasSend, senderOf } from './sender.js';
+import { paymentChallenge, perform, review, withLabel } from './sending.js';
 
 /** How long all windows share one answer of the nodes about a key's balances. */
 export const BALANCES_MILLIS = 30_000;
