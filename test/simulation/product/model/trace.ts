@@ -177,7 +177,7 @@ export interface Observations extends PaymentObservations, LimitObservations, In
   'last-open': { ids: readonly string[] };
   started: object;
   /** The party is full, slow, behind or recovering, from now `until` that time. */
-  unwell: { until: number; isSlow: boolean };
+  unwell: { until: number; how: string };
   /** An honest daemon reports a bug, or it exits or fails to start although its disk works. */
   broke: { reason: string };
   /**

@@ -23,7 +23,7 @@ export async function fallIll(cluster: Cluster, site: Site, step: Step<'unwell'>
     cluster.invoices.lookAtAll();
     await world.sleep(Math.max(0, until - world.time));
   };
-  cluster.note({ type: 'unwell', party, until, isSlow: how === 'slow' });
+  cluster.note({ type: 'unwell', party, until, how });
   if (how === 'full') {
     const { access, successes } = step;
     machine.diskFault = { access, successes, millis, began: () => cluster.noteSlow(party, millis) };
