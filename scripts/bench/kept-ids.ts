@@ -1,4 +1,4 @@
-/** Measures what the kept ids of paid payments add to a daemon's memory and to its start. */
+/** Measures what the kept ids of paid payments add to a daemon's memory and to its start, and their export. */
 import { setTimeout as pause, setImmediate } from 'node:timers/promises';
 import { Secret } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
@@ -16,6 +16,9 @@ const IDS = QUICK ? 1_000 : 100_000;
 /** The journal begins a new file only between two syncs. Without them, one file would get all ids. */
 const IDS_PER_SYNC = 250;
 
+/** The payments are spread over a year. */
+const MILLIS_APART = 300_000;
+
 const PARTY = 'alice';
 const PROBE = ['--expose-gc', '--import', new URL('./heap-probe.js', import.meta.url).href];
 
@@ -25,7 +28,7 @@ const IDLE_MILLIS = QUICK ? 100 : 2_000;
 /** Sizes are in MB, and times in milliseconds. */
 type Start = Readonly<Record<'heap' | 'resident' | 'time' | 'cpu' | 'settled', number>>;
 
-/** Adds copies of the newest payment to the journal, each with its own id and nonce, and compacts it. */
+/** Adds copies of the newest payment to the journal, each with its own id, payee and nonce, and compacts it. */
 async function addIds(folder: string): Promise<void> {
   using passphrase = Secret.own(new TextEncoder().encode(PASSPHRASE));
   using keystore = await Keystore.open({ folder, party: PARTY, passphrase, create: false });
@@ -43,15 +46,54 @@ async function addIds(folder: string): Promise<void> {
   for (let n = 1; n <= IDS; n += 1) {
     const claim: Claim = {
       ...paid,
-      order: { ...paid.order, id: `kept-${n}` },
+      order: {
+        ...paid.order,
+        id: `kept-${n}`,
+        to: `0x${n.toString(16).padStart(40, 'a')}`,
+        note: `Invoice ${n}`,
+        since: paid.order.since - (IDS - n) * MILLIS_APART,
+      },
       accepted: { ballot: paid.promised, binding: { ...binding, nonce: binding.nonce + n } },
     };
     store.put(claim, PARTY);
-    store.setProgress(nameOf(claim.order), progress);
+    store.setProgress(nameOf(claim.order), { ...progress, mined: { ...progress.mined!, final: true } });
     if (n % IDS_PER_SYNC === 0) journal.sync();
   }
   await journal.compact();
   journal.sync();
+}
+
+async function cpuWhenIdle(pid: number): Promise<number> {
+  for (;;) {
+    const before = cpuOfProcess(pid);
+    await pause(IDLE_MILLIS);
+    if (cpuOfProcess(pid) - before <= IDLE_MILLIS / 10) return cpuOfProcess(pid);
+  }
+}
+
+/** Exports the ledger with `payments --csv`. The sizes are the peaks of the resident memory. */
+async function measureExport(daemons: Daemons, isIdle: boolean): Promise<Row> {
+  const daemon = daemons.run(PARTY, ['--json', 'serve']);
+  try {
+    await daemon.prints(/"event":"serving"/);
+    const pid = daemon.child.pid!;
+    if (isIdle) await cpuWhenIdle(pid);
+    const [began, before] = [performance.now(), memoryOfProcess(pid)];
+    const { child, ended } = daemons.run(PARTY, ['payments', '--csv']);
+    let [rows, ofDaemon, ofCommand] = [-1, before, 0];
+    child.stdout!.removeAllListeners('data').on('data', (piece: Buffer | string) => {
+      rows += String(piece).split('\n').length - 1;
+      ofDaemon = Math.max(ofDaemon, memoryOfProcess(pid));
+      if (rows < IDS) ofCommand = Math.max(ofCommand, memoryOfProcess(child.pid!) || 0);
+    });
+    await ended;
+    const sizes = [ofDaemon - before, ofCommand].map((megabytes) => `${Math.round(megabytes)} MB`);
+    const when = isIdle ? 'idle' : 'just started';
+    return [`${rows.toLocaleString('en-US')}, ${when}`, duration(performance.now() - began), ...sizes];
+  } finally {
+    daemon.child.kill();
+    await daemon.ended;
+  }
 }
 
 /** Starts one daemon without its peers, measures it, and stops it. */
@@ -62,11 +104,7 @@ async function measureStart(daemons: Daemons): Promise<Start> {
     await prints(/"event":"serving"/);
     const [time, cpu] = [performance.now() - began, cpuOfProcess(child.pid!)];
     // The daemon goes on reading its payments after it has begun to serve.
-    let settled = 0;
-    for (let before = -Infinity; settled - before > IDLE_MILLIS / 10; settled = cpuOfProcess(child.pid!)) {
-      before = cpuOfProcess(child.pid!);
-      await pause(IDLE_MILLIS);
-    }
+    const settled = await cpuWhenIdle(child.pid!);
     const resident = memoryOfProcess(child.pid!);
     child.kill('SIGUSR2');
     await prints(/heap \d+ bytes/);
@@ -95,5 +133,10 @@ export async function measureKeptIds(daemons: Daemons): Promise<void> {
     'Kept ids',
     ['kept ids', 'heap', 'resident memory', 'time to start', 'CPU to start', 'CPU until idle'],
     rows,
+  );
+  printTable(
+    'Export of the ledger',
+    ['payments, daemon', 'time', 'more memory of the daemon', 'memory of the command'],
+    [await measureExport(daemons, true), await measureExport(daemons, false)],
   );
 }

@@ -211,7 +211,11 @@ const SECTIONS = {
       key: String(chain.chain),
       title: `the chain ${chain.chain}`,
       value: chain,
-      phrases: () => [`called ${titled(chain.name)}`, `with the coin ${word(chain.coin)}`],
+      phrases: () => [
+        `called ${titled(chain.name)}`,
+        `with the coin ${word(chain.coin)}`,
+        ...(chain.explorer ? [`with the block explorer ${inQuotes(chain.explorer)}`] : []),
+      ],
     })),
   ),
   wallets: ofItems('wallets', ({ wallets }) =>

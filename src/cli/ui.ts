@@ -127,3 +127,8 @@ interface TextStream {
   readonly isTTY?: boolean;
   write(text: string): unknown;
 }
+
+/** Writes to standard output, and waits for it to drain if the consumer is slow. */
+export async function printPiece(text: string): Promise<void> {
+  if (!process.stdout.write(text)) await new Promise((resolve) => process.stdout.once('drain', resolve));
+}

@@ -31,6 +31,14 @@ export const chainSchema = z.strictObject({
   chain: z.int().min(1).describe('chain id'),
   name: nameSchema.describe('chain name shown to approvers'),
   coin: symbolSchema.describe('symbol of its native coin, which has 18 decimals'),
+  explorer: z
+    .string()
+    .regex(
+      /^https:\/\/[a-z0-9.-]{1,100}(:\d{1,5})?(\/[\w.~/-]{0,100})?$/,
+      rule('is not the address of a block explorer', 'write for example "https://etherscan.io"'),
+    )
+    .optional()
+    .describe('block explorer to which the console links a transaction, at /tx/HASH'),
 });
 
 export const chainList = z.array(chainSchema);

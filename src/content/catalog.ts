@@ -23,6 +23,8 @@ export interface Chain {
   readonly name: string;
   /** The symbol of the chain's native coin. */
   readonly coin: string;
+  /** The address of a block explorer, which shows a transaction at `/tx/HASH`. */
+  readonly explorer?: string | undefined;
 }
 
 /**

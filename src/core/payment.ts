@@ -29,6 +29,25 @@ export interface Duplicate {
   readonly same: 'content' | 'id';
 }
 
+export interface PaymentTotal {
+  readonly chain: number;
+  readonly asset: string;
+  readonly amount: string;
+  readonly payments: number;
+}
+
+/** The payments that one submission of a file has added. */
+export interface FileProgress {
+  readonly id: string;
+  readonly name: string;
+  readonly totals: PaymentTotal[];
+  readonly paid: PaymentTotal[];
+  /** How many payments are in each state. */
+  readonly states: Readonly<Partial<Record<PaymentState, number>>>;
+  /** The first few that have failed or are undecided. */
+  readonly unpaid: Pick<Payment, 'id' | 'state' | 'reason'>[];
+}
+
 export interface Payment {
   /** The caller's own id, such as the number of an invoice. It belongs to the account `from`. */
   readonly id: string;
@@ -56,6 +75,10 @@ export interface Payment {
   readonly by?: string | undefined;
   /** When the payment was first submitted, in ISO 8601. */
   readonly since: string;
+  /** The file in which it was submitted. All its rows have the same `id` here. */
+  readonly file?: { readonly id: string; readonly name: string } | undefined;
+  /** Once it is signed: the people who have approved it, according to the party that has had it signed. */
+  readonly approvers?: string[] | undefined;
   /** The id of the signing request. Approvers decide on it. */
   readonly request?: string | undefined;
   readonly nonce?: number | undefined;

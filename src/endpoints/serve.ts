@@ -240,9 +240,9 @@ class DaemonServer implements ServiceControl {
     for (const record of this.#earlyRecords.splice(0)) this.#notifications.onAuditRecord(record);
     const endpointContext = this.#endpointContext();
     this.#webhooks = startWebhooks(endpointContext.service, logger, () => this.#proxy);
-    endpointContext.payments.onEnd((payment, owner, returns) => {
+    endpointContext.payments.onEnd((payment, owner, returns, file) => {
       if (owner !== undefined) postPaymentEnd(this.#webhooks!, context, payment, owner, returns);
-      this.#notifications?.onPaymentEnd(payment, returns);
+      this.#notifications?.onPaymentEnd(payment, returns, file);
     });
     endpointContext.payments.onHeld((id, reason) => this.#notifications?.onHeld(id, reason));
     this.#schedule = scheduleOf(endpointContext.service, (reason) =>

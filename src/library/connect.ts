@@ -462,6 +462,11 @@ export class Key {
     return this.#account.list(filter);
   }
 
+  /** Yields the same payments as the CSV file of `ecdsa-mpc payments --csv`, in pieces of text. */
+  paymentsCsv(filter: PaymentFilter = {}): AsyncIterable<string> {
+    return this.#account.csv(filter);
+  }
+
   /**
    * Asks to replace a sent payment's transaction with one that has higher fees. Does not wait for that. A
    * waiting payment is asked for again, with the other unsigned payments of its request.

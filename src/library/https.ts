@@ -233,7 +233,7 @@ export class HttpsEndpoint implements Endpoint {
     signal?: AbortSignal,
   ): Promise<PaymentAnswers[N]> {
     const query = new URLSearchParams(
-      Object.entries(params).filter(([, value]) => typeof value === 'string'),
+      Object.entries(params).filter(([, value]) => ['string', 'number'].includes(typeof value)),
     );
     // `POST /v1/payments` makes a payment, so the list has only its GET route.
     const call: HttpCall =

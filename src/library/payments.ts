@@ -4,6 +4,7 @@ import { hasEnded, type Payment } from '../core/payment.js';
 import { quotedId, unpaidError } from '../core/payment-error.js';
 import { followPayments, type Until } from '../endpoints/follow-payments.js';
 import { isTemporary } from '../endpoints/poll.js';
+import { ledgerCsv } from '../service/ledger/csv.js';
 import { parse } from '../service/parse.js';
 import { orderSchema } from '../service/payment-schemas.js';
 import { checkArgument, checkOptions, checkText, isObject, signalOf } from './arguments.js';
@@ -80,19 +81,24 @@ export class Account {
   }
 
   async list(filter: PaymentFilter): Promise<Payment[]> {
-    checkOptions(filter, ['state', 'limit']);
-    const { state, limit = Number.POSITIVE_INFINITY } = filter;
-    checkText(state, 'state');
-    checkArgument(typeof limit === 'number' && limit >= 1, 'the limit is not valid', 'give 1 or more');
+    const { limit, ...params } = checkedFilter(filter);
     // A payment can be on two pages if they come from two parties.
     const all = new Map<string, Payment>();
     let after: string | undefined;
     do {
-      const page = await this.#endpoint.payments('payments', { ...this.#account, state, after });
+      const page = await this.#endpoint.payments('payments', { ...this.#account, ...params, after });
       for (const payment of page.payments) all.set(`${payment.from} ${payment.id}`, payment);
       after = page.next;
     } while (after !== undefined && all.size < limit);
     return [...all.values()].slice(0, limit);
+  }
+
+  async *csv(filter: PaymentFilter): AsyncGenerator<string> {
+    const { limit, ...params } = checkedFilter(filter);
+    yield* ledgerCsv(
+      (page) => this.#endpoint.payments('payments', { ...this.#account, ...params, ...page }),
+      Math.floor(limit),
+    );
   }
 
   async balances(): Promise<Balance[]> {
@@ -132,6 +138,14 @@ export class Account {
     if (error !== undefined) throw error;
     return ended as PaidPayment[];
   }
+}
+
+function checkedFilter(filter: PaymentFilter): PaymentFilter & { readonly limit: number } {
+  checkOptions(filter, ['state', 'since', 'until', 'to', 'limit']);
+  const { limit = Number.POSITIVE_INFINITY, ...texts } = filter;
+  for (const [name, value] of Object.entries(texts)) checkText(value, name);
+  checkArgument(typeof limit === 'number' && limit >= 1, 'the limit is not valid', 'give 1 or more');
+  return { ...texts, limit };
 }
 
 function checkFollowOptions(options: FollowOptions, others: readonly string[]): void {

@@ -46,6 +46,8 @@ export const noteField = z
   .max(500, 'has more than 500 characters')
   .refine((text) => !/\p{Surrogate}/u.test(text), 'has half of a character');
 
+export const fileNameField = noteField.min(1).max(120, 'has more than 120 characters');
+
 export const idempotencyKeyField = z
   .string()
   .regex(/^[\x20-\x7e]{1,255}$/, 'cannot be used: take 1 to 255 printable ASCII characters, such as a UUID');

@@ -5,6 +5,7 @@ import { loadEthSigner } from '../content/packages.js';
 import { memoized } from '../core/memoized.js';
 import { hasEnded, type Payment } from '../core/payment.js';
 import { type Claim, chosenOf, type NonceBinding, nameOf, type Order } from '../daemon/claims/claim.js';
+import { bindsOrder } from '../daemon/claims/votes.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
 import { storedName } from '../party/choose-key.js';
 import { freezesOf } from '../party/freezes/freezes.js';
@@ -80,6 +81,7 @@ function fieldsOf({ service }: PaymentParts, order: Order, from: string, to: str
     client,
     by,
     since: new Date(order.since).toISOString(),
+    file: order.file && { id: order.file.id, name: order.file.name },
   };
 }
 
@@ -92,6 +94,26 @@ const checksumIn = memoized((_: Order, address: string) => checksummed(address))
 export async function describeOrder(parts: PaymentParts, order: Order): Promise<ReturnType<typeof fieldsOf>> {
   return fieldsOf(parts, order, await checksumIn(order, order.from), await checksumIn(order, order.to));
 }
+
+/**
+ * Describes a payment quickly, for a filter or a total. The addresses have no checksum, and an open payment
+ * has neither a reason nor a hash. Returns undefined for an id that is free.
+ */
+export function briefOf(parts: PaymentParts, name: string, job: Job | undefined): Payment | undefined {
+  const { store } = parts.claims;
+  const claim = store.get(name);
+  const binding = chosenOf(claim);
+  const order = (binding ? undefined : job?.order) ?? (claim && bindsOrder(claim) ? claim.order : undefined);
+  if (order === undefined) return undefined;
+  const fields = fieldsOf(parts, order, order.from, order.to);
+  if (binding === undefined) return { ...fields, state: 'waiting' };
+  if ('closed' in binding) return { ...fields, state: 'failed', reason: binding.closed, final: true };
+  const { state = 'sent', reason, hash, time, final } = store.progressOf(name)?.mined ?? {};
+  return { ...fields, state, reason, hash, minedAt: timeText(time), final, approvers: binding.approvers };
+}
+
+const timeText = (time: number | undefined): string | undefined =>
+  time === undefined ? undefined : new Date(time).toISOString();
 
 export interface Known {
   readonly claim: Claim | undefined;
@@ -185,7 +207,7 @@ async function sent(
   remark: string | undefined,
 ): Promise<Progress> {
   const { claims } = parts;
-  const { nonce, firstRequest: request = binding.request } = binding;
+  const { nonce, approvers, firstRequest: request = binding.request } = binding;
   const { mined, replacement } = claims.store.progressOf(nameOf(order)) ?? {};
   const hashes = await hashesOf(binding);
   if (mined !== undefined) {
@@ -193,12 +215,12 @@ async function sent(
     // A peer may tell of a replacement after it was mined.
     const why = state !== 'paid' ? mined.reason : hashes.includes(hash) ? undefined : UNLISTED_TEXT;
     const reason = state === 'failed' && isLimited(parts, order) ? `${why}; ${COUNTED_TEXT}` : why;
-    const minedAt = time === undefined ? undefined : new Date(time).toISOString();
+    const minedAt = timeText(time);
     const paidFee =
       fee === undefined
         ? {}
         : { fee: decimal(BigInt(fee), COIN_DECIMALS), feeAsset: coinOfChain(parts, order.chain).asset };
-    return { state, reason, request, nonce, hash, block, minedAt, ...paidFee, final, replacement };
+    return { state, reason, approvers, request, nonce, hash, block, minedAt, ...paidFee, final, replacement };
   }
   const tracked = trackedOf(parts, order, nonce);
   const next = parts.answers.get(accountOf(order));
@@ -211,6 +233,7 @@ async function sent(
   return {
     state: 'sent',
     reason,
+    approvers,
     request,
     nonce,
     hash: hashes[0],

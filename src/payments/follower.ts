@@ -347,7 +347,7 @@ export class Follower {
     const { claims } = this.#parts;
     const { name, account, nonce } = payment;
     const { node, next, isAsked, fresh } = view;
-    const [claim, { mined: before, owner, reports = [] } = {}] = [
+    const [claim, { mined: before, reports = [] } = {}] = [
       claims.store.get(name),
       claims.store.progressOf(name),
     ];
@@ -392,9 +392,8 @@ export class Follower {
       const isOver = isKept || (await isFinal(mined));
       const known =
         mined.blockHash === before?.blockHash && mined.block === before?.block ? before.time : undefined;
-      // The time costs a call for each block. It can wait for the final block unless somebody sees it sooner.
-      const isTimeDue = known === undefined && (isOver || isAsked || owner !== undefined);
-      const header = isTimeDue ? await blockTimeOf(node, mined.block, mined.blockHash) : { time: known };
+      const header =
+        known === undefined ? await blockTimeOf(node, mined.block, mined.blockHash) : { time: known };
       mined = { ...mined, time: header?.time };
       mined = isOver && header ? { ...mined, final: true } : provisional(mined);
     }

@@ -1,13 +1,15 @@
 /** Finds and lists payments for a caller, and lets it wait for them. A list asks no node. */
 import { anyOf } from '../core/abort-signal.js';
 import { MpcError } from '../core/errors.js';
-import { hasEnded, type Payment } from '../core/payment.js';
+import type { Payment } from '../core/payment.js';
 import { boundOf, idSuffixOf, nameOf, type Order } from '../daemon/claims/claim.js';
 import { MAX_BATCH } from '../daemon/claims/claim-messages.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { isWatched } from '../service/ethereum/transaction-store.js';
+import { paymentTestOf } from '../service/ledger/filter.js';
+import { cursorOf, type LedgerEntry } from '../service/ledger/ledger-index.js';
 import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../service/payment-schemas.js';
-import { describePayment, ORPHAN_TEXT, peerRequests, trackedOf } from './describe.js';
+import { briefOf, describePayment, ORPHAN_TEXT, peerRequests, trackedOf } from './describe.js';
 import type { Jobs } from './jobs.js';
 import { idText, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
@@ -148,43 +150,34 @@ export class Lookup {
   async list(
     params: PaymentParams<'payments'>,
     payer: Payer,
-  ): Promise<Pick<PaymentResult<'payments'>, 'payments' | 'next'>> {
-    const { store } = this.#parts.claims;
-    const { state, after } = params;
-    const isSelected = payer.filter(params);
-    if (after !== undefined && !/^\d{1,16}$/.test(after))
-      throw new MpcError('USAGE', '`after` is not from this list', {
-        hint: 'give the `next` of the previous page',
-      });
-    // A page ends at a time of change, which stays meaningful when payments move to the front.
-    const stored = store.names();
-    const older = after === undefined ? stored : stored.slice(0, store.firstAfter(stored, Number(after) - 1));
-    const unclaimed =
-      after === undefined ? this.#jobs.all.filter(({ name }) => store.get(name) === undefined) : [];
-    const mayMatch = (name: string): boolean => {
-      const [order, claim, mined] = [this.#orderOf(name), store.get(name), store.progressOf(name)?.mined];
-      const ended =
-        claim?.isChosen && !boundOf(claim)
-          ? 'failed'
-          : mined && hasEnded(mined.state)
-            ? mined.state
-            : undefined;
-      const isPossible = ended === undefined ? state !== 'waiting' || !claim?.isChosen : ended === state;
-      return order !== undefined && isSelected(order) && (state === undefined || isPossible);
+  ): Promise<Pick<PaymentResult<'payments'>, 'payments' | 'next' | 'files'>> {
+    const { indexes, service } = this.#parts;
+    const { files } = this.#tracker;
+    const { state, after, file, byFile, limit = MAX_LISTED_PAYMENTS } = params;
+    const [isSelected, isWanted] = [payer.filter(params), paymentTestOf(params, service.context.clock.now())];
+    await files.indexAll();
+    const matches = ({ name, file: rows }: LedgerEntry): boolean => {
+      const order = byFile && rows && rows[0]!.name !== name ? undefined : this.#orderOf(name);
+      if (order === undefined || !isSelected(order)) return false;
+      const brief = (state ?? isWanted) && briefOf(this.#parts, name, this.#jobs.get(name));
+      // The holders may know more about a payment that waits here.
+      return (
+        !brief || ([state ?? brief.state, 'waiting'].includes(brief.state) && isWanted?.(brief) !== false)
+      );
     };
-    const names = unclaimed
-      .map(({ name }) => name)
-      .filter(mayMatch)
-      .reverse()
-      .slice(0, MAX_LISTED_PAYMENTS - 1);
-    let at = older.length;
-    for (const last = at - MAX_SCANNED; at > 0 && at > last && names.length < MAX_LISTED_PAYMENTS; )
-      if (mayMatch(older[--at]!)) names.push(older[at]!);
-    const next = at > 0 ? String(store.changeOf(older[at]!)) : undefined;
+    const entries = indexes.ledger.from(after, MAX_SCANNED + 1, file);
+    const names: string[] = [];
+    let at = 0;
+    for (; at < Math.min(entries.length, MAX_SCANNED) && names.length < limit; at += 1)
+      if (matches(entries[at]!)) names.push(entries[at]!.name);
     const payments = (await this.#describeEach(names, await this.#askHolders(names))).filter(
       (each) => state === undefined || each.state === state,
     );
-    return { payments: payments.sort((a, b) => Date.parse(b.since) - Date.parse(a.since)), next };
+    return {
+      payments,
+      next: at < entries.length ? cursorOf(entries[at - 1]!) : undefined,
+      files: byFile && payments.flatMap((each) => (each.file ? files.progressOf(each.file) : [])),
+    };
   }
 
   #names(): string[] {

@@ -5,6 +5,7 @@ import type { Order } from '../daemon/claims/claim.js';
 import type { Claims } from '../daemon/claims/claims.js';
 import type { SharedNode } from '../service/ethereum/chain-node.js';
 import type { Transactions } from '../service/ethereum/transactions.js';
+import type { PaymentIndexes } from '../service/ledger/indexes.js';
 import type { Service } from '../service/service.js';
 
 /** The time between two rounds of a queue if nothing happens. */
@@ -26,6 +27,7 @@ export interface PaymentParts {
   readonly claims: Claims;
   readonly transactions: Transactions;
   readonly nodes: ChainNodes;
+  readonly indexes: PaymentIndexes;
   /**
    * By account: `down` if the latest call to its node has failed, or the account's next nonce if the latest
    * check of a payment has found that payment unmined. It only explains states, and decides nothing.

@@ -13,7 +13,7 @@
  * - `tracker.ts` sends and reports them. `follower.ts` follows them on the chain, with `outcome.ts`.
  * - `changes.ts` cancels them or speeds them up, with `replacements.ts`.
  * - `orphans.ts` looks after the waiting payments of parties that are gone.
- * - `lookup.ts` finds payments for a caller.
+ * - `lookup.ts` finds payments for a caller, and `files.ts` adds up the rows of a file.
  */
 import { toHex } from '../core/bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
@@ -23,8 +23,8 @@ import { storedName } from '../party/choose-key.js';
 import type { ClientsContext } from '../service/clients/session.js';
 import { accountOf } from '../service/ethereum/transaction-store.js';
 import { Transactions } from '../service/ethereum/transactions.js';
+import { indexesOf } from '../service/ledger/indexes.js';
 import type { User } from '../service/parts.js';
-import { type Duplicates, duplicatesOf } from '../service/payment-duplicates.js';
 import type { PaymentCommand, PaymentParams, PaymentResult } from '../service/payment-schemas.js';
 import { unlessFileFails } from '../storage/files/files.js';
 import type { Asking } from './asking.js';
@@ -74,7 +74,6 @@ export class Payments {
   readonly #changes: Changes;
   /** The accounts whose JSON-RPC transactions are about to be checked for a gap. */
   readonly #closingGaps = new Set<string>();
-  readonly #duplicates: Duplicates;
 
   constructor({ context, nodes, most = 1_000, warn: log }: PaymentsOptions) {
     const { service } = context;
@@ -92,6 +91,7 @@ export class Payments {
       nodes,
       warn,
       transactions: this.transactions,
+      indexes: indexesOf(service.daemon, service.context),
       answers: new Map(),
       remarks: new Map(),
     };
@@ -101,7 +101,6 @@ export class Payments {
     this.#lookup = new Lookup(this.#parts, this.#jobs, this.#tracker);
     this.#queues = new Queues(this.#parts, this.#jobs, this.#tracker);
     this.#changes = new Changes(this.#parts, this.#jobs, this.#queues, this.#lookup, this.#replacements);
-    this.#duplicates = duplicatesOf(service.daemon, service.context);
     claims.rejected = (payment, from, reason) => this.#changes.closeForPeer(nameOf(payment), from, reason);
     service.usePayments({
       run: (name, params, user) => this.#handlers[name](params, new Payer(service, user), user),
@@ -155,14 +154,14 @@ export class Payments {
   readonly #handlers: Handlers = {
     pay: async (params, payer, user) => ({
       ...this.#head('payments'),
-      payments: this.#duplicates.mark(await this.#pay(params, payer, user), payer.filter({})),
+      payments: this.#parts.indexes.duplicates.mark(await this.#pay(params, payer, user), payer.filter({})),
     }),
     'pay-dry-run': async (params, payer, user) => {
       const submission = await this.#submissionOf(params, payer);
       await submission.check(() => {}, true);
       const known = await this.#lookup.describeAll(submission.known.map(nameOf), user.signal);
       const requests = await submission.describeRequests(user);
-      const planned = this.#duplicates.mark(
+      const planned = this.#parts.indexes.duplicates.mark(
         requests.flatMap(({ payments }) => payments),
         payer.filter({}),
       );
@@ -209,7 +208,7 @@ export class Payments {
   }
 
   async #submissionOf(params: PaymentParams<'pay'>, payer: Payer): Promise<Submission> {
-    return new Submission(this.#parts, this.#jobs, payer, await payer.account(params), params.payments);
+    return new Submission(this.#parts, this.#jobs, payer, await payer.account(params), params);
   }
 
   async #pay(params: PaymentParams<'pay'>, payer: Payer, { signal }: User): Promise<Payment[]> {

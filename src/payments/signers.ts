@@ -4,6 +4,7 @@ import { fromHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { isSatisfied } from '../crypto/access/policy.js';
 import type { Greeting } from '../daemon/approvals/exchange.js';
+import { MAX_APPROVERS } from '../daemon/claims/claim.js';
 import { frozenLast } from '../party/freezes/check.js';
 import { chooseQuorum } from '../party/quorum.js';
 import { newestOf } from '../party/sharings.js';
@@ -104,9 +105,17 @@ export const tooFewSigners = (): MpcError =>
     hint: 'see `ecdsa-mpc status`, and start the missing daemons',
   });
 
-/** Whether a person has had to approve a payment request. Only then does a row wait for a used-up limit. */
-export const isByPeople = (parts: PaymentParts, { request, signers }: NonNullable<Grant['asked']>): boolean =>
-  parts.service.context.statements.decisions.approvalsOf(request).length > 0 ||
-  signers.some(
-    (name) => name !== parts.service.context.self && (signerOf(parts, name)?.mode ?? 'manual') === 'manual',
-  );
+/** Returns the people who have approved a payment request, or undefined if no person has had to. */
+export function approversOf(parts: PaymentParts, { request, signers }: Asked): string[] | undefined {
+  const { self, statements } = parts.service.context;
+  const people = statements.decisions.approvalsOf(request).map(({ approval }) => approval.person);
+  const operators = signers
+    .filter((name) => name !== self && (signerOf(parts, name)?.mode ?? 'manual') === 'manual')
+    .map((name) => `operator of ${name}`);
+  const all = [...new Set(people), ...operators].sort().slice(0, MAX_APPROVERS);
+  return all.length === 0 ? undefined : all;
+}
+
+/** Only a row that a person has had to approve waits for a used-up limit. */
+export const isByPeople = (parts: PaymentParts, asked: Asked): boolean =>
+  approversOf(parts, asked) !== undefined;

@@ -19,7 +19,7 @@ import type { Leading } from './leading.js';
 import { type ChainAccount, groupsOf, nodeOf, type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Prepared, Readiness, recentQuoteOf, signingKeyOf } from './ready.js';
 import { type Failure, failureOf, signedOf, signingsOf, submit } from './requests.js';
-import { awayText, hasHook, hasRulesOnlyAtPeers, isByPeople, slowSignerOf } from './signers.js';
+import { approversOf, awayText, hasHook, hasRulesOnlyAtPeers, isByPeople, slowSignerOf } from './signers.js';
 import { grantOf, requestOf, type State } from './state.js';
 
 /** The maximum number of an account's payments that are signed, but not mined. */
@@ -212,6 +212,7 @@ export class Signer {
           nonce,
           transaction: job.signed!,
           request: requestOf(job.state)!,
+          approvers: job.state.approvers,
           revision: 0,
           earlier: [],
         });
@@ -315,12 +316,14 @@ export class Signer {
     for (const { jobs, nonce, request } of signings) {
       if (jobs.some((job) => job.state.is !== 'unsigned' || !this.#jobs.has(job))) return;
       const [{ state, stored }] = jobs as [Job];
+      const { asked } = grantOf(state)!;
+      const approvers = asked && approversOf(this.#parts, asked);
       for (const [at, signing] of signingsOf(request).entries()) {
-        this.#jobs.move(jobs[at]!, { is: 'begun', nonce: nonce + at, signing });
+        this.#jobs.move(jobs[at]!, { is: 'begun', nonce: nonce + at, signing, approvers });
         jobs[at]!.isPlaced = true;
       }
       // A client knows its payment by the payment request, and is not shown the signings of its rows.
-      submit(this.#parts, request, grantOf(state)!.asked ? '' : stored.owner);
+      submit(this.#parts, request, asked ? '' : stored.owner);
     }
   }
 

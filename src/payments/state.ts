@@ -40,7 +40,13 @@ export const stateSchema = z.discriminatedUnion('is', [
   z.strictObject({ is: z.literal('watching'), leader: z.string() }),
   /** `tried` is the nonce of an interrupted signing, which a signer may have stored. */
   z.strictObject({ is: z.literal('unsigned'), grant: grantSchema, tried: z.int().optional() }),
-  z.strictObject({ is: z.literal('signing'), grant: grantSchema, nonce: z.int(), signing: signingSchema }),
+  z.strictObject({
+    is: z.literal('signing'),
+    grant: grantSchema,
+    nonce: z.int(),
+    signing: signingSchema,
+    approvers: z.array(z.string()).optional(),
+  }),
   /** The payment is to fail. With `isCancelled`, it does so even if a peer is working on it. */
   z.strictObject({
     is: z.literal('closing'),
@@ -53,7 +59,12 @@ export type State = Readonly<z.output<typeof stateSchema>>;
 
 export type Change =
   | { readonly is: 'planned'; readonly grant: Grant }
-  | { readonly is: 'begun'; readonly nonce: number; readonly signing: Signing }
+  | {
+      readonly is: 'begun';
+      readonly nonce: number;
+      readonly signing: Signing;
+      readonly approvers?: string[] | undefined;
+    }
   /** The signing has given no transaction that can be sent. */
   | { readonly is: 'interrupted' }
   /** The grant does not hold any more. */
@@ -85,9 +96,7 @@ export function next(state: State, change: Change): State {
     case 'planned':
       return state.is === 'new' ? { is: 'unsigned', grant: change.grant } : state;
     case 'begun':
-      return state.is === 'unsigned'
-        ? { is: 'signing', grant: state.grant, nonce: change.nonce, signing: change.signing }
-        : state;
+      return state.is === 'unsigned' ? { ...change, is: 'signing', grant: state.grant } : state;
     case 'interrupted':
       if (state.is !== 'signing') return state;
       return state.grant.ceiling === undefined

@@ -2,19 +2,21 @@
  * Checks the payments of one call before anything is created. It tells known ids from new ones, and tries the
  * new ones against the account's balances, the node's estimate of their gas and, for several, the rules.
  */
+import { createHash } from 'node:crypto';
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import { fromHex, toHex } from '../core/bytes.js';
 import { Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError } from '../core/errors.js';
+import type { Payment } from '../core/payment.js';
 import { type Refusal, reasonOf } from '../daemon/approvals/refusal.js';
 import { isSameOrder, nameOf, type Order } from '../daemon/claims/claim.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { checkEnabled } from '../party/choose-key.js';
 import { checkUnfrozen } from '../party/freezes/check.js';
 import type { User } from '../service/parts.js';
-import type { OrderParams, PaymentResult } from '../service/payment-schemas.js';
+import type { OrderParams, PaymentParams, PaymentResult } from '../service/payment-schemas.js';
 import { describeOrder } from './describe.js';
 import { estimateGas, type FeeWishes, priceOf, wishesOf } from './fees.js';
 import { type CostedOrder, coinOfChain, type Funds, fundsFor, lackOf } from './funds.js';
@@ -44,6 +46,7 @@ export class Submission {
   readonly #payer: Payer;
   readonly #account: Account;
   readonly #params: readonly OrderParams[];
+  readonly #file: Payment['file'];
   readonly #byId: ReadonlyMap<string, OrderParams>;
   /** The name of each payment, in the order of the call. */
   readonly names: readonly string[];
@@ -58,7 +61,7 @@ export class Submission {
     jobs: Jobs,
     payer: Payer,
     account: Account,
-    params: readonly OrderParams[],
+    { payments: params, file }: PaymentParams<'pay'>,
   ) {
     this.#parts = parts;
     this.#jobs = jobs;
@@ -67,6 +70,12 @@ export class Submission {
     this.#params = params;
     this.#byId = new Map(params.map((each) => [each.id, each]));
     this.names = params.map(({ id }) => nameOf({ ...account, id }));
+    // A repeat of the file, at whichever party, gets the same id.
+    const id = createHash('sha256')
+      .update(JSON.stringify([file, this.names]))
+      .digest('hex')
+      .slice(0, 32);
+    this.#file = file === undefined ? undefined : { id, name: file };
     const twice = new Set<string>();
     for (const { id } of params)
       if (twice.size === twice.add(id).size)
@@ -196,8 +205,8 @@ export class Submission {
   }
 
   async #checkAgainst(known: readonly (Order | undefined)[], isDryRun: boolean): Promise<void> {
-    const { store, self } = this.#parts.service.context;
-    const fresh: Order[] = [];
+    const { store, self, clock } = this.#parts.service.context;
+    const [fresh, since] = [[] as Order[], clock.now().getTime()];
     for (const [at, params] of this.#params.entries())
       await this.#about(params, async () => {
         const earlier = known[at];
@@ -217,7 +226,8 @@ export class Submission {
           if (isRepeated) return earlier;
           throw earlier === undefined ? error : otherOrderError(earlier);
         });
-        if (earlier === undefined) fresh.push(order);
+        if (earlier === undefined)
+          fresh.push(this.#file ? { ...order, since, file: { ...this.#file, row: at } } : order);
         else if (!isSameOrder(earlier, order)) throw otherOrderError(earlier);
       });
     this.known = known.filter((order) => order !== undefined);

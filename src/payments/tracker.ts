@@ -5,7 +5,7 @@
  */
 import { transactionHash } from '../content/ethereum/unsigned.js';
 import type { PartyName } from '../core/errors.js';
-import { hasEnded, type Payment } from '../core/payment.js';
+import { type FileProgress, hasEnded, type Payment } from '../core/payment.js';
 import {
   boundOf,
   type Claim,
@@ -25,6 +25,7 @@ import {
 import { recordable } from '../storage/audit/fields.js';
 import { paymentRecord } from '../storage/audit/payment-record.js';
 import { describePayment, peerRequests, STOPPED_TEXT, trackedOf } from './describe.js';
+import { Files } from './files.js';
 import { Follower } from './follower.js';
 import type { Jobs } from './jobs.js';
 import { showProblem } from './orphans.js';
@@ -36,8 +37,16 @@ const STALLED_MILLIS = 90_000;
 /** For this long after it was signed, a transaction is sent without asking the holders about a stop. */
 const NEW_MILLIS = 2_000;
 
-/** `returns` says how often the chain has come back to this hash after another one was announced. */
-export type EndListener = (payment: Payment, owner: string | undefined, returns: number) => void;
+/**
+ * `returns` says how often the chain has come back to this hash after another one was announced. `file` is
+ * given if all rows of the payment's file have ended.
+ */
+export type EndListener = (
+  payment: Payment,
+  owner: string | undefined,
+  returns: number,
+  file: FileProgress | undefined,
+) => void;
 
 export const nameOfHead = ({ key, path = '', paymentId }: TransactionHead): string =>
   nameOf({ key, path, id: paymentId! });
@@ -47,6 +56,7 @@ export class Tracker {
   /** Called when a transaction has used the nonce of a payment. */
   nonceUsed: (name: string) => void = () => {};
   readonly follower: Follower;
+  readonly files: Files;
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
   /** By account, the next nonce if a payment has it, and the monotonic time since which that is so. */
@@ -55,6 +65,7 @@ export class Tracker {
   constructor(parts: PaymentParts, jobs: Jobs) {
     this.#parts = parts;
     this.#jobs = jobs;
+    this.files = new Files(parts, jobs);
     this.follower = new Follower(parts, {
       changed: (name, isOver) => this.#changed(name, isOver),
       reached: (order, next) => this.#reached(order, next),
@@ -218,6 +229,7 @@ export class Tracker {
       job: undefined,
       peerRequestOf: peerRequests(this.#parts),
     });
+    const file = owner !== undefined && hasEnded(state) ? await this.files.endOf(payment) : undefined;
     if (claims.store.progressOf(name) !== progress) return await this.report(name);
     const { hash, reason } = payment;
     const request = boundOf(claim)?.firstRequest ?? payment.request;
@@ -227,7 +239,7 @@ export class Tracker {
     const all = hash && hasEnded(state) && announced.at(-1) !== hash ? [...announced, hash] : announced;
     const returns = all.slice(0, -1).filter((each) => each === hash).length;
     if (hasEnded(state))
-      for (const listener of this.listeners) listener(payment, owner || undefined, returns);
+      for (const listener of this.listeners) listener(payment, owner || undefined, returns, file);
     claims.store.setProgress(name, { reported: state, announced: all });
   }
 

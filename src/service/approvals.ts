@@ -11,9 +11,9 @@ import type { Daemon } from '../daemon/daemon.js';
 import { notOpenError } from '../daemon/statements/decisions.js';
 import { approvalRequest } from '../daemon/validate-request.js';
 import { clampedDate } from '../storage/audit/fields.js';
+import { paymentWarningsOf } from './ledger/warnings.js';
 import { budgetFiguresOf, limitFiguresOf } from './limits.js';
 import { findRequest, waitReasonOf } from './open-requests.js';
-import { paymentWarningsOf } from './payment-duplicates.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 import { voidedByChange } from './voided-by-change.js';
 

@@ -1,14 +1,17 @@
 /** The schemas of the commands for payments. They are part of the table in `schemas.ts`. */
 import { z } from 'zod';
-import { PAYMENT_STATES, type Payment } from '../core/payment.js';
+import { type FileProgress, PAYMENT_STATES, type Payment } from '../core/payment.js';
 import { paymentIdField as id } from '../party/payment-fields.js';
-import { noteField } from '../party/request-fields.js';
+import { fileNameField, noteField } from '../party/request-fields.js';
 import { DRY_RUN_COMMANDS } from './dry-run-schemas.js';
 
 /** The maximum number of payments in one call. */
 export const MAX_PAYMENTS = 1_000;
 
-/** The maximum number of payments in one result of `payments`. */
+/** This is enough for {@link MAX_PAYMENTS} rows with the longest notes, in UTF-16. */
+export const MAX_PAYMENT_FILE_BYTES = 4 * 1024 * 1024;
+
+/** The maximum number of payments in one result of `payments`, unless its `limit` says otherwise. */
 export const MAX_LISTED_PAYMENTS = 100;
 
 const party = z.string();
@@ -48,7 +51,13 @@ export const orderSchema = z.strictObject({
 });
 export type OrderParams = z.output<typeof orderSchema>;
 
-const orders = z.strictObject({ ...account, payments: z.array(orderSchema).min(1).max(MAX_PAYMENTS) });
+const orders = z.strictObject({
+  ...account,
+  payments: z.array(orderSchema).min(1).max(MAX_PAYMENTS),
+  file: fileNameField
+    .optional()
+    .describe('a name under which the console and the chat show the payments as one entry'),
+});
 
 export const paymentSchema = z.strictObject({
   id: z.string(),
@@ -68,6 +77,8 @@ export const paymentSchema = z.strictObject({
   client: text,
   by: text,
   since: z.iso.datetime(),
+  file: z.strictObject({ id: z.string(), name: z.string() }).optional(),
+  approvers: z.array(z.string()).optional(),
   request: text,
   nonce: z.int().optional(),
   hash: text,
@@ -90,6 +101,31 @@ export const paymentSchema = z.strictObject({
     })
     .optional(),
 }) satisfies z.ZodType<Payment>;
+
+const totals = z.array(z.strictObject({ chain, asset: z.string(), amount: z.string(), payments: z.int() }));
+const fileProgressSchema = z.strictObject({
+  id: z.string(),
+  name: z.string(),
+  totals,
+  paid: totals,
+  states: z.partialRecord(z.enum(PAYMENT_STATES), z.int()),
+  unpaid: z.array(paymentSchema.pick({ id: true, state: true, reason: true })),
+}) satisfies z.ZodType<FileProgress>;
+
+const filterText = z.string().max(200).optional();
+
+/** What selects payments for a list or an export. */
+export const ledgerFilterSchema = z.strictObject({
+  ...account,
+  state: z.enum(PAYMENT_STATES).optional().describe('only payments in this state'),
+  since: filterText.describe(
+    'mined in or after this month, day or time, such as 2026-11; unmined payments count at their submission',
+  ),
+  until: filterText.describe('mined in or before this month, day or time'),
+  to: filterText.describe('only payments to this address or payee'),
+  search: filterText.describe('words that must occur in the id, payee, amount, note, names or hash'),
+  file: z.string().max(32).optional().describe('only the rows of the file with this `file.id`'),
+});
 
 const one = z.strictObject({ event: z.literal('payment'), party, payment: paymentSchema });
 const many = z.strictObject({ event: z.literal('payments'), party, payments: z.array(paymentSchema) });
@@ -149,14 +185,17 @@ export const PAYMENT_COMMANDS = {
     }),
     result: one,
   },
-  /** Lists payments, the latest first. `after` is the `next` of the previous page. */
+  /**
+   * Lists payments, the latest first. `after` is the `next` of the previous page. With `byFile`, only its
+   * first row stands for a file, and `files` has the progress of those on the page.
+   */
   payments: {
-    params: z.strictObject({
-      ...account,
-      state: z.enum(PAYMENT_STATES).optional(),
+    params: ledgerFilterSchema.extend({
       after: z.string().max(80).optional(),
+      limit: z.int().min(1).max(MAX_PAYMENTS).optional(),
+      byFile: z.literal(true).optional(),
     }),
-    result: many.extend({ next: text }),
+    result: many.extend({ next: text, files: z.array(fileProgressSchema).optional() }),
   },
   /** Replaces the transaction of a sent payment with one that has higher fees. */
   'speed-up-payment': { params: named.extend(feesSchema.shape), result: one },

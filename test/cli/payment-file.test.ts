@@ -1,8 +1,8 @@
 // Tests how `pay --file` reads what spreadsheets save, and that it guesses no amount.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sumOf } from '#src/cli/payments/amounts.js';
-import { readPaymentFile } from '#src/cli/payments/file.js';
+import { sumOf } from '#src/content/amount.js';
+import { readPaymentFile } from '#src/service/payment-file/reader.js';
 import { savedForms } from '../support/input/saved-forms.js';
 
 const read = (saved: string | Buffer) => readPaymentFile(Buffer.from(saved), 'payroll.csv');

@@ -193,3 +193,25 @@ test('with `final`, the routes and the SDK take a payment for open until its blo
   assert.equal((await key.pay(order, { final: true })).final, true);
   assert.equal((await key.waitForPayment('a', { final: true })).final, true);
 });
+
+test('the route and the SDK export the same CSV from all pages, with the same filters', async () => {
+  const filter = { since: '2026-11', until: '2026-12', to: 'Acme Ltd' };
+  const get = (query: object): Promise<Response> =>
+    fetch(`${url}/v1/payments.csv?${new URLSearchParams({ ...query })}`, {
+      headers: { authorization: `Bearer ${secret}` },
+    });
+  const response = await get(filter);
+  const csv = await response.text();
+  assert.equal(response.headers.get('content-type'), 'text/csv; charset=utf-8', csv);
+  assert.deepEqual(
+    csv.split('\r\n').map((row) => row.split(',')[0]),
+    ['id', 'a', 'b', ''],
+  );
+  assert.deepEqual(ran.splice(0).at(-1), ['payments', { ...filter, after: 'b', limit: 1_000 }]);
+  const key = await (await connect({ url, secret })).key();
+  let pieces = '';
+  for await (const piece of key.paymentsCsv(filter)) pieces += piece;
+  assert.deepEqual([pieces, ran.at(-1)![1]], [csv, { ...filter, key: pair.key, after: 'b', limit: 1_000 }]);
+  for (const query of [{ state: 'payed' }, { sinse: '2026-11' }])
+    assert.equal((await get(query)).status, 400);
+});

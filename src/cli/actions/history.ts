@@ -25,6 +25,7 @@ import { type CommandContext, DEFAULT_HISTORY_LIMIT, type SharedOptions } from '
 import { requireSelf } from '../party-command.js';
 import { partyFolder } from '../party-files.js';
 import { printToStandardError } from '../standard-error.js';
+import { printPiece } from '../ui.js';
 
 interface HistoryOptions extends SharedOptions, Omit<RawHistoryFilter, 'id' | 'state' | 'idempotencyKey'> {
   readonly limit?: number;
@@ -37,11 +38,6 @@ const printWarning = (line: string): void => printToStandardError('warn', `ecdsa
 const textOf = (lines: readonly string[]): string => lines.map((line) => `${terminalSafe(line)}\n`).join('');
 
 const jsonOf = (entry: object): string => `${asciiJson({ event: 'history-entry', ...entry })}\n`;
-
-/** Writes to standard output, and waits for it to drain if the consumer is slow. */
-async function write(text: string): Promise<void> {
-  if (!process.stdout.write(text)) await new Promise((resolve) => process.stdout.once('drain', resolve));
-}
 
 /**
  * Returns the state folder to search. Throws if the folder is missing, or has neither a history nor an audit
@@ -138,17 +134,17 @@ async function print(
     : json
       ? jsonOf
       : (entry: StoredHistoryEntry) => textOf(listedLines(entry, filter.payee, filter.payment));
-  if (csv) await write(csvHead(options));
+  if (csv) await printPiece(csvHead(options));
   let count = 0;
   for await (const entry of found) {
     throwIfAborted(signal);
     if (count === limit)
       return printWarning(`these are the newest ${limit} requests; --limit all lists the others, too`);
-    await write(format(entry));
+    await printPiece(format(entry));
     count += 1;
     if (count === options.limit) return;
   }
-  if (count === 0 && !json && !csv) await write('no requests\n');
+  if (count === 0 && !json && !csv) await printPiece('no requests\n');
 }
 
 const MAX_CANDIDATES = 10;
@@ -190,16 +186,16 @@ async function showOne(
   options: HistoryOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  if (options.csv) return await write(csvHead(options) + csvRows(entry));
+  if (options.csv) return await printPiece(csvHead(options) + csvRows(entry));
   const kept =
     entry.people === undefined || folder === undefined
       ? undefined
       : await fetchKeptMessages(entry.id, folder, options, signal);
-  if (options.json) return await write(jsonOf({ ...entry, kept }));
-  await write(textOf(detailLines(entry)));
+  if (options.json) return await printPiece(jsonOf({ ...entry, kept }));
+  await printPiece(textOf(detailLines(entry)));
   if (kept === undefined) return;
   const { keptLines } = await import('../history-kept.js');
-  await write(textOf(keptLines(kept)));
+  await printPiece(textOf(keptLines(kept)));
 }
 
 /**

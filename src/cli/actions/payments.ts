@@ -3,6 +3,7 @@ import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment, type PaymentState } from '../../core/payment.js';
 import { quotedId, unpaidError } from '../../core/payment-error.js';
 import { legible, printable } from '../../core/untrusted.js';
+import { ledgerCsv } from '../../service/ledger/csv.js';
 import { askDaemon } from '../daemon.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
 import {
@@ -13,12 +14,16 @@ import {
   withPayments,
 } from '../payments/follow.js';
 import { contentOf, paymentLines, stateLines } from '../payments/text.js';
-import { printJson, printLine } from '../ui.js';
+import { printJson, printLine, printPiece } from '../ui.js';
 
 export interface PaymentsOptions extends AccountOptions {
   readonly id?: string;
   readonly wait?: boolean;
   readonly limit?: number;
+  readonly csv?: boolean;
+  readonly since?: string;
+  readonly until?: string;
+  readonly to?: string;
 }
 
 export const list = (
@@ -27,11 +32,20 @@ export const list = (
   context: CommandContext,
 ): Promise<void> =>
   withPayments(options, context, async (run) => {
+    const filter = { state, since: options.since, until: options.until, to: options.to };
+    if (options.csv) {
+      for await (const piece of ledgerCsv(
+        (page) => run.ask('payments', { ...filter, ...page }),
+        options.limit,
+      ))
+        await printPiece(piece);
+      return;
+    }
     const { limit = options.json ? Number.POSITIVE_INFINITY : DEFAULT_HISTORY_LIMIT } = options;
     const found: Payment[] = [];
     let after: string | undefined;
     do {
-      const page = await run.ask('payments', { state, after });
+      const page = await run.ask('payments', { ...filter, after });
       found.push(...page.payments);
       after = page.next;
     } while (after !== undefined && found.length < limit);

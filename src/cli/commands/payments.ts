@@ -103,6 +103,7 @@ export function payCommand(context: CommandContext): Command {
 const STATES = 'waiting, sent, paid, failed or undecided';
 
 const PAYMENTS_EXAMPLES = `  $ ecdsa-mpc payments --state waiting
+  $ ecdsa-mpc payments --since 2026-11 --until 2026-11 --csv > november.csv
   $ ecdsa-mpc payments invoice-2041 --wait
   $ ecdsa-mpc payments speed-up invoice-2041
   $ ecdsa-mpc payments --id cancel          the payment whose id is "cancel"`;
@@ -124,8 +125,16 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
   const stateOf = stateFilter(program, command, `list only the payments that are ${STATES}`, PAYMENT_STATES);
   withAccount(command)
     .option(
+      '--since <time>',
+      'list only the payments mined in or after this month, day or time, such as 2026-11, or 7d; UTC by default',
+      once,
+    )
+    .option('--until <time>', 'list only those mined in or before this month, day or time', once)
+    .option('--to <recipient>', 'list only the payments to this address or payee', once)
+    .option('--csv', 'print the ledger for a spreadsheet, with a row for each payment')
+    .option(
       '--limit <count>',
-      `maximum number of payments, or "all" (default: ${DEFAULT_HISTORY_LIMIT} as text, and all as JSON)`,
+      `maximum number of payments, or "all" (default: ${DEFAULT_HISTORY_LIMIT} as text, and all as JSON or CSV)`,
       limitOption,
     )
     .addCommand(
@@ -157,11 +166,18 @@ export function paymentsCommand(program: Command, context: CommandContext): Comm
           `--state ${folder} is neither a payment state nor a folder`,
           `${didYouMean(folder, PAYMENT_STATES)}use one of ${STATES}`,
         );
+      if (options.json && options.csv)
+        throw usage('--json and --csv exclude each other', 'leave out one of them');
       if (given === undefined && options.id === undefined && !options.wait)
         return await (await actions()).list(state, options, context);
       const id = idOf(given, options);
       if (state !== undefined || options.limit !== undefined)
         throw usage('--state and --limit are for the list of payments', 'leave them out, or the id');
+      if ((options.since ?? options.until ?? options.to ?? options.csv) !== undefined)
+        throw usage(
+          '--since, --until, --to and --csv are for the list of payments',
+          'leave them out, or the id',
+        );
       await (await actions()).show(id, options, context);
     });
   return addExamples(command, PAYMENTS_EXAMPLES);

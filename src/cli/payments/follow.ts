@@ -10,7 +10,7 @@ import { runCommand } from '../../endpoints/control/client.js';
 import { followPayments, type Until } from '../../endpoints/follow-payments.js';
 import { isAway, MAX_UNREACHABLE_MILLIS, pollUntilEnded } from '../../endpoints/poll.js';
 import { parse } from '../../service/parse.js';
-import { feesSchema, type OrderParams, type PaymentCommand } from '../../service/payment-schemas.js';
+import { feesSchema, type PaymentCommand, type PaymentParams } from '../../service/payment-schemas.js';
 import type { CommandParams, CommandResult } from '../../service/schemas.js';
 import { whenDaemonIsUp } from '../daemon.js';
 import { type ListedChains, listedChains } from '../listed-chains.js';
@@ -67,6 +67,8 @@ export async function withPayments(
   }
 }
 
+type Submitted = Pick<PaymentParams<'pay'>, 'payments' | 'file'>;
+
 export class PaymentRun {
   readonly #context: CommandContext;
   #socket: Promise<string> | undefined;
@@ -100,11 +102,11 @@ export class PaymentRun {
   }
 
   /** Submits payments. If the daemon goes away before it answers, submits them again when it is back. */
-  async submit(payments: OrderParams[]): Promise<Payment[]> {
+  async submit(call: Submitted): Promise<Payment[]> {
     await this.#findDaemon();
-    const outlook = payments.length === 1 ? 'the payment may go on' : 'the payments may go on';
+    const outlook = call.payments.length === 1 ? 'the payment may go on' : 'the payments may go on';
     try {
-      const ask = async (): Promise<Payment[]> => (await this.ask('pay', { payments })).payments;
+      const ask = async (): Promise<Payment[]> => (await this.ask('pay', call)).payments;
       return await pollUntilEnded(ask, { ...this.#polling(REPEAT), outlook, isLost: isAway });
     } catch (error) {
       if (!this.signal.aborted) throw error;
@@ -114,12 +116,12 @@ export class PaymentRun {
   }
 
   /**
-   * Prints the changes of the payments until all have ended, and returns them. `orders` are submitted again
+   * Prints the changes of the payments until all have ended, and returns them. The `call` is repeated
    * if the daemon does not know them.
    */
-  async follow(submitted: readonly Payment[], orders?: OrderParams[]): Promise<Payment[]> {
+  async follow(submitted: readonly Payment[], call?: Submitted): Promise<Payment[]> {
     const latest = new Map(submitted.map((payment) => [payment.id, payment]));
-    const hint = orders === undefined ? 'repeat this command to wait again' : REPEAT;
+    const hint = call === undefined ? 'repeat this command to wait again' : REPEAT;
     const changed = (payment: Payment): void => {
       latest.set(payment.id, payment);
       // Of many payments, the steps between waiting and the end would bury the ends.
@@ -136,7 +138,7 @@ export class PaymentRun {
         await this.#explain(payment);
       return payment;
     };
-    const repeat = orders && (async () => (await this.ask('pay', { payments: orders })).payments);
+    const repeat = call && (async () => (await this.ask('pay', call)).payments);
     try {
       return await followPayments(submitted, { ...this.#polling(hint), ask, final, repeat, changed });
     } catch (error) {

@@ -1,14 +1,11 @@
 /**
- * Describes payments as text.
- *
- * This folder has the parts of `ecdsa-mpc pay` and `ecdsa-mpc payments`. `file.ts` and `amounts.ts` read a
- * CSV file, and `follow.ts` waits for payments and reports how they end.
+ * This folder has the parts of `ecdsa-mpc pay` and `ecdsa-mpc payments`. This file describes payments as
+ * text.
  */
-import { PAYMENT_STATES, type Payment } from '../../core/payment.js';
+import type { Payment, PaymentTotal } from '../../core/payment.js';
 import { quotedId } from '../../core/payment-error.js';
 import { legible, printable, quotedText } from '../../core/untrusted.js';
 import { shortId } from '../brief.js';
-import { sumOf } from './amounts.js';
 
 type Content = Pick<Payment, 'amount' | 'asset' | 'chain' | 'to' | 'payee'>;
 
@@ -39,7 +36,7 @@ export function stateLines(payment: Payment): string[] {
 
 /** Returns everything about a payment. */
 export function paymentLines(payment: Payment): string[] {
-  const { id, keyName, key, path, from, party, client, by, since, note, nonce } = payment;
+  const { id, keyName, key, path, from, party, client, by, since, note, nonce, file, approvers } = payment;
   const [state, ...details] = stateLines(payment);
   const requester = [by && legible(by), client && `the client ${client}`].find(Boolean) ?? 'the operator';
   const facts = [
@@ -47,33 +44,16 @@ export function paymentLines(payment: Payment): string[] {
     ...details,
     `from ${from}, key ${keyName ?? key}${path === undefined ? '' : ` at ${path}`}${nonce === undefined ? '' : `, nonce ${nonce}`}`,
     `submitted at ${party} by ${requester}, ${since}`,
+    ...(file === undefined ? [] : [`in the file ${quotedText(file.name, 200)}`]),
+    ...(approvers === undefined ? [] : [`approved by ${approvers.join(', ')}`]),
     ...(note === undefined ? [] : [`note ${quotedText(note, 600)}`]),
   ];
   return [`${quotedId(id)} ${state}`, ...facts.map((line) => `  ${line}`)];
 }
 
-export interface Total extends Pick<Payment, 'chain' | 'asset' | 'amount'> {
-  readonly payments: number;
-}
-
-/** Returns the total for each asset and chain. */
-export function totalsOf(payments: readonly Pick<Payment, 'chain' | 'asset' | 'amount'>[]): Total[] {
-  const groups = new Map<string, (typeof payments)[number][]>();
-  for (const payment of payments) {
-    const name = `${payment.chain} ${payment.asset}`;
-    groups.set(name, [...(groups.get(name) ?? []), payment]);
-  }
-  return [...groups.values()].map((group) => ({
-    chain: group[0]!.chain,
-    asset: group[0]!.asset,
-    amount: sumOf(group.map(({ amount }) => amount)),
-    payments: group.length,
-  }));
-}
-
 export const countOf = (count: number): string => `${count} ${count === 1 ? 'payment' : 'payments'}`;
 
-export const totalLines = (totals: readonly Total[]): string[] =>
+export const totalLines = (totals: readonly PaymentTotal[]): string[] =>
   totals.map((total) => `  total ${amountOf(total)} on chain ${total.chain}, in ${countOf(total.payments)}`);
 
 /** Names the rows of a file whose ids were submitted before, in one line for each day and state. */
@@ -85,10 +65,3 @@ export function skippedLines(known: readonly Payment[]): string[] {
   }
   return [...groups].map(([title, ids]) => `  ${title}: ${ids.join(', ')}`);
 }
-
-/** Counts payments by their state, as in `3 paid, 1 failed`. */
-export const tallyOf = (payments: readonly Payment[]): string =>
-  PAYMENT_STATES.flatMap((state) => {
-    const { length } = payments.filter((payment) => payment.state === state);
-    return length === 0 ? [] : [`${length} ${state}`];
-  }).join(', ');

@@ -8,13 +8,15 @@ import { MAX_DECIMALS } from '../../content/amount.js';
 import { memoized } from '../../core/memoized.js';
 import { timeField } from '../../core/time-fields.js';
 import { paymentIdField } from '../../party/payment-fields.js';
-import { clientNameField, noteField, partyField } from '../../party/request-fields.js';
+import { clientNameField, fileNameField, noteField, partyField } from '../../party/request-fields.js';
+import { MAX_ROWS } from '../../storage/audit/fields.js';
 
 export const keyHexField = z.string().regex(/^[0-9a-f]{32}$/);
 const requestHexField = z.string().regex(/^[0-9a-f]{64}$/);
 const hashField = z.string().regex(/^0x[0-9a-f]{64}$/);
 export const MAX_REASON = 1_000;
 export const MAX_EARLIER = 16;
+export const MAX_APPROVERS = 32;
 
 const address = z.string().regex(/^0x[0-9a-f]{40}$/);
 const nonce = z.int().min(0);
@@ -47,6 +49,9 @@ export const orderSchema = paymentRefSchema.extend({
   client: clientNameField.optional(),
   by: z.string().max(64).optional(),
   since: timeField,
+  file: z
+    .strictObject({ id: keyHexField, name: fileNameField, row: z.int().min(0).max(MAX_ROWS) })
+    .optional(),
 });
 export type Order = Readonly<z.output<typeof orderSchema>>;
 
@@ -59,6 +64,11 @@ const nonceBindingSchema = z.strictObject({
   /** The latest signed transaction with this nonce, and its signing request. It may be a cancellation. */
   transaction: z.string().regex(/^0x[0-9a-f]{2,1024}$/),
   request: requestHexField,
+  /** Who has approved the payment. This is only the leader's word, for the ledger. */
+  approvers: z
+    .array(z.string().regex(/^[ -~]{1,80}$/))
+    .max(MAX_APPROVERS)
+    .optional(),
   /** The request of the first transaction, once that is replaced. The history counts the payment there. */
   firstRequest: requestHexField.optional(),
   /** How often the transaction has been replaced, and the hashes of the latest replaced ones. */

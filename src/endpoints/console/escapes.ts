@@ -57,18 +57,3 @@ export function shownJson(value: object): string {
     JSON.stringify(value, (key, each: unknown) => (HUMAN_TEXT.has(key) ? escapeMisleading(each) : each)),
   );
 }
-
-/**
- * Normalises a text so that a search ignores escapes, letter case, the Unicode normalisation form, and the
- * style of apostrophes. For example, `M\u{fc}ller` and `müller` both become `MÜLLER`. `ß` becomes `SS`, and
- * the Turkish `İ` and `ı` become `I`.
- */
-export const searchForm = (text: string): string =>
-  text
-    .replace(/\\u\{([0-9a-f]{1,5})(?:\*(\d))?\}/g, (_, code: string, count = '1') =>
-      String.fromCodePoint(Number.parseInt(code, 16)).repeat(Number(count)),
-    )
-    .normalize('NFKC')
-    .toUpperCase()
-    .replaceAll('İ', 'I')
-    .replaceAll('’', "'");

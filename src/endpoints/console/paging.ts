@@ -4,9 +4,9 @@
  * first page.
  */
 
+import { searchForm } from '../../core/search.js';
 import type { ReceivedRequest } from '../../daemon/validate-request.js';
 import type { ListedRequest } from '../../service/open-requests.js';
-import { searchForm } from './escapes.js';
 
 export const PAGE_SIZE = 20;
 

@@ -31,12 +31,14 @@ import type { User } from '../../service/parts.js';
 import type { Service } from '../../service/service.js';
 import { listFolder, readText } from '../../storage/files/files.js';
 import { HttpServer, type TlsIdentity } from '../http/http-server.js';
+import { streamOf } from '../http/text-stream.js';
 import { challengeFor, freezableKeys, freezeChallengeFor } from './challenge.js';
 import { DOCUMENT, ICON } from './document.js';
 import { shownJson } from './escapes.js';
 import { enrolInSession, followInvitation } from './invitations.js';
 import { SECTIONS } from './sections/all.js';
 import { Download } from './sections/section.js';
+import { MAX_UPLOAD_BYTES } from './sections/uploads.js';
 import type { ConsoleSessions } from './sessions.js';
 import { SignIn } from './sign-in.js';
 import { StatePoller } from './state-poller.js';
@@ -208,9 +210,7 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
       unauthenticated.add(socket);
     }
   });
-  app.use((call, next) =>
-    limit(call.req.path.startsWith('/proposals') ? MAX_PROPOSAL_BYTES : MAX_BODY_BYTES)(call, next),
-  );
+  app.use((call, next) => limit(maxBytesAt(call.req.path))(call, next));
   app.post('/sign-out', (call) => {
     sessions.end(secretOf(call));
     return answer(call, {});
@@ -232,7 +232,7 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
       const asked = { service, input, params: call.req.param(), person: check(), user: userOf(call), check };
       const result = await route(asked);
       if (!(result instanceof Download)) return answer(call, result);
-      return call.body(result.stream(), 200, { 'Content-Type': result.type });
+      return call.body(await streamOf(result.pieces), 200, { 'Content-Type': result.type });
     });
   }
   app.post('/challenge', async (call) =>
@@ -263,6 +263,13 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
   });
   return app;
 }
+
+const maxBytesAt = (path: string): number =>
+  path === '/payments/file'
+    ? MAX_UPLOAD_BYTES
+    : path.startsWith('/proposals')
+      ? MAX_PROPOSAL_BYTES
+      : MAX_BODY_BYTES;
 
 const limit = (maxSize: number) => bodyLimit({ maxSize, onError: () => refuse('the body is too long') });
 

@@ -32,6 +32,7 @@ import type { AwaitedApprovers } from './awaited.js';
 import { withBatchTitle } from './batch-title.js';
 import { hasOwnEscapes, shownJson } from './escapes.js';
 import { pageOf, type RequestListView } from './paging.js';
+import { headingOf, type PaymentHeading } from './payment-rows.js';
 import { progressOf, type RuleProgress } from './progress.js';
 
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
@@ -53,6 +54,8 @@ export interface ShownRequest extends RequestDescription {
    * contains `\u{`, because the page must show what the requester typed.
    */
   readonly isSpelt: boolean;
+  /** Set if the request has only plain payments, which the page shows as rows. */
+  readonly payments: PaymentHeading | undefined;
   /** The risk flags of the messages, as sentences. */
   readonly warnings: readonly string[];
   /**
@@ -218,6 +221,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
       reason: each.reason && legible(each.reason, Number.POSITIVE_INFINITY),
     })),
     kind: first?.kind,
+    payments: headingOf(service, listed.valid),
     isSpelt: listed.valid?.messages.some((each) => hasOwnEscapes(each)) ?? false,
     warnings: riskFlagWords(described.grave),
     isAnyQuorum: receiver !== undefined,

@@ -9,7 +9,7 @@ import { keyField } from '../../party/request-fields.js';
 import { clientBackupField, clientBackupParams } from '../../service/clients/backups.js';
 import { commonCallFieldsSchema, idempotencyKeyField } from '../../service/durable-schemas.js';
 import { operationResult } from '../../service/operation-result.js';
-import { paymentSchema } from '../../service/payment-schemas.js';
+import { ledgerFilterSchema, MAX_PAYMENTS, paymentSchema } from '../../service/payment-schemas.js';
 import { COMMANDS, type CommandName } from '../../service/schemas.js';
 import { transactionField } from '../../storage/audit/fields.js';
 import { MAX_BATCH } from './ethereum/calls.js';
@@ -195,6 +195,14 @@ const account = [
   parameter('key', 'query', 'name or id of the key; optional if only one key signs Ethereum transactions'),
   parameter('path', 'query', 'path of a derived key, such as 0/5'),
 ];
+const ledgerFilters = Object.entries(ledgerFilterSchema.shape).map(([name, { description = '' }]) =>
+  parameter(
+    name,
+    'query',
+    description,
+    name === 'state' ? { type: 'string', enum: PAYMENT_STATES } : undefined,
+  ),
+);
 const paymentId = parameter('id', 'path', 'your id of the payment, percent-encoded');
 const waitForPayment = parameter(
   'wait',
@@ -248,16 +256,28 @@ function paymentPaths(): object {
       },
       get: {
         operationId: 'listPayments',
-        summary: 'List payments, the latest first, at most 100 per page',
+        summary: 'List payments, the latest first',
         parameters: [
-          ...account,
-          parameter('state', 'query', 'only payments in this state', {
-            type: 'string',
-            enum: PAYMENT_STATES,
-          }),
+          ...ledgerFilters,
           parameter('after', 'query', '`next` of the previous page'),
+          parameter('limit', 'query', 'payments per page; 100 by default', {
+            type: 'integer',
+            minimum: 1,
+            maximum: MAX_PAYMENTS,
+          }),
         ],
         responses: { 200: answer(schemaOf(COMMANDS.payments.result)), default: failed },
+      },
+    },
+    '/v1/payments.csv': {
+      get: {
+        operationId: 'exportPayments',
+        summary: 'Export the ledger, with one row for each payment',
+        parameters: ledgerFilters,
+        responses: {
+          200: { description: 'the ledger', content: { 'text/csv': { schema: text } } },
+          default: failed,
+        },
       },
     },
     '/v1/payments/{id}': {

@@ -9,9 +9,11 @@ import { isSettled, type Payment } from '../../core/payment.js';
 import { laterStateOf, unpaidError } from '../../core/payment-error.js';
 import type { CallParams } from '../../service/clients/clients.js';
 import { MAX_WAIT_MILLIS } from '../../service/clients/permissions.js';
+import { ledgerCsv } from '../../service/ledger/csv.js';
 import { parse } from '../../service/parse.js';
 import {
   feesSchema,
+  ledgerFilterSchema,
   MAX_PAYMENTS,
   orderSchema,
   PAYMENT_COMMANDS,
@@ -20,6 +22,7 @@ import {
 } from '../../service/payment-schemas.js';
 import { type ApiCall, type ApiEnv, fail, parseBodyParams, queryOf, waitOf } from './call.js';
 import type { ReplayGuard } from './replay.js';
+import { streamOf } from './text-stream.js';
 
 /**
  * The limit on the structure of a body with payments (see `parseBodyParams`). A payment with all fields takes
@@ -41,6 +44,7 @@ export const REPLACEMENTS = {
 /** The paths of this file, with the methods that each allows. */
 export const PAYMENT_PATHS = {
   '/v1/payments': 'GET, HEAD, POST',
+  '/v1/payments.csv': 'GET, HEAD',
   '/v1/payments/:id': 'GET, HEAD',
   '/v1/payments/:id/speed-up': 'POST',
   '/v1/payments/:id/cancel': 'POST',
@@ -66,7 +70,7 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
     const body = paramsOf(call);
     const isList = body.payments !== undefined;
     const { key, path, dryRun, ...rest } = isList ? parse(paymentsBody, body) : parse(onePaymentBody, body);
-    const params = { key, path, payments: 'payments' in rest ? rest.payments : [rest] };
+    const params = { key, path, ...('payments' in rest ? rest : { payments: [rest] }) };
     if (dryRun) return call.json(await run(call, 'pay-dry-run', params));
     const payments: Payment[] = [];
     for (const payment of (await run(call, 'pay', params)).payments) {
@@ -79,8 +83,13 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
     return answerSubmitted(call, isList ? { payments } : payments[0]!, payments, final);
   });
   app.get('/v1/payments', async (call) => {
-    const [key, path, state, after] = queryOf(call, ['key', 'path', 'state', 'after']);
-    return call.json(await run(call, 'payments', { key, path, state, after }));
+    const { limit, ...params } = fieldsOf(call, [...FILTERS, 'after', 'limit']);
+    return call.json(await run(call, 'payments', { ...params, limit: limit && Number(limit) }));
+  });
+  app.get('/v1/payments.csv', async (call) => {
+    const filter = fieldsOf(call, FILTERS);
+    const csv = await streamOf(ledgerCsv((page) => run(call, 'payments', { ...filter, ...page })));
+    return call.body(csv, 200, { 'Content-Type': 'text/csv; charset=utf-8' });
   });
   app.get('/v1/payments/:id', async (call) => {
     const [key, path, , state, final] = queryOf(call, ['key', 'path', 'wait', 'while', 'final']);
@@ -113,6 +122,11 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
         return call.json(await run(call, command, paramsOf(call)));
       });
 }
+
+const FILTERS = Object.keys(ledgerFilterSchema.shape);
+
+const fieldsOf = (call: ApiCall, names: readonly string[]): Record<string, string | undefined> =>
+  Object.fromEntries(queryOf(call, names).map((value, at) => [names[at], value]));
 
 const ignore = (): undefined => undefined;
 

@@ -7,7 +7,7 @@ import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';
 import { fromHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
-import type { Payment } from '../../core/payment.js';
+import type { FileProgress, Payment } from '../../core/payment.js';
 import { type ApprovalRequest, riskFlagsIn } from '../../daemon/approvals/approval-request.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
@@ -171,6 +171,14 @@ export function paymentEvent(payment: Payment): NotificationDetails {
   const { state, party: from, client, note, key, keyName, reason } = payment;
   const event = state === 'paid' ? 'paid' : state === 'failed' ? 'payment-failed' : 'payment-undecided';
   return { event, payment, from, client, note, key, keyName, reason };
+}
+
+/** Returns the event for a file whose rows have all ended. It is named after the worst of their ends. */
+export function fileEvent(row: Payment, file: FileProgress): NotificationDetails {
+  const { party: from, client, key, keyName, by } = row;
+  const { undecided, failed } = file.states;
+  const event = undecided ? 'payment-undecided' : failed ? 'payment-failed' : 'paid';
+  return { event, paymentFile: { ...file, by }, from, client, key, keyName };
 }
 
 function freezesOfKey(

@@ -3,7 +3,7 @@
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import { chainName } from '../../content/ethereum/assets.js';
 import type { PartyName } from '../../core/errors.js';
-import type { Payment } from '../../core/payment.js';
+import { type FileProgress, PAYMENT_STATES, type Payment } from '../../core/payment.js';
 import { isolated, legible } from '../../core/untrusted.js';
 import { quotesRequester, summaryWords } from '../../crypto/access/policy-words.js';
 import type { EndState } from '../../daemon/requests/states.js';
@@ -42,6 +42,8 @@ export interface Notification {
   readonly morePayments?: number | undefined;
   /** The payment that has ended. */
   readonly payment?: Payment | undefined;
+  /** The file whose payments have all ended, with the person who has sent it. */
+  readonly paymentFile?: (FileProgress & Pick<Payment, 'by'>) | undefined;
   readonly grave?: readonly string[] | undefined;
   readonly note?: string | undefined;
   readonly key?: string | undefined;
@@ -109,6 +111,7 @@ const HEADINGS: Readonly<Record<Notification['event'], string>> = {
 
 function headingOf(notification: Notification): string {
   const { event, operation, voided, reason } = notification;
+  if (notification.paymentFile) return event === 'paid' ? 'File paid' : 'File not paid in full';
   if (voided) return 'Approval needed again';
   if (event === 'held' && reason !== undefined) return 'Approved payments wait for a signer';
   if (event === 'done' && operation === 'sign') return 'Request signed';
@@ -150,6 +153,20 @@ const endLines = ({ id, amount, asset, to, payee, chain, hash, fee, feeAsset }: 
   line('Fee', fee && `${fee} ${feeAsset ?? ''}`.trim()),
 ];
 
+function fileLines({ name, states, paid, unpaid }: FileProgress): (string | undefined)[] {
+  const tally = PAYMENT_STATES.flatMap((state) => (states[state] ? `${states[state]} ${state}` : []));
+  return [
+    line('File', name),
+    line('Payments', tally.join(', ')),
+    ...paid.map(({ amount, asset, chain }) =>
+      line('Total paid', `${amount} ${asset} on ${chainName(chain)}`),
+    ),
+    ...unpaid.map(({ id, state, reason }) =>
+      line(state === 'failed' ? 'Failed' : 'Undecided', `${id}: ${reason}`),
+    ),
+  ];
+}
+
 const requestText = ({ summary, operation }: Notification): string | undefined =>
   summary === undefined || quotesRequester(operation ?? 'sign')
     ? (summary?.replace(SEVERAL_MESSAGES, '$1') ?? operation)
@@ -166,7 +183,7 @@ const paymentLines = ({ payments = [], morePayments }: Notification) => [
 
 export function chatText(notification: Notification): string {
   const { event, party, id, from, client, approvers, approver, operator, omitted, summary } = notification;
-  const { payment, payments = [payment] } = notification;
+  const { payment, paymentFile, payments = [payment ?? paymentFile] } = notification;
   const people = new Set(payments.flatMap((each) => each?.by ?? []).concat(proposerIn(notification) ?? []));
   const actor = operator ? `the operator of ${operator}` : approver;
   // A party issues the suspensions that approvers ask for at its console, and tells its peers no name.
@@ -183,6 +200,7 @@ export function chatText(notification: Notification): string {
     line('Total', notification.total),
     line('High risk', notification.grave?.join(', ')),
     ...(payment ? endLines(payment) : paymentLines(notification)),
+    ...(paymentFile ? fileLines(paymentFile) : []),
     line('Replaces the request', notification.replaces?.slice(0, 16)),
     line('Key', notification.keyName ?? notification.key),
     line('Requested by', client ? `${client} at ${from}` : from),

@@ -15,7 +15,7 @@ import { longestLifetimeOf, type Settings } from '../../config/settings.js';
 import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
-import type { Payment } from '../../core/payment.js';
+import type { FileProgress, Payment } from '../../core/payment.js';
 import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js';
 import { Notifier } from '../../daemon/approvals/notify.js';
 import type { CurrentProxy } from '../../network/http-proxy.js';
@@ -26,6 +26,7 @@ import type { PostResult } from '../webhooks/post.js';
 import { endIdOf } from '../webhooks/start-webhooks.js';
 import {
   eventOf,
+  fileEvent,
   frozenEvent,
   type NotificationDetails,
   type NotificationSource,
@@ -210,15 +211,26 @@ export class Notifications implements Disposable {
     if (details !== undefined) this.#announce(details);
   }
 
-  /** Reports the end of a payment. A restart can repeat that end, which is then not reported again. */
-  onPaymentEnd(payment: Payment, returns = 0): void {
+  /**
+   * Reports the end of a payment. A restart can repeat that end, which is then not reported again. The script
+   * hears of each row of a file, and the chat gets one message when `file` says that all have ended.
+   */
+  onPaymentEnd(payment: Payment, returns = 0, file?: FileProgress): void {
+    const once = (mark: string, act: () => void): void => {
+      if (this.#stored.has(mark)) return;
+      act();
+      this.#stored.put(mark, null, this.#now + GIVE_UP_MILLIS);
+    };
     this.#runAndLogErrors(() => {
       const details = paymentEvent(payment);
-      if (!this.#isWanted(details.event)) return;
-      const mark = endIdOf(payment, returns);
-      if (this.#stored.has(mark)) return;
-      this.#announce(details);
-      this.#stored.put(mark, null, this.#now + GIVE_UP_MILLIS);
+      if (payment.file ? this.#scripts.get(details.event)!.program : this.#isWanted(details.event))
+        once(endIdOf(payment, returns), () =>
+          payment.file ? this.#runScript(details) : this.#announce(details),
+        );
+      if (file === undefined) return;
+      const whole = fileEvent(payment, file);
+      if (this.#isPosted(whole.event))
+        once(`file ${file.id} ${JSON.stringify(file.states)}`, () => this.#enqueue(whole));
     });
   }
 
@@ -277,15 +289,22 @@ export class Notifications implements Disposable {
     corrects: readonly NotificationEvent[] = [],
     request?: ApprovalRequest,
   ): void {
-    const { event } = details;
-    const events = [event, ...corrects];
-    const queued = this.#message(details);
-    const { at } = queued;
+    const events = [details.event, ...corrects];
+    this.#runScript(details, events, request);
+    if (events.some((each) => this.#isPosted(each))) this.#enqueue(details);
+  }
+
+  #runScript(details: NotificationDetails, events = [details.event], request?: ApprovalRequest): void {
+    const at = this.#now;
     events
       .map((each) => this.#scripts.get(each)!)
       .find(({ program }) => program !== undefined)
       ?.notify(request, undefined, () => scriptFields(notificationOf(this.#source, details, at)));
-    if (events.some((each) => this.#isPosted(each)) && this.#queue.add(queued)) this.#store(queued);
+  }
+
+  #enqueue(details: NotificationDetails): void {
+    const queued = this.#message(details);
+    if (this.#queue.add(queued)) this.#store(queued);
   }
 
   /** Keeps a message for the next start, until it is delivered. */

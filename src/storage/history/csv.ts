@@ -66,7 +66,7 @@ export const numberCell = (value: unknown): string =>
   EXACT.test(String(value)) ? String(value) : textCell(value);
 
 /** A paid fee has up to 18 decimals. A spreadsheet may round it, because a sum would leave out any text. */
-const feeCell = (value: unknown): string =>
+export const feeCell = (value: unknown): string =>
   /^\d+(\.\d+)?$/.test(String(value)) ? String(value) : textCell(value);
 
 const ofEntry =

@@ -2,9 +2,15 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { headingOf, rowsOfRequest } from '#src/endpoints/console/payment-rows.js';
+import type { DecodedItem } from '#src/party/operation.js';
+import { termsOf } from '#src/party/payment-fields.js';
+import { findRequest } from '#src/service/open-requests.js';
 import { PaymentConsoles } from '../../support/approvals/payment-consoles.js';
 import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
+import { ACME } from '../../support/daemons/payments.js';
 import { ETHER } from '../../support/network/ledger.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -153,4 +159,61 @@ test('with `requestTimeout`, an approval of a payment request lasts only that lo
   const { consoles, cluster } = await start({ paymentTimeoutMillis: DAY });
   const { request: id = '' } = await cluster.pay('alice', 'rent', '5');
   assert.equal(Math.round((consoles.decide('alice', 'ann', id) - cluster.clock.now().getTime()) / DAY), 1);
+});
+
+test('the rows of a request begin with what is unlisted, repeated, unusually large or new', async () => {
+  const { cluster } = await start();
+  const [known, unlisted] = [ACME, `0x${'12'.repeat(20)}`];
+  await cluster.pay('alice', 'november', '0.25');
+  await cluster.reaches('bob', 'november', 'paid');
+  const rowsFor = async (file: string, ...rows: [string, string, string][]): Promise<string[]> => {
+    const payments = rows.map(([id, amount, to]) => ({ id, amount, to, asset: 'ETH' }));
+    const [{ request }] = (await cluster.run('alice', 'pay', { payments, file }, { by: 'ann' })).payments as [
+      Payment,
+    ];
+    await cluster.pass(5_000);
+    const { service } = cluster.at('bob').context;
+    const { valid } = findRequest(service.daemon, 'bob', request!)!;
+    const { count, by, file: named } = headingOf(service, valid)!;
+    assert.deepEqual([count, by, named], [rows.length, 'ann', { name: file }]);
+    const shown = (await rowsOfRequest(service, valid))!;
+    return shown.map(
+      ({ id, remarks }) => `${id}: ${remarks.map(({ text }) => text.replace(/ of \d.*/, '')).join('; ')}`,
+    );
+  };
+  assert.deepEqual(await rowsFor('a.csv', ['usual', '0.5', known], ['other', '0.6', unlisted]), [
+    'other: Not in any list; New payee',
+    'usual: ',
+  ]);
+  assert.deepEqual(
+    await rowsFor('b.csv', ['low', '0.1', known], ['again', '0.25', known], ['high', '2', known]),
+    [
+      'high: More than twice the usual 0.25; 3 payments to this address',
+      'again: May repeat november',
+      'low: 3 payments to this address',
+    ],
+  );
+  const [large] = await rowsFor(
+    'c.csv',
+    ['s', '0.11', unlisted],
+    ['t', '0.12', unlisted],
+    ['u', '3', unlisted],
+  ).then((rows) => rows.filter((row) => row.includes('Much')));
+  assert.match(large!, /^u: .*Much larger than the others/);
+});
+
+test('a payment whose transaction does more than its row says is shown as the decoder describes it', async () => {
+  const { cluster } = await start();
+  const { request = '' } = await cluster.pay('alice', 'rent', '5');
+  await cluster.pass(5_000);
+  const { service } = cluster.at('bob').context;
+  const valid = findRequest(service.daemon, 'bob', request)!.valid!;
+  const [message] = valid.messages as [DecodedItem];
+  const withData = termsOf(
+    { chain: 1, from: message.signer! },
+    { to: ACME, value: 5n * ETHER, data: '0x01' },
+    1n,
+  );
+  const other = { ...valid, messages: [{ ...message, payment: { ...message.payment!, terms: withData } }] };
+  assert.deepEqual([headingOf(service, valid)?.count, headingOf(service, other)], [1, undefined]);
 });

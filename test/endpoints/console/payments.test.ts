@@ -1,10 +1,8 @@
-// Tests the Payments page on a phone, with real daemons and a real node. `PICTURES=FOLDER` saves a picture of
-// each step. docs/approvals/payments.png is `waiting-390.png`.
+// Tests the Payments page on a phone, with real daemons and a real node.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { test } from 'node:test';
-import type { Locator, Page } from 'playwright-core';
+import type { Locator } from 'playwright-core';
 import { decodeQR } from 'qr/decode.js';
 import type { Address } from 'viem';
 import { Approver } from '../../support/approvals/approvers.js';
@@ -15,24 +13,9 @@ import { PAYEE, TOKENS, USDC } from '../../support/corpus/ethereum.js';
 import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { seriousViolations } from '../../support/programs/axe.js';
 import { NO_BROWSER } from '../../support/programs/browser.js';
+import { look, PHONE } from '../../support/programs/pictures.js';
 
 reuseProcesses();
-
-const PHONE = { width: 390, height: 844 };
-
-/** Asserts that nothing overflows the window. */
-async function look(page: Page, step: string): Promise<void> {
-  const beyond =
-    "[document.documentElement, ...document.querySelectorAll('dialog')].some((each) => each.scrollWidth > each.clientWidth)";
-  assert.equal(await page.evaluate(beyond), false);
-  const folder = process.env.PICTURES;
-  if (folder === undefined) return;
-  await page.evaluate("document.querySelector('.news').textContent = ''");
-  for (const size of [{ width: 1280, height: 900 }, PHONE]) {
-    await page.setViewportSize(size);
-    await page.screenshot({ path: join(folder, `${step}-${size.width}.png`) });
-  }
-}
 
 /** Decodes a QR code from the pixels on the screen. */
 async function scan(code: Locator): Promise<string> {
@@ -88,6 +71,7 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await page.getByText('48,250 USDC').waitFor();
   await page.getByText('Send is off for the key treasury').waitFor();
   assert.equal(await page.getByRole('button', { name: 'Send…' }).count(), 0);
+  await tap('Receive…');
   await page.emulateMedia({ colorScheme: 'dark' });
   assert.equal(await scan(page.getByRole('img', { name: 'QR code' })), account);
   await look(page, 'off');
@@ -114,7 +98,7 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   const proposed = await id.inputValue();
   await refusal(/1,250/);
   await page.getByLabel('Amount').fill('6000');
-  await refusal(/^Over the limit for one request: at most 5000 USDC\. The payment would be denied.*invoices/);
+  await refusal(/^Over the limit for one request: at most 5000 USDC\. The payment would be denied\.$/);
   await page.getByLabel('Amount').fill('4500');
   await refusal(/^Over this month's budget "Geschäft": 4000 USDC left\. The payment would be denied/);
   await look(page, 'denied');
@@ -142,8 +126,12 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await openForm('1250.5');
   await refusal(/already submitted/);
   await tap('Cancel');
-  const payment = page.getByRole('listitem').filter({ has: page.getByText('invoice-2041', { exact: true }) });
-  await payment.getByText('ann at alice').waitFor();
+  const rowOf = (id: string): Locator =>
+    page.locator('.entry').filter({ has: page.getByText(id, { exact: true }) });
+  const expand = (id: string): Promise<void> => rowOf(id).getByRole('button').click();
+  const [payment, details] = [rowOf('invoice-2041'), page.locator('#details-payment-invoice-2041')];
+  await expand('invoice-2041');
+  await details.getByText('ann at alice').waitFor();
   await payment.getByText('waiting', { exact: true }).waitFor();
   await look(page, 'waiting');
   await tap('Speed up invoice-2041');
@@ -154,11 +142,14 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await page.getByText('alice asks for this in place of the request').waitFor();
   await tap('Approve…');
   const approval = page.getByRole('dialog');
-  await approval.getByText('"ann" (unverified)').waitFor();
+  await approval.getByText('Sent by ann at alice').waitFor();
   const shown = await approval.innerText();
   assert.match(shown, /at most 0\.0*\d{1,3} ETH/);
-  assert.doesNotMatch(shown, /nonce|price/i);
+  assert.match(shown, /1,250\.5 USDC to Acme Ltd\s+Hosting for März/);
+  assert.doesNotMatch(shown, /nonce|price|0x/i);
   await look(page, 'approve');
+  await approval.getByText('Address and details').click();
+  assert.match(await approval.innerText(), new RegExp(PAYEE, 'i'));
   await tap('Approve with passkey');
   await approval.waitFor({ state: 'detached' });
   await ann.goTo('Payments');
@@ -166,26 +157,27 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   // Below the ceiling, the speed-up of a sent payment needs no approval.
   await payment.getByText('sent', { exact: true }).waitFor();
   await tap('Speed up invoice-2041');
-  const firstHash = await payment.locator('code').textContent();
+  const firstHash = await details.locator('code').textContent();
   await look(page, 'speed-up');
   await tap('Speed up with passkey');
-  await payment.getByText('The speed-up has been sent').waitFor();
+  await details.getByText('The speed-up has been sent').waitFor();
 
   await openForm('20');
   await tap('New id');
   const second = await id.inputValue();
   await tap('Review');
   await tap('Send with passkey');
+  await expand(second);
   await page.getByRole('button', { name: `Cancel ${second}` }).scrollIntoViewIfNeeded();
   await look(page, 'two');
   assert.deepEqual(await seriousViolations(page), []);
   await tap(`Cancel ${second}`);
   await tap('Cancel with passkey');
-  await page.getByRole('listitem').filter({ hasText: second }).getByText('failed', { exact: true }).waitFor();
+  await rowOf(second).getByText('failed', { exact: true }).waitFor();
   await tap(`Retry ${second}`);
   await page.getByRole('dialog', { name: 'Send 20 USDC?' }).getByText(`${second}#2`).waitFor();
   await tap('Send with passkey');
-  await page.getByRole('button', { name: `Cancel ${second}#2` }).waitFor();
+  await rowOf(`${second}#2`).waitFor();
   await tap(`Retry ${second}`);
   await page.getByText(`already retried as ${second}#2`).waitFor();
   const again = ['pay', '20', 'USDC', `--to=${PAYEE}`, `--id=${second}`, '--retry', '--detach'];
@@ -196,14 +188,15 @@ test('an approver sends, approves, speeds up and cancels on a phone', { skip: NO
   await tap('Review');
   await page.getByText(`may be a duplicate of the payment ${second}#2`).waitFor();
   await tap('Send with passkey');
-  await page.getByRole('listitem').filter({ hasText: third }).getByRole('link').click();
+  await expand(third);
+  await page.locator(`#details-payment-${third}`).getByRole('link').click();
   await page.getByText(`The payment "${third}" may be a duplicate of "${second}#2"`).waitFor();
   await ann.goTo('Payments');
 
   await chain.node.call('evm_mine');
   await payment.getByText('paid', { exact: true }).waitFor();
   await page.getByText('46,999.5 USDC').waitFor();
-  assert.notEqual(await payment.locator('code').textContent(), firstHash);
+  assert.notEqual(await details.locator('code').textContent(), firstHash);
   assert.equal(await chain.balance(PAYEE as Address, usdc), 1_250_500_000n);
   await page.evaluate('scrollTo(0, 0)');
   await look(page, 'paid');

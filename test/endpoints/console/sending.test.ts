@@ -255,7 +255,7 @@ test('the list has no payments of derived accounts, and labels a listed address 
     { chain: 1, to: `0x${'22'.repeat(20)}`, payee: 'A peer’s word' },
   );
   const { payments } = (await call<PaymentsView>('GET /payments')).account!;
-  assert.deepEqual(commands[0]!.params, { key, path: '', after: undefined });
+  assert.deepEqual(commands[0]!.params, { key, path: '', after: undefined, byFile: true, limit: 25 });
   assert.deepEqual(
     payments.map(({ payee }) => payee),
     ['in the list payees', undefined],

@@ -2,7 +2,7 @@
 import type { Mutant } from '../mutant.js';
 
 const FAILOVER = { file: 'library/failover', test: 'library/failover' };
-const FILE = { file: 'cli/payments/file', test: 'cli/payment-file' };
+const FILE = { file: 'service/payment-file/reader', test: 'cli/payment-file' };
 const FINALITY = { file: 'service/ethereum/chain-queries', test: 'payments/payments' };
 
 export const mutants: readonly Mutant[] = [
@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an ambiguous amount is guessed',
     ...FILE,
-    file: 'cli/payments/amounts',
+    file: 'service/payment-file/amounts',
     edits: [["hasPoints && !text.includes(',')", 'true']],
     named: 'an amount that could mean two numbers is refused',
   },

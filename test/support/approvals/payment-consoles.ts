@@ -61,7 +61,7 @@ export class PaymentConsoles {
     );
     for (const act of early) tell(act);
     const { payments } = cluster.at(self);
-    payments.onEnd((payment, _, returns) => tell((to) => to.onPaymentEnd(payment, returns)));
+    payments.onEnd((payment, _, returns, file) => tell((to) => to.onPaymentEnd(payment, returns, file)));
     payments.onHeld((id, reason) => tell((to) => to.onHeld(id, reason)));
   }
 

@@ -48,9 +48,10 @@ export async function mismatchOf(
   const text = await response.text();
   if (described.content === undefined || method === 'HEAD')
     return text === '' ? undefined : 'no body is described';
-  const content = described.content[response.headers.get('content-type') ?? ''];
+  const type = response.headers.get('content-type')?.replace('; charset=utf-8', '') ?? '';
+  const content = described.content[type];
   if (content === undefined) return 'the content type is not described';
-  const { error } = validatorOf(content.schema).safeParse(JSON.parse(text));
+  const { error } = validatorOf(content.schema).safeParse(type === 'text/csv' ? text : JSON.parse(text));
   return error && z.prettifyError(error);
 }
 

@@ -9,11 +9,10 @@ interface Violation {
   readonly nodes: readonly { readonly html: string }[];
 }
 
-/**
- * Returns the serious and critical accessibility violations of the page, in both the light and the dark
- * colour scheme.
- */
-export async function seriousViolations(page: Page): Promise<string[]> {
+export const seriousViolations = (page: Page): Promise<string[]> => violations(page, ['serious', 'critical']);
+
+/** Returns the accessibility violations of the page, in both the light and the dark colour scheme. */
+export async function violations(page: Page, impacts?: readonly string[]): Promise<string[]> {
   // Inject axe-core through the debugger. The content security policy would block a script element, but does
   // not apply to the debugger.
   await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));
@@ -24,8 +23,7 @@ export async function seriousViolations(page: Page): Promise<string[]> {
       "axe.run({ preload: false, resultTypes: ['violations'] }).then(({ violations }) => violations)",
     );
     for (const { id, impact, nodes } of found)
-      if (impact === 'serious' || impact === 'critical')
-        faults.push(`${colorScheme}: ${id}: ${nodes[0]?.html}`);
+      if (impacts?.includes(impact) ?? true) faults.push(`${colorScheme}: ${id}: ${nodes[0]?.html}`);
   }
   return faults;
 }

@@ -54,7 +54,9 @@ export async function confirm(options: ConfirmationOptions): Promise<void> {
     }
   });
   dialog.addEventListener('keydown', (event) => {
-    if (event.key !== 'Enter' || !(event.target instanceof HTMLInputElement)) return;
+    const { key, target } = event;
+    if (key !== 'Enter' || !(target instanceof HTMLInputElement) || ['search', 'file'].includes(target.type))
+      return;
     event.preventDefault();
     yes.click();
   });

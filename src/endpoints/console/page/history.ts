@@ -5,11 +5,12 @@
 import type { EndState } from '../../../storage/history/entry.js';
 import type { HistorySearchResult } from '../sections/history.js';
 import type { HistoryDetails, HistoryRow } from '../sections/history-story.js';
-import { ask, fetchFromDaemon } from './client.js';
+import { ask } from './client.js';
 import { button, buttons, card, empty, field, head, notice, table } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { keyOf, requesterOf } from './messages.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
+import { download, goTo, inLocalDays } from './searching.js';
 import { STATES, stateBadges, stateLabel, story, titleOf } from './story.js';
 import { readable } from './text.js';
 import { capital, list, time } from './words.js';
@@ -19,19 +20,7 @@ const FILTERS = ['text', 'since', 'until', 'key', 'person', 'payee', 'state'] as
 const filtersOf = (query: URLSearchParams): Record<string, string> =>
   Object.fromEntries(FILTERS.flatMap((name) => (query.get(name) ? [[name, query.get(name)!]] : [])));
 
-/**
- * Converts the form's filters to a query for the daemon. The page shows local times, but the daemon would
- * interpret a plain date in UTC. So each date is converted to the start or end of the local day.
- */
-function searchOf(query: URLSearchParams): URLSearchParams {
-  const search = new URLSearchParams(filtersOf(query));
-  for (const [name, clock] of Object.entries({ since: '00:00:00.000', until: '23:59:59.999' })) {
-    const day = search.get(name) ?? '';
-    const moment: string | null = new Date(`${day}T${clock}`).toJSON();
-    if (/^\d{4}-\d\d-\d\d$/.test(day) && moment !== null) search.set(name, moment);
-  }
-  return search;
-}
+const searchOf = (query: URLSearchParams): URLSearchParams => inLocalDays(filtersOf(query));
 
 /**
  * Caches the loaded data while the user stays at one URL. Each navigation creates a new abort signal, so the
@@ -79,10 +68,7 @@ export const HISTORY: ConsolePage<HistorySearchResult | HistoryDetails> = {
     after: (after, { query }) => location.assign(addressOf('history', { ...filtersOf(query), after })),
     async csv(_, { query, state, tell }) {
       tell('Preparing the CSV…');
-      const file = await (await fetchFromDaemon(`/history.csv?${searchOf(query)}`)).blob();
-      const href = URL.createObjectURL(file);
-      element('a', { href, download: `history-${state.status.party}.csv` }).click();
-      setTimeout(() => URL.revokeObjectURL(href), 60_000);
+      await download(`/history.csv?${searchOf(query)}`, `history-${state.status.party}.csv`);
       tell('The CSV contains every request that matches this search.');
     },
   },
@@ -90,11 +76,7 @@ export const HISTORY: ConsolePage<HistorySearchResult | HistoryDetails> = {
     search(form) {
       const typed = new FormData(form);
       const filters = FILTERS.map((name) => [name, String(typed.get(name)).trim()]);
-      const address = addressOf('history', Object.fromEntries(filters));
-      // The browser fires no event if the URL stays the same, so fire the event here. The same search then
-      // runs again, and finds the requests that have ended in the meantime.
-      if (address === location.hash) dispatchEvent(new HashChangeEvent('hashchange'));
-      else location.assign(address);
+      goTo(addressOf('history', Object.fromEntries(filters)));
     },
   },
 };
@@ -187,7 +169,11 @@ function line(row: HistoryRow): { readonly id: string; readonly cells: readonly 
     const names = row.people.flatMap(({ person, decision }) => (decision === wanted ? [person] : []));
     return names.length === 0 ? [] : [`${wanted} by ${list(names)}`];
   };
-  const who = [`Requested by ${requesterOf(row)}`, ...decided('approved'), ...decided('rejected')];
+  const who = [
+    row.sender ? `Sent by ${row.sender} at ${row.from}` : `Requested by ${requesterOf(row)}`,
+    ...decided('approved'),
+    ...decided('rejected'),
+  ];
   return {
     id: `ended-${row.id}`,
     cells: [

@@ -1,105 +1,141 @@
-/** The Payments page. It shows one key's balances, its receiving address, and its payments. */
-import type { PaymentState } from '../../../core/payment.js';
+/** The Payments page. It shows one key's balances and its ledger, and lets senders pay. */
 import type { AccountView, Balances, PaymentsView } from '../sections/payments.js';
 import { ask, ResponseError } from './client.js';
-import {
-  badge,
-  button,
-  buttons,
-  card,
-  empty,
-  field,
-  head,
-  notice,
-  quiet,
-  rows,
-  section,
-  type Tone,
-} from './components.js';
-import { errorText } from './dialogue.js';
+import { button, buttons, empty, field, head, notice, PLAIN, quiet } from './components.js';
+import { confirm, errorText } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
+import { isOpen, ledger, progressBadge, type ShownPayment, TONES } from './ledger.js';
+import { money, totalText } from './money.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { receivingAddress } from './receive.js';
-import { line } from './rules.js';
-import { askToReplace, askToRetry, askToSend, money, recipient } from './send.js';
+import { download, goTo, inLocalDays } from './searching.js';
+import { askToReplace, askToRetry, askToSend } from './send.js';
 import { readable } from './text.js';
-import { capital, fact, time } from './words.js';
-
-type ShownPayment = AccountView['payments'][number];
+import { askForFile } from './upload.js';
+import { capital } from './words.js';
 
 /** How often the page loads open payments again. A new block changes nothing in the daemon's polled state. */
 const OPEN_MILLIS = 5_000;
 
-const TONES = {
-  waiting: 'caution',
-  sent: 'plain',
-  paid: 'good',
-  failed: 'bad',
-  undecided: 'bad',
-} as const satisfies Record<PaymentState, Tone>;
+const FILTERS = ['search', 'state', 'since', 'until', 'to'] as const;
+
+const givenIn = (query: URLSearchParams, ...names: readonly string[]): Record<string, string> =>
+  Object.fromEntries(names.flatMap((name) => (query.get(name) ? [[name, query.get(name)!]] : [])));
+
+const isFiltered = (query: URLSearchParams): boolean => FILTERS.some((name) => query.get(name));
 
 /** The balances of each key, or the text of the error that the daemon gave instead. */
 const knownBalances = new Map<string, Balances | string>();
 const loadingBalances = new Set<string>();
+/** The ids of the payments whose details are open. */
+const expanded = new Set<string>();
+/** A search may read all payments, so it is repeated only for open payments, and after an action. */
+let lastSearch: { readonly signal: AbortSignal; readonly view: PaymentsView } | undefined;
 let nextLoad: ReturnType<typeof setTimeout> | undefined;
 /** Set from a tap until its dialog closes, so that a double tap opens only one dialog. */
 let isAsking = false;
+
+async function load({ query, refresh }: PageContext, signal: AbortSignal): Promise<PaymentsView> {
+  if (lastSearch?.signal === signal && !isAsking) return lastSearch.view;
+  const search = inLocalDays(givenIn(query, 'key', 'file', 'after', ...FILTERS));
+  const view = await ask<PaymentsView>(`/payments?${search}`, undefined, signal);
+  lastSearch = isFiltered(query) ? { signal, view } : undefined;
+  const { key, payments = [], files = [] } = view.account ?? {};
+  // A slow node must not hold back the rest of the page.
+  if (key !== undefined) void loadBalances(key, refresh);
+  clearTimeout(nextLoad);
+  if (payments.some(isOpen) || files.some(({ states }) => states.waiting ?? states.sent))
+    nextLoad = setTimeout(() => {
+      lastSearch = undefined;
+      if (!signal.aborted && !document.hidden) refresh();
+    }, OPEN_MILLIS);
+  return view;
+}
 
 export const PAYMENTS: ConsolePage<PaymentsView> = {
   name: 'payments',
   title: 'Payments',
   icon: 'M3 6h18v12H3zM12 14.5a2.5 2.5 0 1 0 0-5 2.5 2.5 0 0 0 0 5M6.5 12h.01M17.5 12h.01',
-  async load({ query, refresh }, signal) {
-    const view = await ask<PaymentsView>(`/payments?${query}`, undefined, signal);
-    // A slow node must not hold back the rest of the page.
-    if (view.account !== undefined) void loadBalances(view.account.key, refresh);
-    clearTimeout(nextLoad);
-    if (view.account?.payments.some(isOpen))
-      nextLoad = setTimeout(() => signal.aborted || document.hidden || refresh(), OPEN_MILLIS);
-    return view;
-  },
-  draw(pageContext, view) {
+  load,
+  draw({ query }, view) {
     if (view === undefined) return head('Payments');
     const { account } = view;
     if (account === undefined) return [head('Payments'), empty('No key signs Ethereum transactions.')];
-    const { key, name, noSend } = account;
+    const { key, name, noSend, files } = account;
+    const file = query.has('file') ? files[0] : undefined;
+    const maySend = noSend === undefined && assetsOf(key).length > 0;
     return [
-      head(
-        'Payments',
-        `Key ${name}`,
-        ...(noSend === undefined && assetsOf(key).length > 0
-          ? [button('Send…', 'send', '', { class: 'first' })]
-          : []),
-      ),
-      keyChoice(view.keys, account),
-      element(
-        'div',
-        { id: 'account', class: 'cards account' },
-        card(element('h2', {}, 'Balances'), balanceList(knownBalances.get(key))),
-        card(element('h2', {}, 'Receive'), receivingAddress(account.address)),
-      ),
+      file
+        ? [
+            element('a', { class: 'back', href: addressOf('payments', { key }) }, 'All payments'),
+            head(readable(file.name), [`${totalText(file.totals)} `, progressBadge(file)]),
+          ]
+        : [
+            head(
+              'Payments',
+              `Key ${name}`,
+              button('Receive…', 'receive'),
+              maySend
+                ? [button('Upload CSV…', 'upload'), button('Send…', 'send', '', { class: 'first' })]
+                : undefined,
+            ),
+            element('div', { id: 'balances' }, balanceList(knownBalances.get(key))),
+          ],
+      searchForm(query, view.keys, account),
+      results(query, account),
       noSend && element('p', { id: 'no-send', class: 'quiet small' }, sentences(noSend)),
-      paymentList(account, pageContext),
     ];
   },
   actions: {
-    async copy(text, { tell }) {
-      await navigator.clipboard.writeText(text).catch(() => {
-        throw new Error('the browser did not allow copying: tap the address to select it');
-      });
-      tell('Copied the address.');
+    details(id, { refresh }) {
+      if (!expanded.delete(id)) expanded.add(id);
+      refresh();
     },
+    async csv(_, { query, tell }, view) {
+      const { key, name } = view!.account!;
+      tell('Preparing the CSV…');
+      await download(
+        `/payments.csv?${inLocalDays({ ...givenIn(query, 'file', ...FILTERS), key })}`,
+        `payments-${name}.csv`,
+      );
+      tell(isFiltered(query) ? 'The CSV has every payment that matches this search.' : 'The CSV is saved.');
+    },
+    receive: (_, { tell }, view) =>
+      once(() =>
+        confirm({
+          title: `Receive at ${view!.account!.name}`,
+          content: receivingAddress(view!.account!.address),
+          verb: 'Copy address',
+          dismissal: 'Close',
+          async act() {
+            await copy(view!.account!.address);
+            tell('Copied the address.');
+          },
+        }),
+      ),
     send: (_, pageContext, view) =>
       once(() => askToSend(view!.account!, assetsOf(view!.account!.key), pageContext)),
+    upload: (_, pageContext, view) =>
+      once(() => askForFile(view!.account!, assetsOf(view!.account!.key), pageContext)),
     retry: (id, pageContext, view) => once(() => askToRetry(view!.account!, withId(view, id), pageContext)),
     'speed-up': (id, pageContext, view) =>
       once(() => askToReplace('speed-up', withId(view, id), pageContext)),
     cancel: (id, pageContext, view) => once(() => askToReplace('cancel', withId(view, id), pageContext)),
   },
   forms: {
-    key: (form) => location.assign(addressOf('payments', { key: String(new FormData(form).get('key')) })),
+    search(form, { query }, view) {
+      const typed = new FormData(form);
+      const filters = Object.fromEntries(FILTERS.map((name) => [name, String(typed.get(name)).trim()]));
+      const key = String(typed.get('key') ?? view!.account!.key);
+      goTo(addressOf('payments', { key, ...givenIn(query, 'file'), ...filters }));
+    },
   },
 };
+
+const copy = (text: string): Promise<void> =>
+  navigator.clipboard.writeText(text).catch(() => {
+    throw new Error('the browser did not allow copying: tap the address to select it');
+  });
 
 async function once(askUser: () => Promise<unknown>): Promise<void> {
   if (isAsking) return;
@@ -113,8 +149,6 @@ async function once(askUser: () => Promise<unknown>): Promise<void> {
 
 const withId = (view: PaymentsView | undefined, id: string): ShownPayment =>
   view!.account!.payments.find((each) => each.id === id)!;
-
-const isOpen = ({ state }: ShownPayment): boolean => state === 'waiting' || state === 'sent';
 
 const sentences = ({ message, hint }: NonNullable<AccountView['problem']>): string =>
   `${capital(message)}.${hint ? ` ${capital(hint)}` : ''}`;
@@ -144,123 +178,107 @@ function balance(number: string, asset: string): DomContent {
 }
 
 function balanceList(balances: Balances | string | undefined): DomContent {
-  if (balances === undefined) return quiet('Loading…');
   if (typeof balances === 'string') return notice('caution', balances);
-  if (balances.length === 0)
-    return quiet(
-      'No chain has a node. An operator can add one: ',
-      element('code', {}, 'ecdsa-mpc nodes add URL'),
+  const items = balances?.map(({ asset, chainName, amount, problem = 'no answer' }) =>
+    element(
+      'li',
+      {},
+      element('span', { class: 'balance amount' }, amount === undefined ? asset : balance(amount, asset)),
+      quiet(` on ${chainName}`),
+      amount === undefined
+        ? element('span', { class: 'warning small' }, ' is unknown: ', readable(problem))
+        : undefined,
+    ),
+  );
+  const without = balances
+    ? ['No chain has a node. An operator can add one: ', element('code', {}, 'ecdsa-mpc nodes add URL')]
+    : 'Loading the balances…';
+  return element(
+    'ul',
+    { class: 'balances', 'aria-label': 'Balances' },
+    items?.length ? items : element('li', { class: 'quiet' }, without),
+  );
+}
+
+function searchForm(query: URLSearchParams, keys: PaymentsView['keys'], shown: AccountView): HTMLElement {
+  const input = (name: string, attributes: Record<string, string>): HTMLElement =>
+    element('input', { ...PLAIN, name, value: query.get(name) ?? '', maxlength: '200', ...attributes });
+  const select = (
+    name: string,
+    chosen: string | null,
+    options: readonly (readonly string[])[],
+    label?: string,
+  ): HTMLElement =>
+    element(
+      'select',
+      { name, 'aria-label': label },
+      options.map(([value, text]) =>
+        element('option', { value, selected: value === chosen ? '' : undefined }, text),
+      ),
     );
-  return rows(
-    balances.map(({ asset, chainName, amount, problem = 'no answer' }) =>
+  const all = keys.some(({ key }) => key === shown.key) ? keys : [shown, ...keys];
+  const states = [['', 'Any'], ...Object.keys(TONES).map((state) => [state, capital(state)])];
+  return element(
+    'form',
+    { id: 'ledger-search', role: 'search', 'data-do': 'search' },
+    element(
+      'div',
+      { class: 'inline' },
+      all.length < 2 || query.has('file')
+        ? undefined
+        : select(
+            'key',
+            shown.key,
+            all.map(({ key, name }) => [key, name]),
+            'Key',
+          ),
+      input('search', { type: 'search', 'aria-label': 'Search', placeholder: 'Payee, note, id, amount' }),
+      element('button', {}, all.length < 2 ? 'Search' : 'Show'),
+      isFiltered(query)
+        ? element(
+            'a',
+            { class: 'button', href: addressOf('payments', { key: shown.key, ...givenIn(query, 'file') }) },
+            'Clear',
+          )
+        : undefined,
+      button('Export CSV', 'csv'),
+    ),
+    element(
+      'details',
+      { open: FILTERS.some((name) => name !== 'search' && query.get(name)) ? '' : undefined },
+      element('summary', { class: 'small' }, 'Filters'),
       element(
-        'li',
-        {},
-        line(
-          element('span', { class: 'balance amount' }, amount === undefined ? asset : balance(amount, asset)),
-          quiet(chainName),
-        ),
-        amount === undefined
-          ? element('p', { class: 'warning small' }, 'Unknown: ', readable(problem))
-          : undefined,
+        'div',
+        { class: 'filters' },
+        field('From', input('since', { type: 'date' })),
+        field('Until', input('until', { type: 'date' })),
+        field('State', select('state', query.get('state') ?? '', states)),
+        field('Payee', input('to', { placeholder: 'Name or address' })),
       ),
     ),
   );
 }
 
-function keyChoice(keys: PaymentsView['keys'], shown: AccountView): DomContent {
-  const all = keys.some(({ key }) => key === shown.key) ? keys : [shown, ...keys];
-  const options = all.map(({ key, name }) =>
-    element('option', { value: key, selected: key === shown.key ? '' : undefined }, name),
-  );
-  return all.length < 2
-    ? undefined
-    : element(
-        'form',
-        { id: 'key-choice', class: 'inline finder', 'data-do': 'key' },
-        field('Key', element('select', { name: 'key' }, options)),
-        element('button', {}, 'Show'),
-      );
-}
-
-function paymentList(
-  { key, payments, next, problem, noSend, mayCancel }: AccountView,
-  { query }: PageContext,
-): DomContent {
+function results(query: URLSearchParams, account: AccountView): DomContent {
+  const { key, payments, next, problem } = account;
   const link = (text: string, after?: string): DomContent =>
-    element('a', { class: 'button', href: addressOf('payments', { key, after }) }, text);
-  return section(
-    query.has('after') ? 'Older payments' : 'Latest payments',
+    element(
+      'a',
+      { class: 'button', href: addressOf('payments', { key, ...givenIn(query, 'file', ...FILTERS), after }) },
+      text,
+    );
+  const isWhole = !isFiltered(query) && !query.has('file');
+  const nothing = !isWhole
+    ? 'No payment matches the search.'
+    : query.has('after')
+      ? 'There are no older payments.'
+      : 'No payments yet.';
+  return [
     problem !== undefined
       ? notice('bad', sentences(problem))
       : payments.length === 0
-        ? empty('No payments yet.')
-        : card(rows(payments.map((payment) => item(payment, mayCancel, noSend === undefined)))),
-    buttons(query.has('after') ? link('Latest') : undefined, next && link('Older', next)),
-  );
-}
-
-const requestLink = (id: string, text: string): HTMLElement =>
-  element('a', { href: addressOf(`requests/${id}`) }, text);
-
-/** The payment's reason says what it waits behind, unless something else holds it back too. */
-const behindNotice = ({ behind, reason }: ShownPayment): DomContent =>
-  behind === undefined || reason?.includes(`the nonce ${behind.nonce}`)
-    ? undefined
-    : notice(
-        'caution',
-        behind.payment === undefined
-          ? `Waits until the nonce ${behind.nonce} is used`
-          : `Waits behind the payment ${behind.payment}`,
-      );
-
-function replacementNotice({ replacement }: ShownPayment): DomContent {
-  if (replacement === undefined) return undefined;
-  const { kind, state, reason, request } = replacement;
-  const progress = { waiting: 'is waiting', sent: 'has been sent', failed: 'has failed' }[state];
-  return notice(
-    state === 'failed' ? 'bad' : 'plain',
-    `The ${kind === 'cancel' ? 'cancellation' : 'speed-up'} ${progress}`,
-    reason && [': ', readable(reason)],
-    '. ',
-    request && requestLink(request, 'Open its request'),
-  );
-}
-
-function item(payment: ShownPayment, mayCancel: boolean, maySend: boolean): HTMLElement {
-  const { id, state, reason, hash, fee, feeAsset = '', block, request, note, by, client, party } = payment;
-  const asker = by ?? (client === undefined ? 'the operator' : `the client ${client}`);
-  const action = (text: string, name: string, look?: string): DomContent =>
-    button(`${text}…`, name, id, { class: look, 'aria-label': `${text} ${id}` });
-  return element(
-    'li',
-    // A payment's id can contain quotes, and `update` puts an element's id into a selector.
-    { id: `payment-${encodeURIComponent(id)}`, class: 'payment' },
-    line(
-      element('h3', {}, `${money(payment.amount, payment.asset)} `, quiet(`on ${payment.chainName}`)),
-      badge(state, TONES[state]),
-    ),
-    reason && notice(state === 'sent' ? 'caution' : TONES[state], readable(capital(reason))),
-    behindNotice(payment),
-    isOpen(payment) ? replacementNotice(payment) : undefined,
-    element(
-      'dl',
-      {},
-      fact('to', recipient(payment)),
-      fact('id', id),
-      note && fact('note', readable(note)),
-      fact('asked by', [`${asker} at ${party}, `, time(payment.since)]),
-      hash && fact('hash', element('code', {}, hash)),
-      fee && fact('fee', money(fee, feeAsset)),
-      block === undefined ? undefined : fact('block', `${block}${payment.final ? '' : ', not final yet'}`),
-      request && fact('request', requestLink(request, 'Open the request')),
-    ),
-    maySend && state === 'failed' ? buttons(action('Retry', 'retry')) : undefined,
-    mayCancel && payment.actions.length > 0
-      ? buttons(
-          maySend && payment.actions.includes('speed-up') ? action('Speed up', 'speed-up') : undefined,
-          action('Cancel', 'cancel', 'danger'),
-        )
-      : undefined,
-  );
+        ? empty(nothing)
+        : ledger(account, expanded, isWhole),
+    buttons(query.has('after') ? link('First page') : undefined, next && link('Next page', next)),
+  ];
 }

@@ -1,5 +1,5 @@
 /** The receiving address of an account, as text and as a QR code. */
-import { address, button, buttons } from './components.js';
+import { address } from './components.js';
 import { element, svgElement } from './elements.js';
 import { encodeQR } from './qr.js';
 
@@ -20,9 +20,4 @@ function qrCode(text: string): SVGElement {
 }
 
 export const receivingAddress = (text: string): HTMLElement =>
-  element(
-    'div',
-    { class: 'receive' },
-    qrCode(text),
-    element('div', {}, element('p', {}, address(text)), buttons(button('Copy address', 'copy', text))),
-  );
+  element('div', { class: 'receive' }, qrCode(text), element('div', {}, address(text)));

@@ -1,19 +1,34 @@
 /** Renders an open request for approvers. */
-import type { CommandResult } from '../../../service/schemas.js';
+import type { PaymentRow } from '../payment-rows.js';
 import type { RuleProgress } from '../progress.js';
+import type { RequestDetails } from '../sections/requests.js';
 import type { ConsoleState } from '../state.js';
-import { badge, buttons, notice } from './components.js';
+import { address, badge, buttons, notice } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotices } from './messages.js';
+import { feeCeiling, money } from './money.js';
 import { addressOf } from './page.js';
-import { plainOf, type TextSegment } from './segments.js';
+import { dialogRows, paymentRows, remarkBadges } from './payment-rows.js';
+import { plainOf, type TextSegment, textSegments } from './segments.js';
 import { amount, readable, renderSegments } from './text.js';
 import { capital, count, fact, list, shortId, time } from './words.js';
 
 export type ConsoleRequest = ConsoleState['requests'][number];
-export type RequestMessages = CommandResult<'request'>['messages'];
+export type RequestContent = Pick<RequestDetails, 'messages' | 'rows'>;
+
+function paymentTitle({ count: rows, first, file }: NonNullable<ConsoleRequest['payments']>): string {
+  if (rows > 1) return `${amount(String(rows))} payments${file ? ` in “${file.name}”` : ''}`;
+  return `${money(first.amount, first.asset)} to ${first.payee ?? 'an address that is not listed'}`;
+}
+
+function askerOf(request: ConsoleRequest): string {
+  const { payments, from, client } = request;
+  if (payments === undefined) return `Requested by ${requesterOf(request)}`;
+  return `Sent by ${payments.by ?? (client === undefined ? 'the operator' : `the client ${client}`)} at ${from}`;
+}
 
 function titleSegments(request: ConsoleRequest): TextSegment[] {
+  if (request.payments !== undefined) return textSegments(paymentTitle(request.payments));
   const { contents, more = 0, summary, kind, isSpelt, operation } = request;
   const only = contents.length + more === 1 ? contents[0] : undefined;
   // `inWords` makes the daemon's texts easier to read, for example by putting `And(…)` in words. It
@@ -36,22 +51,26 @@ export const heading = (request: ConsoleRequest): DomContent => [
     'p',
     { class: 'about' },
     request.key === undefined ? undefined : badge(['key ', element('strong', {}, keyOf(request))]),
-    element('span', {}, `Requested by ${requesterOf(request)}, `, time(request.since)),
-    shortId(request.id),
+    element('span', {}, `${askerOf(request)}, `, time(request.since)),
+    request.payments ? undefined : shortId(request.id),
   ),
   element('h3', {}, renderSegments(titleSegments(request))),
 ];
 
 /**
  * Renders the content of a request: its risk warnings, each message as this daemon has decoded it, and the
- * requester's note.
+ * requester's note. Plain payments are shown as people think of them, and decoded on demand.
  */
-export function content(request: ConsoleRequest, messages: RequestMessages | undefined): DomContent {
-  const facts = [noteFact(request.note), signers(request)].filter((each) => each !== undefined);
-  return [
+export function content(
+  request: ConsoleRequest,
+  loaded: RequestContent | undefined,
+  isDialog = false,
+): DomContent {
+  const { messages, rows } = loaded ?? {};
+  const notices = [
     riskNotices(request.warnings),
     earlierRejections(request),
-    request.paymentWarnings?.map((text) => notice('caution', `${capital(text)}.`)),
+    paymentWarnings(request),
     request.voids.map((text) => notice('caution', `${capital(text)}.`)),
     request.predecessors?.map((id) =>
       notice(
@@ -61,12 +80,62 @@ export function content(request: ConsoleRequest, messages: RequestMessages | und
         ', whose approvals do not count for it.',
       ),
     ),
-    totalLine(request),
-    messages === undefined
-      ? element('p', { class: 'quiet' }, 'Decoding…')
-      : messagesOf(messages, request.isSpelt),
-    facts.length === 0 ? undefined : element('dl', {}, facts),
   ];
+  if (messages === undefined)
+    return [notices, totalLine(request), element('p', { class: 'quiet' }, 'Decoding…')];
+  if (rows === undefined) {
+    const facts = [noteFact(request.note), signers(request)].filter((each) => each !== undefined);
+    const decoded = messagesOf(messages, request.isSpelt);
+    return [notices, totalLine(request), decoded, facts.length === 0 ? undefined : element('dl', {}, facts)];
+  }
+  const [row] = rows as [PaymentRow];
+  const technical = element(
+    'details',
+    { class: 'small' },
+    element('summary', {}, rows.length > 1 || row.payee === undefined ? 'Details' : 'Address and details'),
+    messagesOf(messages, request.isSpelt),
+    element('dl', {}, fact('request', element('code', {}, request.id)), signers(request)),
+    element(
+      'p',
+      { class: 'quiet' },
+      `Ids, notes, and the names of the sender and the file are the word of ${request.from}.`,
+    ),
+  );
+  if (rows.length === 1) return [onePayment(row), notices, technical];
+  const list = isDialog ? dialogRows(rows) : paymentRows(`rows-${request.id}`, rows);
+  return [
+    totalLine(request),
+    notices,
+    list,
+    element('p', { class: 'quiet small' }, `Fees: ${feesOf(rows)}.`),
+    technical,
+  ];
+}
+
+const onePayment = (row: PaymentRow): DomContent => [
+  row.payee === undefined ? element('p', {}, address(row.to)) : undefined,
+  row.note && element('blockquote', {}, readable(row.note)),
+  // A notice below tells of a duplicate at more length.
+  element('p', {}, remarkBadges(row, ['duplicate'])),
+  element(
+    'p',
+    { class: 'quiet' },
+    `${row.id} · ${row.chainName}${row.path && ` · from the derived key ${row.path}`} · fee ${feesOf([row])}`,
+  ),
+];
+
+function feesOf(rows: readonly PaymentRow[]): string {
+  const sums = new Map<string, number>();
+  for (const { maxFee, feeAsset } of rows) sums.set(feeAsset, (sums.get(feeAsset) ?? 0) + Number(maxFee));
+  return list(Array.from(sums, ([asset, sum]) => feeCeiling(sum, asset)));
+}
+
+/** The rows of a file have their own remarks, so its further warnings need not push them off the screen. */
+function paymentWarnings({ paymentWarnings: all = [], payments }: ConsoleRequest): DomContent {
+  const notices = all.map((text) => notice('caution', `${capital(text)}.`));
+  if (notices.length < 2 || (payments?.count ?? 1) === 1) return notices;
+  const more = element('summary', { class: 'unlisted' }, count(notices.length - 1, 'more warning'));
+  return [notices[0], element('details', {}, more, notices.slice(1))];
 }
 
 const totalLine = ({ total }: ConsoleRequest): DomContent =>

@@ -2,7 +2,6 @@
  * The Requests page. It groups the open requests into those that wait for the signed-in approver, those that
  * wait for others, and those in progress.
  */
-import type { CommandResult } from '../../../service/schemas.js';
 import type { HistoryDetails } from '../sections/history-story.js';
 import type { ConsoleState } from '../state.js';
 import { ask } from './client.js';
@@ -18,7 +17,7 @@ import {
   content,
   heading,
   progressLine,
-  type RequestMessages,
+  type RequestContent,
   title,
 } from './request.js';
 import { story } from './story.js';
@@ -30,13 +29,13 @@ const HISTORY_MILLIS = 1_000;
  * A cache of the decoded messages of open requests, by request id. The messages of a request never change,
  * because its id is computed from them.
  */
-const messageCache = new Map<string, RequestMessages>();
+const messageCache = new Map<string, RequestContent>();
 /**
  * The `version` of each entry of `messageCache`: the hash of the approval policy, and the request's
  * summaries. An entry is fetched again when its version changes. A new policy can change how the same message
  * is shown, for example by giving an address a name.
  */
-const fetchedWith = new WeakMap<RequestMessages, string>();
+const fetchedWith = new WeakMap<RequestContent, string>();
 
 export const REQUESTS: ConsolePage<HistoryDetails | null> = {
   name: 'requests',
@@ -190,7 +189,7 @@ function askToDecide(
     title: `${verb} this request?`,
     content: [
       heading(request),
-      element('div', { class: 'content' }, content(request, messageCache.get(id))),
+      element('div', { class: 'content' }, content(request, messageCache.get(id), true)),
       isApproval ? undefined : field('Reason (optional; the requester and all parties see it)', reason),
       notice(
         'plain',
@@ -215,11 +214,11 @@ async function fetchMessages({ requests, approvals }: ConsoleState): Promise<voi
     if (!requests.some((request) => request.id === id)) messageCache.delete(id);
   for (const { id, contents } of requests) {
     const version = JSON.stringify([approvals.hash, contents]);
-    if (fetchedWith.get(messageCache.get(id) ?? []) === version) continue;
+    if (messageCache.has(id) && fetchedWith.get(messageCache.get(id)!) === version) continue;
     try {
-      const { messages } = await ask<CommandResult<'request'>>(`/requests/${id}`);
-      messageCache.set(id, messages);
-      fetchedWith.set(messages, version);
+      const loaded = await ask<RequestContent>(`/requests/${id}`);
+      messageCache.set(id, loaded);
+      fetchedWith.set(loaded, version);
     } catch {
       // Ignore the error. Either the request has ended in the meantime, or the next poll of the state will
       // report the problem.

@@ -6,28 +6,21 @@ import type { AccountView, Balances } from '../sections/payments.js';
 import type { PaymentAction } from '../sections/sending.js';
 import { Challenges } from './challenges.js';
 import { ask, ResponseError } from './client.js';
-import { address, field, notice, PLAIN, quiet } from './components.js';
+import { field, notice, PLAIN, quiet } from './components.js';
 import { type ConfirmationOptions, confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
+import { feeCeiling, money, recipient, roundedFee } from './money.js';
 import type { PageContext } from './page.js';
 import { signAsPerson } from './passkeys.js';
-import { amount, readable } from './text.js';
+import { readable } from './text.js';
 import { fact } from './words.js';
 
 type DryRun = PaymentResult<'pay-dry-run'>;
 
-export const money = (number: string, asset: string): string => `${amount(number)} ${asset}`;
-
-export const recipient = ({ to, payee }: Pick<Payment, 'to' | 'payee'>): DomContent => [
-  address(to),
-  ' ',
-  element('span', { class: payee === undefined ? 'unlisted' : 'listed' }, `(${payee ?? 'not in any list'})`),
-];
-
 /**
  * Shows a dialog whose button prompts for the passkey and performs the action. Returns whether that happened.
  */
-async function confirmWithPasskey(
+export async function confirmWithPasskey(
   action: PaymentAction,
   dialog: Omit<ConfirmationOptions, 'act'>,
   { state, tell, refresh }: PageContext,
@@ -61,7 +54,8 @@ async function confirmWithPasskey(
   return isDone;
 }
 
-function outcomeOf({ kind }: PaymentAction, { id, state, replacement }: Payment): string {
+function outcomeOf({ kind }: PaymentAction, { id, state, replacement, file }: Payment): string {
+  if (kind === 'send-file') return `Submitted: the file${file ? ` ${file.name}` : ''}.`;
   if (state === 'failed')
     return kind === 'cancel' ? `Cancelled: the payment ${id}.` : `The payment ${id} has failed.`;
   if (state === 'paid' || state === 'undecided') return `The payment ${id} is ${state}.`;
@@ -166,7 +160,7 @@ const ruleLines = ({ rules }: DryRun['requests'][number]['verdict']): DomContent
     .filter(({ state }) => state !== 'refuses')
     .map(({ rule, description }) => fact('rule', [readable(rule), element('br'), quiet(description)]));
 
-const budgetLines = ({ budgets = [] }: DryRun['requests'][number]['verdict']): DomContent =>
+export const budgetLines = ({ budgets = [] }: DryRun['requests'][number]['verdict']): DomContent =>
   budgets.map(({ budget, period, unit, left }) =>
     fact('budget', [
       readable(budget),
@@ -176,12 +170,12 @@ const budgetLines = ({ budgets = [] }: DryRun['requests'][number]['verdict']): D
   );
 
 /** A denied payment would use up its id, so the form reports the denial instead of submitting the payment. */
-function denial({ summary, rules }: DryRun['requests'][number]['verdict']): Error {
-  const reasons = rules.map(({ rule, reasons }) => `“${rule}”: ${reasons.join(', and ')}`);
+function denial({ summary, cause, rules }: DryRun['requests'][number]['verdict']): Error {
+  if (cause !== undefined) return new Error(`${cause}. The payment would be denied`);
+  const [closest] = rules.toSorted((a, b) => a.reasons.length - b.reasons.length);
+  const text = summary.replace('The request would', 'The payment would').replace(/\.$/, '');
   return new Error(
-    [summary.replace('The request would', 'The payment would').replace(/\.$/, ''), ...reasons].join(
-      '. Rule ',
-    ),
+    closest ? `${text}. The closest rule is “${closest.rule}”: ${closest.reasons.join(', and ')}` : text,
   );
 }
 
@@ -214,9 +208,9 @@ function confirmToSend(
           fact('network', chainName),
           fact('from', name),
           fact('fee', [
-            `about ${money(fee, feeAsset)}`,
+            `about ${roundedFee(fee, feeAsset)}`,
             element('br'),
-            quiet(`at most ${money(maxFee, feeAsset)}`),
+            quiet(feeCeiling(maxFee, feeAsset)),
           ]),
           fact('id', id),
           note && fact('note', element('bdi', {}, note)),

@@ -149,7 +149,13 @@ function steps(details: HistoryDetails): DomContent {
   const deciders: Readonly<Record<string, string>> = DECIDERS;
   const decider = details.isOutdated ? undefined : by && `Decided at this party by ${deciders[by] ?? by}`;
   return [
-    step('plain', [strong(requesterOf(details)), ' submitted the request'], since),
+    step(
+      'plain',
+      details.sender
+        ? [strong(details.sender), ` sent it, according to ${details.from}`]
+        : [strong(requesterOf(details)), ' submitted the request'],
+      since,
+    ),
     batchOperationId &&
       step(
         'plain',

@@ -5,12 +5,12 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
+import { hasWords, searchForm, wordsOf } from '../../../core/search.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import { payeesOf } from '../../../storage/history/describe-message.js';
 import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { filterOf, filterSchema } from '../../../storage/history/filter.js';
 import { search } from '../../../storage/history/search.js';
-import { searchForm } from '../escapes.js';
 import { keyNameOf, nameOf, partsOf, storedCopyOf } from './history-story.js';
 
 /**
@@ -41,28 +41,20 @@ export function entriesOf(
   const { clock, store } = context;
   const name = payee === undefined || ADDRESS.test(payee.trim()) ? undefined : payee.trim();
   const filter = filterOf({ ...others, payee: name === undefined ? payee : undefined }, clock.now());
-  const words = text.split(/\s+/).filter(Boolean).map(formsOf);
+  const words = wordsOf(text);
   const matchesPayeeName = (entry: StoredHistoryEntry): boolean =>
-    name === undefined || has(payeeNames(context, entry).join('\n'), [formsOf(name)]);
+    name === undefined || hasWords(payeeNames(context, entry).join('\n'), [[searchForm(name)]]);
   return (async function* () {
     await context.synced();
     let turn = clock.millis();
     for await (const entry of search(filter, { folder: store.folder, signal, warn })) {
-      if (matchesPayeeName(entry) && (words.length === 0 || has(textOf(context, entry), words))) yield entry;
+      if (matchesPayeeName(entry) && (words.length === 0 || hasWords(textOf(context, entry), words)))
+        yield entry;
       if (clock.millis() - turn < TURN_MILLIS) continue;
       await setImmediate();
       turn = clock.millis();
     }
   })();
-}
-
-/** Returns the forms of a search word: as it was typed and, for an amount, without thousands separators. */
-const formsOf = (word: string): string[] =>
-  [word, /^[\d,.]+$/.test(word) ? word.replace(/(?<=\d),(?=\d{3})/g, '') : word].map(searchForm);
-
-function has(text: string, words: readonly (readonly string[])[]): boolean {
-  const searched = searchForm(text);
-  return words.every((forms) => forms.some((form) => searched.includes(form)));
 }
 
 const payeeNames = (context: PublicContext, entry: StoredHistoryEntry): string[] =>

@@ -38,6 +38,8 @@ export interface HistoryRow
     'id' | 'time' | 'from' | 'client' | 'operation' | 'state' | 'key' | 'keyName' | 'note' | 'transaction'
   > {
   readonly title: string;
+  /** The person who has sent its payments, according to the requester. */
+  readonly sender: string | undefined;
   readonly marks: readonly Mark[];
   /** The type of the message that the title describes. */
   readonly kind: string | undefined;
@@ -180,6 +182,7 @@ export function rowOf(
     key,
     keyName: keyNameOf(context, entry),
     proposer: proposerIn({ operation, from, client, note }),
+    sender: entry.messages?.[0]?.payment?.by,
     isOutdated: isOutdatedProposal(entry),
     isOnlyHere,
     outcome: isOnlyHere ? reported : undefined,

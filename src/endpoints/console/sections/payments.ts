@@ -5,26 +5,37 @@ import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { chainName } from '../../../content/ethereum/assets.js';
 import { asMpcError, MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
-import { hasEnded, type Payment } from '../../../core/payment.js';
+import { type FileProgress, hasEnded, type Payment } from '../../../core/payment.js';
 import { chooseKey } from '../../../party/choose-key.js';
 import { inForce, isPending } from '../../../party/sharings.js';
 import { printId } from '../../../protocol/key-share.js';
+import { ledgerCsv } from '../../../service/ledger/csv.js';
 import { parse } from '../../../service/parse.js';
-import type { PaymentResult } from '../../../service/payment-schemas.js';
+import {
+  ledgerFilterSchema,
+  type PaymentParams,
+  type PaymentResult,
+} from '../../../service/payment-schemas.js';
 import type { Service } from '../../../service/service.js';
 import { nameOf } from '../../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';
 import { addressesIn } from './keys.js';
-import type { ConsoleCall, ConsoleSection } from './section.js';
+import { type ConsoleCall, type ConsoleSection, Download } from './section.js';
 import { hasSend, senderOf } from './sender.js';
 import { paymentChallenge, perform, review, withLabel } from './sending.js';
+import { preview } from './uploads.js';
 
 /** How long all windows share one answer of the nodes about a key's balances. */
 export const BALANCES_MILLIS = 30_000;
 /** The maximum number of keys to choose from. The Keys page has a link for each of the others. */
 const MAX_CHOICES = 100;
 
-const querySchema = z.strictObject({ key: z.string().max(80).optional(), after: z.string().optional() });
+/** How many entries a page has. One file shows more of its rows. */
+const [PAGE_SIZE, FILE_PAGE_SIZE] = [25, 100];
+
+const filterSchema = ledgerFilterSchema.omit({ path: true });
+const querySchema = filterSchema.extend({ after: z.string().max(80).optional() });
+type Query = z.output<typeof querySchema>;
 
 /** The description of an error. The page gets `message` with escapes (see `shownJson`). */
 interface Problem {
@@ -52,7 +63,13 @@ export interface AccountView {
   readonly payments: readonly (Payment & {
     readonly chainName: string;
     readonly actions: readonly Change[];
+    /** The transaction's page at the block explorer, if the policy names one. */
+    readonly explorer: string | undefined;
   })[];
+  /**
+   * Without a filter, one of these stands in the place of its payment. With the filter `file`, it is that.
+   */
+  readonly files: readonly FileProgress[];
   readonly next: string | undefined;
   /** Why the payments cannot be listed. */
   readonly problem: Problem | undefined;
@@ -112,23 +129,57 @@ const cacheOf = memoized(
   ): { mined?: string; latest?: { until: number; readonly balances: Promise<Balances> } | undefined } => ({}),
 );
 
-async function describeAccount(call: ConsoleCall, listed: ListedKey, after?: string): Promise<AccountView> {
-  const { service, user } = call;
+type Page = Pick<AccountView, 'files' | 'next'> & { readonly payments: readonly Payment[] };
+
+/** The empty path leaves out derived accounts, whose payments can have the same ids as this account's. */
+async function pageOf(
+  { service, user }: ConsoleCall,
+  key: string,
+  { key: _, after, ...filter }: Query,
+): Promise<Page> {
+  const list = (
+    params: Query & Pick<PaymentParams<'payments'>, 'limit' | 'byFile'>,
+  ): Promise<PaymentResult<'payments'>> => service.run('payments', { ...params, key, path: '' }, user);
+  const byFile = Object.keys(filter).length === 0 || undefined;
+  const size = filter.file === undefined ? PAGE_SIZE : FILE_PAGE_SIZE;
+  const [payments, files]: [Payment[], FileProgress[]] = [[], []];
+  let next = after;
+  do {
+    user.signal.throwIfAborted();
+    const page = await list({ ...filter, byFile, after: next, limit: size - payments.length });
+    payments.push(...page.payments);
+    files.push(...(page.files ?? []));
+    ({ next } = page);
+  } while (next !== undefined && payments.length < size);
+  if (filter.file !== undefined)
+    files.push(...((await list({ file: filter.file, byFile: true })).files ?? []));
+  return { payments, files, next };
+}
+
+function explorerOf({ chain, hash }: Payment, policy: ApprovalPolicy | undefined): string | undefined {
+  const { explorer } = policy?.chains.find((each) => each.chain === chain) ?? {};
+  return explorer && hash && `${explorer.replace(/\/+$/, '')}/tx/${hash}`;
+}
+
+async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Query): Promise<AccountView> {
+  const { service } = call;
   const { self, store, policyApprovals } = service.context;
   const { policy } = policyApprovals.file;
   const [key, name] = [printId(listed.keyId), nameOf(listed)];
   const address = hasAccount(listed) ? (await addressesIn(store, listed)).ethereum : undefined;
   if (address === undefined) throw new MpcError('USAGE', `the key ${name} signs no Ethereum transactions`);
-  // The empty path leaves out derived accounts, whose payments can have the same ids as this account's. The
-  // receiving address needs neither nodes nor peers, so it is shown even if the list fails.
-  const { payments, next, problem } = await service.run('payments', { key, path: '', after }, user).then(
-    ({ payments, next }) => ({ payments, next, problem: undefined }),
-    (error: unknown) => ({ payments: [], next: undefined, problem: problemOf(error) }),
+  // The receiving address needs neither nodes nor peers, so it is shown even if the list fails.
+  const { payments, files, next, problem } = await pageOf(call, key, query).then(
+    (page) => ({ ...page, problem: undefined }),
+    (error: unknown) => ({ payments: [], files: [], next: undefined, problem: problemOf(error) }),
   );
-  if (after === undefined && problem === undefined) {
+  if (Object.keys(query).every((name) => name === 'key') && problem === undefined) {
     // A payment that is shown as paid must not stand beside the balance from before it.
     const cache = cacheOf(service, key);
-    const mined = payments.flatMap(({ block, hash }) => (block === undefined ? [] : [hash])).join();
+    const mined = [
+      ...payments.flatMap(({ block, hash }) => (block === undefined ? [] : hash)),
+      ...files.map(({ states }) => states.paid),
+    ].join();
     if (mined !== (cache.mined ?? mined)) cache.latest = undefined;
     cache.mined = mined;
   }
@@ -143,7 +194,9 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, after?: str
       ...withLabel(payment, policy),
       chainName: chainName(payment.chain, policy),
       actions: actionsFor(payment, self),
+      explorer: explorerOf(payment, policy),
     })),
+    files,
     next,
     problem,
   };
@@ -163,8 +216,18 @@ async function describe(call: ConsoleCall): Promise<PaymentsView> {
   const shown = id === undefined ? choices[0] : store.list([id])[0];
   return {
     keys: choices.map((key) => ({ key: printId(key.keyId), name: nameOf(key) })),
-    account: shown && (await describeAccount(call, shown, query.after)),
+    account: shown && (await describeAccount(call, shown, query)),
   };
+}
+
+/** Streams the ledger of a key, with its derived keys, as `ecdsa-mpc payments --csv` prints it. */
+function csv({ service, input, user, check }: ConsoleCall): Download {
+  const filter = parse(filterSchema, input);
+  const pieces = ledgerCsv(async (page) => {
+    check();
+    return await service.run('payments', { ...filter, ...page }, user);
+  });
+  return new Download('text/csv; charset=utf-8', pieces);
 }
 
 /** A failure is cached too, so that open windows add no load to a node that has trouble. */
@@ -191,33 +254,66 @@ async function balances({ service, params }: ConsoleCall): Promise<{ readonly ba
 export const PAYMENTS: ConsoleSection = {
   routes: {
     'GET /payments': describe,
+    'GET /payments.csv': csv,
     'GET /balances/:key': balances,
     'POST /payments/review': review,
+    'POST /payments/file': preview,
     'POST /payments/challenge': paymentChallenge,
     'POST /payments': perform,
   },
   style: `
-.account { grid-template-columns: repeat(auto-fit, minmax(min(100%, 20rem), 1fr)); }
-.account h2 { margin: 0 0 0.75rem; }
-.account .rows > li { padding-block: 0.5rem; }
-.account .rows > li:first-child { padding-top: 0; }
-/* The chain's name moves to the next line before a balance breaks. */
-.account .line > .balance { flex: 1 1 auto; font-size: 1.25rem; font-weight: 600; }
+#page-payments { max-width: 72rem; padding-top: 1.5rem; }
+#page-payments .head { margin-bottom: 0.75rem; }
+.balances { display: flex; flex-wrap: wrap; gap: 0.125rem 1.5rem; margin-bottom: 0.75rem; }
+.balances .balance { font-size: 1.125rem; font-weight: 600; }
 .balance .small { font-size: 0.6875rem; font-weight: 400; }
+#ledger-search { margin-bottom: 0.75rem; }
+#ledger-search > .inline > select { width: auto; max-width: 100%; }
+#ledger-search > .inline > input { flex: 1 1 6rem; width: 0; }
+.ledger { padding: 0.75rem 1.25rem 0.25rem; }
+.ledger table { table-layout: fixed; }
+.ledger th { padding-bottom: 0.375rem; }
+.ledger th:nth-child(1) { width: 8rem; }
+.ledger th:nth-child(2) { width: 17%; }
+.ledger th:nth-child(4) { width: 10rem; text-align: right; }
+.ledger th:nth-child(5) { width: 5.75rem; }
+.ledger th:nth-child(6) { width: 7.5rem; }
+.ledger .entry { position: relative; }
+.ledger .entry:hover { background: var(--ground); }
+.ledger .entry > td { padding-block: 0.5rem; overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
+.ledger .entry > .amount { overflow: visible; font-weight: 600; text-align: right; white-space: normal; }
+.ledger .entry > td:last-child { white-space: normal; }
+.ledger .open { display: inline; min-height: 0; padding: 0; border: 0; background: none; color: inherit; font-weight: 600; text-decoration: none; }
+/* The whole row opens its details. */
+.ledger .open::after { content: ''; position: absolute; inset: 0; }
+.ledger .open:focus-visible { outline: none; }
+.ledger .open:focus-visible::after { outline: 2px solid var(--accent); outline-offset: -2px; }
+.ledger .details > td { padding: 0 0 1rem; border-top: 0; font-weight: 400; }
+.ledger .details dl { margin: 0.25rem 0 0; row-gap: 0.125rem; }
+.ledger .details .notice { margin: 0.25rem 0 0.5rem; }
 .receive { display: flex; flex-wrap: wrap; align-items: center; gap: 0.5rem 1rem; }
 .receive > div { flex: 1 1 9rem; }
-.receive p { margin: 0; }
-.receive .buttons { margin: 0.75rem 0 0; }
 /* Scanners need dark modules on white, also in the dark colour scheme. */
 .qr { flex: none; width: 9.25rem; height: 9.25rem; border-radius: 0.25rem; background: #fff; fill: #000; shape-rendering: crispEdges; }
-.rows > .payment + .payment { margin-top: 0.5rem; padding-top: 1.25rem; }
-.payment .listed, .payment .unlisted { display: inline-block; }
-.payment h3 { font-size: 1em; }
-.payment .line { flex-wrap: nowrap; }
-.payment .badge { white-space: nowrap; }
-.payment dl { margin: 0.5rem 0 0; row-gap: 0.125rem; }
-.payment > .buttons { margin-top: 0.75rem; }
 .pair { display: grid; grid-template-columns: minmax(0, 1fr) minmax(0, 1fr); gap: 0.625rem; }
 .pair > .field { margin: 0; }
+input[type='file'] { padding: 0.5rem 0.75rem; }
+.choice { display: flex; align-items: center; gap: 0.5rem; }
+@media (max-width: 64rem) {
+  .ledger { padding: 0.25rem 1rem; }
+  .ledger thead { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); }
+  .ledger table, .ledger tbody, .ledger .details, .ledger td { display: block; }
+  .ledger td::before { display: none; }
+  .ledger tbody .entry { display: grid; grid-template: 'payee payee amount' 'date note state' / auto minmax(0, 1fr) auto; column-gap: 0.5rem; align-items: baseline; padding: 0.5rem 0; border-top: 1px solid var(--line); }
+  .ledger tbody .entry:first-child { border-top: 0; }
+  .ledger .entry > td { padding: 0; border: 0; }
+  .ledger .entry > td:nth-child(1) { grid-area: date; font-size: 0.8125rem; font-weight: 400; }
+  .ledger .entry > td:nth-child(2) { grid-area: payee; }
+  .ledger .entry > td:nth-child(3) { grid-area: note; font-size: 0.8125rem; }
+  .ledger .entry > td:nth-child(4) { grid-area: amount; max-width: 50vw; }
+  .ledger .entry > td:nth-child(5) { display: none; }
+  .ledger .entry > td:nth-child(6) { grid-area: state; text-align: right; }
+  .ledger tbody .details { padding: 0; border: 0; }
+}
 `,
 };

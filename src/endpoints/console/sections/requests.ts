@@ -1,10 +1,23 @@
 /** The routes and CSS of the Requests page. The History page uses the same CSS for messages. */
-import type { ConsoleSection } from './section.js';
+
+import { findRequest } from '../../../service/open-requests.js';
+import type { CommandResult } from '../../../service/schemas.js';
+import { type PaymentRow, rowsOfRequest } from '../payment-rows.js';
+import type { ConsoleCall, ConsoleSection } from './section.js';
+
+export interface RequestDetails extends CommandResult<'request'> {
+  /** Set if the request has only plain payments. */
+  readonly rows: readonly PaymentRow[] | undefined;
+}
+
+async function details({ service, params: { id = '' }, user }: ConsoleCall): Promise<RequestDetails> {
+  const described = await service.run('request', { id }, user);
+  const rows = await rowsOfRequest(service, findRequest(service.daemon, service.context.self, id)?.valid);
+  return { ...described, rows, messages: rows && rows.length > 1 ? [] : described.messages };
+}
 
 export const REQUESTS: ConsoleSection = {
-  routes: {
-    'GET /requests/:id': ({ service, params: { id }, user }) => service.run('request', { id }, user),
-  },
+  routes: { 'GET /requests/:id': details },
   style: `
 #search { margin-bottom: 1.25rem; }
 .head + section > h2, #search + section > h2 { margin-top: 0; }
@@ -33,6 +46,20 @@ export const REQUESTS: ConsoleSection = {
 .content > dl:last-child { margin-bottom: 0; }
 .content dl + dl { margin-top: -0.375rem; }
 .content section { margin-bottom: 1.25rem; }
+.request .content:has(.payees) { max-height: none; }
+.payees { margin: 0.5rem 0; }
+.payees > .field { margin-top: 0; }
+.payees li { border-top: 1px solid var(--line); }
+.payees summary { display: grid; grid-template-columns: minmax(0, 1fr) auto; column-gap: 0.75rem; padding: 0.375rem 1.25rem 0.375rem 0; color: inherit; position: relative; list-style: none; }
+.payees summary::-webkit-details-marker { display: none; }
+.payees summary::after { content: ''; position: absolute; top: 0.8rem; right: 0.25rem; width: 0.4rem; height: 0.4rem; border: solid var(--edge); border-width: 0 2px 2px 0; rotate: 45deg; }
+.payees [open] > summary::after { rotate: 225deg; }
+.payees summary > .amount { font-weight: 600; text-align: right; }
+.payees summary > .more { grid-column: 1 / -1; color: var(--quiet); font-size: 0.8125rem; }
+.payees summary .address { display: block; color: var(--ink); }
+.payees .badge { margin-right: 0.25rem; font-size: 0.75rem; }
+.payees dl { margin: 0 0 0.625rem; row-gap: 0.125rem; font-size: 0.875rem; }
+.payees > p { color: var(--quiet); }
 .grave { font-weight: 600; }
 .amount { font-variant-numeric: tabular-nums; }
 dd.amount .amount { font-weight: 600; }

@@ -20,19 +20,8 @@ export interface ConsoleCall {
 export class Download {
   constructor(
     readonly type: string,
-    private readonly texts: AsyncGenerator<string>,
+    readonly pieces: AsyncGenerator<string>,
   ) {}
-
-  stream(): ReadableStream<Uint8Array> {
-    return new ReadableStream({
-      pull: async (controller) => {
-        const { done, value } = await this.texts.next();
-        if (done) controller.close();
-        else controller.enqueue(Buffer.from(value));
-      },
-      cancel: async () => void (await this.texts.return(undefined)),
-    });
-  }
 }
 
 /**

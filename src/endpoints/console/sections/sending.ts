@@ -17,8 +17,7 @@ import { orderSchema as anyOrderSchema, type PaymentResult } from '../../../serv
 import { type NonceChallenge, newNonce, signedNonceSchema } from './nonces.js';
 import type { ConsoleCall } from './section.js';
 import { checkConfirmation, type Sender, senderOf } from './sender.js';
-
-const key = z.string().regex(/^[0-9a-f]{32}$/, 'is not the full id of a key');
+import { checkedFile, fullKeyField as key } from './uploads.js';
 
 /** The console offers no choice of fees, and its challenge does not cover one. */
 const orderSchema = anyOrderSchema.omit({ maxFee: true, tip: true });
@@ -31,6 +30,8 @@ const actionSchema = z.discriminatedUnion('kind', [
     chain: orderSchema.shape.chain.unwrap(),
     to: z.string().regex(/^0x[0-9a-fA-F]{40}$/, 'is not an address'),
   }),
+  /** `id` is the digest of a file that this sender has had checked. */
+  z.strictObject({ kind: z.literal('send-file'), key, id: z.string().regex(/^[0-9a-f]{64}$/) }),
   z.strictObject({ kind: z.enum(['speed-up', 'cancel']), key, id: orderSchema.shape.id }),
 ]);
 export type PaymentAction = z.output<typeof actionSchema>;
@@ -97,19 +98,22 @@ export async function review(call: ConsoleCall): Promise<PaymentResult<'pay-dry-
 export function paymentChallenge(call: ConsoleCall): NonceChallenge {
   const { context } = call.service;
   const action = parse(actionSchema, call.input);
-  const sender = senderOf(call, action.key, action.kind);
+  const sender = senderOf(call, action.key, action.kind === 'send-file' ? 'send' : action.kind);
   const nonce = newNonce(context, sender.person);
   const challenge = Buffer.from(challengeOf(context.self, sender, nonce, action)).toString('base64url');
   return { challenge, rpId: sender.policy.rpId, nonce };
 }
 
-/** Verifies the passkey's signature, and performs the action. */
+/** Verifies the passkey's signature, and performs the action. Returns the first payment of a file. */
 export async function perform(call: ConsoleCall): Promise<Payment> {
   const { service } = call;
   const { action, signed } = parse(signedActionSchema, call.input);
-  const sender = senderOf(call, action.key, action.kind);
+  const sender = senderOf(call, action.key, action.kind === 'send-file' ? 'send' : action.kind);
   checkConfirmation(service, sender, signed, challengeOf(service.context.self, sender, signed.nonce, action));
   const user = { ...call.user, by: sender.person };
+  if (action.kind === 'send-file')
+    return (await service.run('pay', checkedFile(service, sender.person, action.key, action.id), user))
+      .payments[0]!;
   if (action.kind !== 'send')
     return (await service.run(`${action.kind}-payment`, { key: action.key, id: action.id }, user)).payment;
   const { kind: _, key, ...order } = action;

@@ -271,8 +271,10 @@ export class Invoices {
     if (!this.#isOpen(site)) return;
     const call = site.command('payments', {});
     if (!(await succeeds(cluster, party, call))) return;
-    for (const { id, state, reason, hash, block, minedAt, fee, final } of (await call).payments) {
-      const outcome = JSON.stringify({ state, reason, hash, block, minedAt, fee, final });
+    for (const payment of (await call).payments) {
+      const { id, state, reason, hash, block, minedAt, fee, final, approvers, file, since } = payment;
+      const origin = [payment.party, payment.client, since, file];
+      const outcome = JSON.stringify({ state, reason, hash, block, minedAt, fee, final, approvers, origin });
       cluster.note({ type: 'listed', party, id, isFinal: final === true, outcome });
     }
   }
@@ -303,6 +305,7 @@ export class Invoices {
       asset: 'ETH',
       to,
     }));
+    const file = orders.length > 1 ? 'invoices.csv' : undefined;
     const sum = orders.reduce((all, { amount }) => all + amount, 0);
     for (const order of orders) {
       const { id, wei } = order;
@@ -315,7 +318,7 @@ export class Invoices {
         sum,
       });
     }
-    const call = site.command('pay', { key: cluster.idOf('treasury'), payments }, client).then(
+    const call = site.command('pay', { key: cluster.idOf('treasury'), payments, file }, client).then(
       (answer) => answer.payments.map((each) => this.#told(party, each)),
       (cause: unknown) => {
         const { code, message: reason } = asMpcError(cause);

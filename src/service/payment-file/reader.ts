@@ -4,19 +4,17 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { CsvError, parse as parseCsv } from 'csv-parse/sync';
+import type { Catalog } from '../../content/catalog.js';
 import { evmChainNamed } from '../../content/ethereum/assets.js';
 import { MpcError } from '../../core/errors.js';
 import { savedBytes } from '../../core/saved-text.js';
 import { similarNames } from '../../core/similar.js';
 import { quoted, quotedText } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
-import { parse } from '../../service/parse.js';
-import { MAX_PAYMENTS, type OrderParams, orderSchema } from '../../service/payment-schemas.js';
-import { isChainName, type ListedChains } from '../listed-chains.js';
+import { parse } from '../parse.js';
+import { MAX_PAYMENTS, type OrderParams, orderSchema } from '../payment-schemas.js';
 import { amountReader, isScientific } from './amounts.js';
 
-/** This is enough for {@link MAX_PAYMENTS} rows with the longest notes, in UTF-16. */
-export const MAX_PAYMENT_FILE_BYTES = 4 * 1024 * 1024;
 /** The limit on all rows. A spreadsheet saves every empty row that has been formatted. */
 const MAX_ROWS = 20_000;
 /** The header is among the first rows, below a title at most. */
@@ -77,7 +75,7 @@ export function readPaymentFile(
   bytes: Uint8Array,
   name: string,
   defaults: Pick<OrderParams, 'chain' | 'note'> = {},
-  listed?: ListedChains,
+  listed?: Pick<Catalog, 'chains'>,
 ): PaymentFile {
   const refuse = (message: string, hint: string): never => {
     throw new MpcError('USAGE', `${name} ${message}`, { hint });
@@ -159,7 +157,7 @@ export function readPaymentFile(
     rows,
     problems,
     ignored,
-    namesChains: body.some(({ cells }) => isChainName(cell(cells, 'chain'))),
+    namesChains: body.some(({ cells }) => /\D/.test(cell(cells, 'chain'))),
   };
 }
 

@@ -1,4 +1,4 @@
-/** Reads amounts as spreadsheets write them, and adds amounts exactly. */
+/** Reads amounts as spreadsheets write them. */
 import { quoted } from '../../core/untrusted.js';
 
 /** What an amount means if its decimal mark is a point, and if it is a comma. Undefined if it cannot be. */
@@ -57,19 +57,4 @@ export function amountReader(
     // With a fourth decimal, the mark cannot be taken for a separator of thousands.
     return refused(`is ambiguous: write ${text.replace(/\D/g, '')}, or ${text}0 if those are decimals`);
   };
-}
-
-/** Returns the sum of plain decimal numbers. */
-export function sumOf(amounts: readonly string[]): string {
-  const parts = amounts.map((amount) => amount.split('.'));
-  const places = Math.max(0, ...parts.map(([, fraction = '']) => fraction.length));
-  const units = parts.reduce(
-    (sum, [whole, fraction = '']) => sum + BigInt(whole + fraction.padEnd(places, '0')),
-    0n,
-  );
-  const digits = String(units).padStart(places + 1, '0');
-  return `${digits.slice(0, digits.length - places)}.${digits.slice(digits.length - places)}`.replace(
-    /\.?0*$/,
-    '',
-  );
 }

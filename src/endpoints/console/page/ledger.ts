@@ -1,0 +1,233 @@
+/** The table of the Payments page, with one row for each payment or file. */
+import type { FileProgress, PaymentState } from '../../../core/payment.js';
+import type { AccountView } from '../sections/payments.js';
+import { badge, button, buttons, notice, quiet, type Tone } from './components.js';
+import { type DomContent, element } from './elements.js';
+import { money, recipient, roundedFee, totalText } from './money.js';
+import { addressOf } from './page.js';
+import { readable } from './text.js';
+import { capital, count, fact, list, time } from './words.js';
+
+export type ShownPayment = AccountView['payments'][number];
+
+export const TONES = {
+  waiting: 'caution',
+  sent: 'plain',
+  paid: 'good',
+  failed: 'bad',
+  undecided: 'bad',
+} as const satisfies Record<PaymentState, Tone>;
+
+const COLUMNS = ['Date', 'Payee', 'Reference', 'Amount', 'Sent by', 'State'];
+
+const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium' });
+
+export const isOpen = ({ state }: ShownPayment): boolean => state === 'waiting' || state === 'sent';
+
+const senderOf = ({ by, client }: ShownPayment): string => by ?? client ?? 'operator';
+
+/** `cells` are those of the payee, the reference, the amount and the state. */
+function entry(
+  id: string,
+  payment: ShownPayment,
+  [payee, reference, total, state]: readonly DomContent[],
+): HTMLElement {
+  const when = payment.minedAt ?? payment.since;
+  return element(
+    'tr',
+    { id, class: 'entry' },
+    element('td', { class: 'quiet' }, element('time', { datetime: when }, DAY.format(new Date(when)))),
+    element('td', {}, payee),
+    element('td', { class: 'quiet' }, reference),
+    element('td', { class: 'amount' }, total),
+    element('td', { class: 'quiet' }, senderOf(payment)),
+    element('td', {}, state),
+  );
+}
+
+const rowsIn = ({ totals }: FileProgress): number => totals.reduce((sum, { payments }) => sum + payments, 0);
+
+export function progressBadge(file: FileProgress): HTMLElement {
+  const { paid = 0, waiting, failed, undecided } = file.states;
+  const tone = failed || undecided ? 'bad' : waiting ? 'caution' : paid === rowsIn(file) ? 'good' : 'plain';
+  return badge(waiting === rowsIn(file) ? 'waiting' : `${paid} of ${rowsIn(file)} paid`, tone);
+}
+
+const fileEntry = (file: FileProgress, first: ShownPayment): HTMLElement =>
+  entry(`file-${file.id}`, first, [
+    element(
+      'a',
+      { class: 'open', href: addressOf('payments', { key: first.key, file: file.id }) },
+      readable(file.name),
+    ),
+    count(rowsIn(file), 'payment'),
+    totalText(file.totals),
+    progressBadge(file),
+  ]);
+
+function paymentEntry(payment: ShownPayment, account: AccountView, isExpanded: boolean): DomContent {
+  const { id, payee, to, note, state } = payment;
+  // A payment's id can contain quotes, and `update` puts an element's id into a selector.
+  const name = `payment-${encodeURIComponent(id)}`;
+  const label =
+    payee === undefined || payee.startsWith('in the list ')
+      ? `${to.slice(0, 8)}…${to.slice(-6)}`
+      : readable(payee);
+  const toggle = button([label, element('span', { class: 'unseen' }, `, details of ${id}`)], 'details', id, {
+    class: 'open',
+    'aria-expanded': String(isExpanded),
+  });
+  const reference = [element('span', {}, id), note && [' · ', readable(note)]];
+  return [
+    entry(name, payment, [
+      toggle,
+      reference,
+      money(payment.amount, payment.asset),
+      badge(state, TONES[state]),
+    ]),
+    isExpanded
+      ? element(
+          'tr',
+          { id: `details-${name}`, class: 'details' },
+          element('td', { colspan: String(COLUMNS.length) }, details(payment, account)),
+        )
+      : undefined,
+  ];
+}
+
+const requestLink = (id: string, text: string): HTMLElement =>
+  element('a', { href: addressOf(`requests/${id}`) }, text);
+
+/** A denial goes on with the verdict of the closest rule, which few readers need. */
+function reasonNotice({ reason, state }: ShownPayment): DomContent {
+  if (reason === undefined) return undefined;
+  const [first = '', rest] = reason.split(/(?<=\.) (?=[A-Z])(.*)/s);
+  return [
+    notice(state === 'sent' ? 'caution' : TONES[state], readable(capital(first))),
+    rest &&
+      element(
+        'details',
+        { class: 'small' },
+        element('summary', {}, 'More'),
+        element('p', {}, readable(rest)),
+      ),
+  ];
+}
+
+/** The payment's reason says what it waits behind, unless something else holds it back too. */
+const behindNotice = ({ behind, reason }: ShownPayment): DomContent =>
+  behind === undefined || reason?.includes(`the nonce ${behind.nonce}`)
+    ? undefined
+    : notice(
+        'caution',
+        behind.payment === undefined
+          ? `Waits until the nonce ${behind.nonce} is used`
+          : `Waits behind the payment ${behind.payment}`,
+      );
+
+function replacementNotice({ replacement }: ShownPayment): DomContent {
+  if (replacement === undefined) return undefined;
+  const { kind, state, reason, request } = replacement;
+  const progress = { waiting: 'is waiting', sent: 'has been sent', failed: 'has failed' }[state];
+  return notice(
+    state === 'failed' ? 'bad' : 'plain',
+    `The ${kind === 'cancel' ? 'cancellation' : 'speed-up'} ${progress}`,
+    reason && [': ', readable(reason)],
+    '. ',
+    request && requestLink(request, 'Open its request'),
+  );
+}
+
+function details(payment: ShownPayment, { mayCancel, noSend }: AccountView): DomContent {
+  const {
+    id,
+    state,
+    hash,
+    explorer,
+    fee,
+    feeAsset = '',
+    block,
+    minedAt,
+    request,
+    note,
+    file,
+    approvers,
+    client,
+  } = payment;
+  const action = (text: string, name: string, look?: string): DomContent =>
+    button(`${text}…`, name, id, { class: look, 'aria-label': `${text} ${id}` });
+  const sender = payment.by ?? (client === undefined ? 'the operator' : `the client ${client}`);
+  const maySend = noSend === undefined;
+  return [
+    reasonNotice(payment),
+    behindNotice(payment),
+    isOpen(payment) ? replacementNotice(payment) : undefined,
+    element(
+      'dl',
+      {},
+      fact('to', recipient(payment)),
+      fact('id', id),
+      note && fact('note', readable(note)),
+      file &&
+        fact(
+          'file',
+          element(
+            'a',
+            { href: addressOf('payments', { key: payment.key, file: file.id }) },
+            readable(file.name),
+          ),
+        ),
+      fact('sent by', [`${sender} at ${payment.party}, `, time(payment.since)]),
+      approvers && fact('approved by', list(approvers)),
+      fact('network', payment.chainName),
+      fee && fact('fee', roundedFee(fee, feeAsset)),
+      block === undefined
+        ? undefined
+        : fact('block', [
+            String(block),
+            minedAt && [', ', time(minedAt)],
+            payment.final ? undefined : quiet(', not final yet'),
+          ]),
+      hash &&
+        fact('hash', [
+          element('code', {}, hash),
+          explorer && [
+            element('br'),
+            element(
+              'a',
+              { href: explorer, target: '_blank', rel: 'noreferrer' },
+              `Open at ${new URL(explorer).host}`,
+            ),
+          ],
+        ]),
+      request && fact('request', requestLink(request, 'Open the request')),
+    ),
+    maySend && state === 'failed' ? buttons(action('Retry', 'retry')) : undefined,
+    mayCancel && payment.actions.length > 0
+      ? buttons(
+          maySend && payment.actions.includes('speed-up') ? action('Speed up', 'speed-up') : undefined,
+          action('Cancel', 'cancel', 'danger'),
+        )
+      : undefined,
+  ];
+}
+
+/** `expanded` has the ids of the payments whose details are open. With `byFile`, a file is one entry. */
+export function ledger(account: AccountView, expanded: ReadonlySet<string>, byFile: boolean): HTMLElement {
+  const entries = account.payments.map((payment) => {
+    const file = byFile ? account.files.find(({ id }) => id === payment.file?.id) : undefined;
+    return file && rowsIn(file) > 1
+      ? fileEntry(file, payment)
+      : paymentEntry(payment, account, expanded.has(payment.id));
+  });
+  const head = element(
+    'tr',
+    {},
+    COLUMNS.map((name) => element('th', { scope: 'col' }, name)),
+  );
+  return element(
+    'div',
+    { id: 'ledger', class: 'card ledger' },
+    element('table', { 'aria-label': 'Payments' }, element('thead', {}, head), element('tbody', {}, entries)),
+  );
+}

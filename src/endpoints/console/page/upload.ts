@@ -1,0 +1,165 @@
+/** The dialogs in which somebody uploads a CSV file of payments, sees what it would do, and sends it. */
+import type { AccountView, Balances } from '../sections/payments.js';
+import type { UploadPreview } from '../sections/uploads.js';
+import { ask } from './client.js';
+import { field, notice } from './components.js';
+import { confirm } from './dialogue.js';
+import { type DomContent, element, update } from './elements.js';
+import { totalText } from './money.js';
+import type { PageContext } from './page.js';
+import { dialogRows } from './payment-rows.js';
+import { budgetLines, confirmWithPasskey } from './send.js';
+import { readable } from './text.js';
+import { capital, count } from './words.js';
+
+/** The limit of `pay --file`. */
+const MAX_BYTES = 4 * 1024 * 1024;
+const MAX_PROBLEMS = 50;
+
+type Checked = Extract<UploadPreview, { digest: string }>;
+
+const base64Of = (file: File): Promise<string> =>
+  new Promise((resolve, reject) => {
+    const reader = new FileReader();
+    reader.onload = () => resolve(String(reader.result).replace(/^data:[^,]*,?/, ''));
+    // A browser does not read a file that has been saved again since it was chosen.
+    reader.onerror = () => reject(new Error('the file cannot be read: choose it again'));
+    reader.readAsDataURL(file);
+  });
+
+const ignoredLine = ({ ignored }: UploadPreview): DomContent =>
+  ignored.length === 0
+    ? undefined
+    : element(
+        'p',
+        { class: 'quiet small' },
+        'Ignored columns: ',
+        readable(ignored.map(({ name }) => name).join(', ')),
+      );
+
+function problemList({ problems, hint }: Exclude<UploadPreview, Checked>): DomContent {
+  const items = problems
+    .slice(0, MAX_PROBLEMS)
+    .map(({ row, message }) => element('li', {}, element('strong', {}, `Row ${row}: `), readable(message)));
+  const more = problems.length - items.length;
+  return [
+    element('ul', { class: 'rows' }, items, more > 0 ? element('li', {}, `And ${more} more.`) : undefined),
+    hint && element('p', { class: 'quiet' }, `${capital(hint)}.`),
+  ];
+}
+
+/** Names the rows that were submitted before, by their day and state. */
+function skipped({ known }: Checked): DomContent {
+  const groups = new Map<string, string[]>();
+  for (const { id, state, since } of known) {
+    const title = `Submitted ${since.slice(0, 10)}, ${state}`;
+    groups.set(title, [...(groups.get(title) ?? []), id]);
+  }
+  return known.length === 0
+    ? undefined
+    : element(
+        'details',
+        { open: known.length <= 12 ? '' : undefined },
+        element(
+          'summary',
+          { class: 'unlisted' },
+          `Already submitted, and not paid twice: ${count(known.length, 'payment')}`,
+        ),
+        Array.from(groups, ([title, ids]) => element('p', { class: 'small' }, `${title}: ${ids.join(', ')}`)),
+      );
+}
+
+function confirmFile(key: string, preview: Checked, pageContext: PageContext): Promise<boolean> {
+  const { name, digest, rows, totals, retries, verdicts } = preview;
+  const waiting = verdicts.filter(({ decision }) => decision === 'waiting').length;
+  return confirmWithPasskey(
+    { kind: 'send-file', key, id: digest },
+    {
+      title: rows.length === 0 ? 'Continue the waiting payments?' : `Send ${count(rows.length, 'payment')}?`,
+      content: [
+        element('p', { class: 'quiet' }, readable(name)),
+        rows.length === 0 ? undefined : notice('plain', 'Total: ', element('strong', {}, totalText(totals))),
+        skipped(preview),
+        retries.length === 0
+          ? undefined
+          : element(
+              'p',
+              { class: 'small' },
+              `Retries of failed payments: ${retries.map(([, id]) => id).join(', ')}`,
+            ),
+        ignoredLine(preview),
+        rows.length === 0 ? undefined : dialogRows(rows),
+        verdicts.at(-1)?.budgets?.length ? element('dl', {}, budgetLines(verdicts.at(-1)!)) : undefined,
+        waiting > 0
+          ? notice('plain', `Approvers get ${count(waiting, 'request')}. Sending is no approval.`)
+          : notice(
+              'caution',
+              'These payments need no further approval. They are sent at once, and cannot be undone.',
+            ),
+      ],
+      verb: 'Send with passkey',
+      dismissal: 'Back',
+    },
+    pageContext,
+  );
+}
+
+export function askForFile(
+  { key, name }: AccountView,
+  balances: Balances,
+  pageContext: PageContext,
+): Promise<void> {
+  const input = element('input', { type: 'file', accept: '.csv,.tsv,.txt,text/csv,text/plain' });
+  const chains = new Map(balances.map(({ chain, chainName }) => [String(chain), chainName]));
+  const options = Array.from([['', 'Choose by the asset'], ...chains], ([value, text]) =>
+    element('option', { value }, text),
+  );
+  const [chain, retry] = [element('select', {}, options), element('input', { type: 'checkbox' })];
+  const found = element('div', {});
+  // Without this, choosing the corrected file of the same name would not count as a change.
+  input.addEventListener('click', () => {
+    input.value = '';
+  });
+  return confirm({
+    title: `Pay a file from ${name}`,
+    content: [
+      element(
+        'p',
+        {},
+        'A CSV file with the columns id, to, amount and asset, and optionally chain and note.',
+      ),
+      field('File', input),
+      chains.size > 1 ? field('Network of rows without a chain', chain) : undefined,
+      element('label', { class: 'choice' }, retry, 'Also retry rows that have failed'),
+      found,
+    ],
+    verb: 'Review',
+    async act() {
+      const show = (...parts: readonly DomContent[]): void => update(found, element('div', {}, parts));
+      show();
+      const [file] = input.files ?? [];
+      if (file === undefined) throw new Error('choose a file');
+      if (file.size > MAX_BYTES) throw new Error('the file has more than 4 MiB: split it');
+      const upload = {
+        key,
+        name: file.name,
+        content: await base64Of(file),
+        chain: Number(chain.value) || undefined,
+        retry: retry.checked,
+      };
+      show(element('p', { class: 'quiet', role: 'status' }, 'Checking the rows…'));
+      const preview = await ask<UploadPreview>('/payments/file', upload).finally(show);
+      if ('problems' in preview) {
+        show(ignoredLine(preview), problemList(preview));
+        throw new Error(
+          `the file has ${count(new Set(preview.problems.map(({ row }) => row)).size, 'wrong row')}, so nothing was sent`,
+        );
+      }
+      if (preview.rows.length === 0 && preview.known.every(({ state }) => state !== 'waiting')) {
+        show(skipped(preview));
+        throw new Error('nothing in the file is new');
+      }
+      return (await confirmFile(key, preview, pageContext)) ? undefined : 'stay';
+    },
+  });
+}

@@ -1,0 +1,207 @@
+/** Describes payments as people decide on them: by payee, amount and note, and by what is unusual. */
+import { labelsAt } from '../../approvals/holds.js';
+import { decimal, larger, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
+import { COIN_DECIMALS, chainName } from '../../content/ethereum/assets.js';
+import { contentOf } from '../../content/ethereum/transfer.js';
+import { riskFlagWords } from '../../content/risk-flag-words.js';
+import type { Duplicate } from '../../core/payment.js';
+import { legibleLines } from '../../core/untrusted.js';
+import { nameOf, type Order } from '../../daemon/claims/claim.js';
+import type { ValidRequest } from '../../daemon/validate-request.js';
+import type { DecodedItem } from '../../party/operation.js';
+import { termsOf } from '../../party/payment-fields.js';
+import { checksummed } from '../../payments/describe.js';
+import { assetsOf } from '../../payments/orders.js';
+import { groupsOf } from '../../payments/parts.js';
+import { indexesOf } from '../../service/ledger/indexes.js';
+import type { Service } from '../../service/service.js';
+import { unlessFileFails } from '../../storage/files/files.js';
+
+export interface Transfer {
+  readonly id: string;
+  readonly from: string;
+  /** The path of a derived key, or ''. */
+  readonly path: string;
+  readonly chain: number;
+  readonly asset: string;
+  readonly amount: string;
+  readonly to: string;
+  readonly note: string | undefined;
+  /** The most that it may pay in fees, in the chain's coin `feeAsset`. */
+  readonly maxFee: string;
+  readonly feeAsset: string;
+  /** What the decoder warns of. */
+  readonly warnings: readonly string[];
+}
+
+/** What can be new or unusual about a payment, the gravest first. */
+const REMARKS = ['warning', 'unlisted', 'hold', 'amount', 'duplicate', 'new', 'several'] as const;
+
+export interface Remark {
+  readonly is: (typeof REMARKS)[number];
+  readonly text: string;
+}
+
+export interface PaymentRow extends Omit<Transfer, 'warnings'> {
+  /** The label in this party's approval policy. Undefined for an address that is not listed. */
+  readonly payee: string | undefined;
+  readonly chainName: string;
+  /** The gravest first. */
+  readonly remarks: readonly Remark[];
+}
+
+/** What the heading of a request of payments says. `by` and `file` are the requester's word. */
+export interface PaymentHeading {
+  readonly count: number;
+  readonly first: Pick<PaymentRow, 'amount' | 'asset' | 'payee'>;
+  readonly by: string | undefined;
+  readonly file: { readonly name: string } | undefined;
+}
+
+/** An amount is unusual above this many times the payee's latest payments, or else the median of its file. */
+const [TIMES_EARLIER, TIMES_MEDIAN] = [2n, 5n];
+
+/**
+ * Returns undefined unless the transaction is exactly the transfer that the result describes. Its fields are
+ * put together again and compared, so that a row hides nothing that the decoder would show.
+ */
+function transferIn(
+  { context }: Service,
+  message: DecodedItem,
+  note: string | undefined,
+): Transfer | undefined {
+  const { payment, signer: from, path, facts, fields, riskFlags = [] } = message;
+  const { chain, asset, amount, to: [to] = [] } = facts;
+  if (!payment?.terms?.content || payment.replaces || !from || typeof chain !== 'number') return undefined;
+  const assets = assetsOf(chain, context.cluster);
+  const [listed, coin] = [assets.find((each) => each.asset === asset), assets.find(({ token }) => !token)];
+  if (!listed || !coin || !to || !/^\d+(\.\d+)?$/.test(amount ?? '')) return undefined;
+  const units = String(unitsOf(amount!) / 10n ** BigInt(MAX_DECIMALS - listed.decimals));
+  const content = contentOf({ token: listed.token, to: to.toLowerCase(), units });
+  if (termsOf({ chain, from }, content, 0n).content !== payment.terms.content) return undefined;
+  return {
+    id: payment.id,
+    from,
+    path: path.join('/'),
+    chain,
+    asset: listed.asset,
+    amount: amount!,
+    to,
+    note: payment.note ?? note,
+    maxFee: decimal(BigInt(payment.terms.fee), COIN_DECIMALS),
+    feeAsset: coin.asset,
+    warnings: [
+      ...riskFlagWords(riskFlags),
+      ...fields.flatMap(({ name, value }) => (name === 'warning' ? value : [])),
+    ],
+  };
+}
+
+const DESCRIBED = new WeakMap<ValidRequest['messages'], readonly (Transfer | undefined)[]>();
+
+/** Returns the messages of a request as transfers, or undefined if one of them is anything else. */
+function transfersOf(service: Service, valid: ValidRequest | undefined): readonly Transfer[] | undefined {
+  if (valid?.messages[0]?.payment === undefined) return undefined;
+  const { messages, facts } = valid;
+  const all = DESCRIBED.get(messages) ?? messages.map((each) => transferIn(service, each, facts.note));
+  DESCRIBED.set(messages, all);
+  return all.every((each) => each !== undefined) ? all : undefined;
+}
+
+const labelOf = ({ context: { policyApprovals, clock } }: Service, to: string): string | undefined =>
+  policyApprovals.file.policy && labelsAt(policyApprovals.file.policy, clock.now()).get(to.toLowerCase());
+
+/** Returns undefined for a request that is shown as the decoder describes it. */
+export function headingOf(service: Service, valid: ValidRequest | undefined): PaymentHeading | undefined {
+  const transfers = transfersOf(service, valid);
+  if (transfers === undefined) return undefined;
+  const [{ amount, asset, to, id, path }] = transfers as [Transfer];
+  const name = nameOf({ key: valid!.facts.key!, path, id });
+  const { file } = unlessFileFails(() => service.daemon.claims.store.get(name))?.order ?? {};
+  const senders = new Set(valid!.messages.map(({ payment }) => payment!.by));
+  return {
+    count: transfers.length,
+    first: { amount, asset, payee: labelOf(service, to) },
+    by: [...senders].filter(Boolean).join(', ') || undefined,
+    file: file && { name: legibleLines(file.name) },
+  };
+}
+
+export async function rowsOfRequest(
+  service: Service,
+  valid: ValidRequest | undefined,
+): Promise<PaymentRow[] | undefined> {
+  const transfers = transfersOf(service, valid);
+  return transfers && (await rowsOf(service, transfers));
+}
+
+/** Returns the rows with the gravest remarks first, and otherwise in their order. */
+export async function rowsOf(service: Service, transfers: readonly Transfer[]): Promise<PaymentRow[]> {
+  const { scan, duplicates } = indexesOf(service.daemon, service.context);
+  await scan.finish();
+  const [likely, medians] = [duplicates.of(transfers), mediansOf(transfers)];
+  const seen = new Map<string, number>();
+  for (const { to } of transfers) seen.set(to.toLowerCase(), (seen.get(to.toLowerCase()) ?? 0) + 1);
+  const rows: PaymentRow[] = [];
+  for (const [at, { warnings, ...transfer }] of transfers.entries()) {
+    const { to, note, chain } = transfer;
+    const [payee, times] = [labelOf(service, to), seen.get(to.toLowerCase())!];
+    const texts: Readonly<Record<Remark['is'], readonly string[] | string | false | undefined>> = {
+      warning: warnings,
+      unlisted: payee === undefined && 'Not in any list',
+      hold: payee?.includes(', on hold until ') && 'On hold',
+      ...amountRemarks(service, transfer, medians.get(`${chain} ${transfer.asset}`)!),
+      duplicate: likely[at] && duplicateRemark(likely[at]),
+      several: times > 1 && !likely[at] && `${times} payments to this address`,
+    };
+    const remarks = REMARKS.flatMap((is) => [texts[is] || []].flat().map((text) => ({ is, text })));
+    rows.push({
+      ...transfer,
+      to: await checksummed(to.toLowerCase()),
+      note: note && legibleLines(note),
+      payee,
+      chainName: chainName(chain, service.context.cluster),
+      remarks,
+    });
+  }
+  const rankOf = ({ remarks: [first] }: PaymentRow): number =>
+    first ? REMARKS.indexOf(first.is) : REMARKS.length;
+  return rows.sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+const duplicateRemark = ({ id, since }: Duplicate): string => `May repeat ${id} of ${since.slice(0, 10)}`;
+
+function mediansOf(transfers: readonly Transfer[]): ReadonlyMap<string, bigint> {
+  const groups = groupsOf(transfers, ({ chain, asset }) => `${chain} ${asset}`);
+  return new Map(
+    groups.map((alike) => {
+      const units = alike.map(({ amount }) => unitsOf(amount)).sort((a, b) => Number(a > b) - Number(a < b));
+      return [`${alike[0]!.chain} ${alike[0]!.asset}`, units[units.length >> 1]!];
+    }),
+  );
+}
+
+/** Only a payment that this party has seen paid makes a payee known, so a peer's claim alone does not. */
+function amountRemarks(
+  { daemon, context }: Service,
+  transfer: Omit<Transfer, 'warnings'>,
+  median: bigint,
+): Record<'amount' | 'new', string | false> {
+  const { store } = daemon.claims;
+  const paidOrder = (name: string): Order | undefined =>
+    store.progressOf(name)?.mined?.state === 'paid' ? store.get(name)?.order : undefined;
+  const earlier = indexesOf(daemon, context)
+    .ledger.recentTo(transfer)
+    .flatMap((name) => unlessFileFails(() => paidOrder(name)) ?? []);
+  const amount = unitsOf(transfer.amount);
+  if (earlier.length === 0)
+    return { amount: amount > TIMES_MEDIAN * median && 'Much larger than the others', new: 'New payee' };
+  const { decimals } = assetsOf(transfer.chain, context.cluster).find(
+    ({ asset }) => asset === transfer.asset,
+  )!;
+  const most = decimal(earlier.map(({ units }) => BigInt(units)).reduce(larger), decimals);
+  return {
+    amount: amount > TIMES_EARLIER * unitsOf(most) && `More than twice the usual ${most}`,
+    new: false,
+  };
+}

@@ -1,0 +1,63 @@
+/** Adds up the payments that were submitted as one file. */
+import { type FileProgress, hasEnded, type Payment } from '../core/payment.js';
+import type { LedgerEntry } from '../service/ledger/ledger-index.js';
+import { totalsOf } from '../service/ledger/totals.js';
+import { briefOf } from './describe.js';
+import type { Jobs } from './jobs.js';
+import type { PaymentParts } from './parts.js';
+
+const MAX_UNPAID = 5;
+
+export class Files {
+  readonly #parts: PaymentParts;
+  readonly #jobs: Jobs;
+  /** The files whose rows cannot change any more, each with their number. A list would read them all again. */
+  readonly #final = new WeakMap<readonly LedgerEntry[], readonly [number, FileProgress]>();
+
+  constructor(parts: PaymentParts, jobs: Jobs) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+  }
+
+  /** Resolves when the index has all payments, also those that no holder has recorded yet. */
+  async indexAll(): Promise<void> {
+    const { claims, indexes } = this.#parts;
+    await indexes.scan.finish();
+    for (const { name, order } of this.#jobs.all)
+      if (claims.store.get(name) === undefined) indexes.ledger.add(name, { order });
+  }
+
+  /** Returns the progress of a payment's file, if that has no open row any more. */
+  async endOf({ file }: Payment): Promise<FileProgress | undefined> {
+    if (file === undefined) return undefined;
+    await this.#parts.indexes.scan.finish();
+    // The last rows end last, so this search is short while the file goes on.
+    const isOpen = ({ name }: LedgerEntry): boolean => !hasEnded(this.#briefOf(name)?.state ?? 'failed');
+    if (this.#parts.indexes.ledger.rowsOf(file.id).findLast(isOpen)) return undefined;
+    await this.indexAll();
+    const progress = this.progressOf(file);
+    return progress.states.waiting || progress.states.sent ? undefined : progress;
+  }
+
+  /** Call {@link indexAll} first. */
+  progressOf({ id, name }: NonNullable<Payment['file']>): FileProgress {
+    const entries = this.#parts.indexes.ledger.rowsOf(id);
+    const [count, known] = this.#final.get(entries) ?? [];
+    if (count === entries.length) return known!;
+    const rows = entries.flatMap((entry) => this.#briefOf(entry.name) ?? []);
+    const states: Partial<Record<Payment['state'], number>> = {};
+    for (const { state } of rows) states[state] = (states[state] ?? 0) + 1;
+    const unpaid = rows
+      .filter(({ state }) => hasEnded(state) && state !== 'paid')
+      .slice(0, MAX_UNPAID)
+      .map(({ id, state, reason }) => ({ id, state, reason }));
+    const paid = totalsOf(rows.filter(({ state }) => state === 'paid'));
+    const progress = { id, name, totals: totalsOf(rows), paid, states, unpaid };
+    if (rows.every(({ final }) => final)) this.#final.set(entries, [entries.length, progress]);
+    return progress;
+  }
+
+  #briefOf(name: string): Payment | undefined {
+    return briefOf(this.#parts, name, this.#jobs.get(name));
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * Finds payments that may be paid twice under different ids. That decides nothing. Each party searches its
+ * own claims, through an index in memory.
+ */
+import { decimal } from '../../content/amount.js';
+import type { Clock } from '../../core/clock.js';
+import { HashIndex, quickHash } from '../../core/hash-index.js';
+import type { Duplicate, Payment } from '../../core/payment.js';
+import { boundOf, type Order } from '../../daemon/claims/claim.js';
+import type { ClaimStore } from '../../daemon/claims/claim-store.js';
+import { bindsOrder } from '../../daemon/claims/votes.js';
+import { unlessFileFails } from '../../storage/files/files.js';
+
+const WINDOW_MILLIS = 30 * 86_400_000;
+
+/** Bounds a search that meets only equal payments that have failed, or are rows of the same call. */
+const MAX_READ = 3_000;
+
+/** A payment without `since` is made now. */
+type Row = Pick<Payment, 'from' | 'id' | 'chain' | 'asset' | 'amount' | 'to'> &
+  Partial<Pick<Payment, 'since' | 'state'>>;
+
+/** What duplicates have in common. An id belongs to one account, but any can pay an invoice. */
+const TEXTS = {
+  id: ({ from, id }) => `id ${from} ${id}`.toLowerCase(),
+  content: ({ chain, to, amount, asset }) => `content ${chain} ${to.toLowerCase()} ${amount} ${asset}`,
+} satisfies Record<Duplicate['same'], (row: Row) => string>;
+
+const rowOf = ({ from, id, chain, asset, units, decimals, to }: Order): Row => ({
+  from,
+  id,
+  chain,
+  asset,
+  to,
+  amount: decimal(BigInt(units), decimals),
+});
+
+const exactly = ({ from, id }: Pick<Row, 'from' | 'id'>): string => `${from.toLowerCase()} ${id}`;
+
+export class Duplicates {
+  readonly #store: ClaimStore;
+  readonly #clock: Clock;
+  readonly #names: string[] = [];
+  /** An entry has a position in `#names`, then the content's hash for an id, or else the time in seconds. */
+  readonly #index = new HashIndex(2);
+
+  constructor(store: ClaimStore, clock: Clock) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  /**
+   * Returns for each row a likely duplicate that has not failed: an earlier one of the rows, or a payment for
+   * which `isVisible` holds.
+   */
+  of(rows: readonly Row[], isVisible: (order: Order) => boolean = () => true): (Duplicate | undefined)[] {
+    const now = this.#clock.now().getTime();
+    const own = new Set(rows.map(exactly));
+    const isOther = (order: Order): boolean => isVisible(order) && !own.has(exactly(order));
+    const earlier = new Map<string, Pick<Order, 'from' | 'id' | 'since'>>();
+    const found: (Duplicate | undefined)[] = rows.map(() => undefined);
+    const timed = rows.map((row, at) => ({ row, at, since: row.since ? Date.parse(row.since) : now }));
+    for (const { row, at, since } of timed.sort((a, b) => a.since - b.since))
+      for (const same of row.state === 'failed' ? [] : (['id', 'content'] as const)) {
+        const text = TEXTS[same](row);
+        const isNear = (time: number): boolean => same === 'id' || Math.abs(time - since) <= WINDOW_MILLIS;
+        const before = earlier.get(text);
+        const other = before && isNear(before.since) ? before : this.#find(same, text, isNear, isOther);
+        earlier.set(text, { from: row.from.toLowerCase(), id: row.id, since });
+        const from = other?.from === row.from.toLowerCase() ? undefined : other?.from;
+        found[at] ??= other && { id: other.id, from, since: new Date(other.since).toISOString(), same };
+      }
+    return found;
+  }
+
+  /** Returns the rows, each with its `duplicateOf`. */
+  mark<R extends Row>(rows: readonly R[], isVisible: (order: Order) => boolean): R[] {
+    return this.of(rows, isVisible).map((duplicateOf, at) => Object.assign({}, rows[at]!, { duplicateOf }));
+  }
+
+  #find(
+    same: Duplicate['same'],
+    text: string,
+    isNear: (time: number) => boolean,
+    isOther: (order: Order) => boolean,
+  ): Order | undefined {
+    let read = 0;
+    for (const [position, seconds] of this.#index.find(text)) {
+      if (!isNear(1000 * seconds!)) continue;
+      if (++read > MAX_READ) break;
+      const order = unlessFileFails(() => this.#unlessFailed(this.#names[position!]!));
+      if (order && isOther(order) && TEXTS[same](rowOf(order)) === text) return order;
+    }
+    return undefined;
+  }
+
+  #unlessFailed(name: string): Order | undefined {
+    const claim = this.#store.get(name);
+    if (claim === undefined || !bindsOrder(claim) || (claim.isChosen && !boundOf(claim))) return undefined;
+    return this.#store.progressOf(name)?.mined?.state === 'failed' ? undefined : claim.order;
+  }
+
+  add(name: string, order: Order): void {
+    const row = rowOf(order);
+    const [id, content] = [TEXTS.id(row), TEXTS.content(row)];
+    // A claim changes several times, and an abandoned one can get another order.
+    const check = quickHash(content);
+    for (const [position, other] of this.#index.find(id))
+      if (other === check && this.#names[position!] === name) return;
+    const position = this.#names.push(name) - 1;
+    this.#index.add(id, [position, check]);
+    // The window of a request that has waited for approvers begins earlier than today's.
+    if (order.since > this.#clock.now().getTime() - 2 * WINDOW_MILLIS)
+      this.#index.add(content, [position, Math.floor(order.since / 1000)]);
+  }
+}

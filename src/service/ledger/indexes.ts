@@ -1,0 +1,33 @@
+/**
+ * This folder orders, selects, adds up and exports the payments that the holders have recorded, and warns of
+ * duplicates among them. It decides nothing. This file builds a daemon's indexes.
+ */
+import type { PublicContext } from '../../daemon/context.js';
+import type { Daemon } from '../../daemon/daemon.js';
+import { ClaimScan } from './claim-scan.js';
+import { Duplicates } from './duplicates.js';
+import { LedgerIndex } from './ledger-index.js';
+
+export interface PaymentIndexes {
+  readonly scan: ClaimScan;
+  readonly ledger: LedgerIndex;
+  readonly duplicates: Duplicates;
+}
+
+const ALL = new WeakMap<Daemon, PaymentIndexes>();
+
+/** The first call begins to read the claims. */
+export function indexesOf(
+  daemon: Daemon,
+  { clock, signal }: Pick<PublicContext, 'clock' | 'signal'>,
+): PaymentIndexes {
+  const known = ALL.get(daemon);
+  if (known !== undefined) return known;
+  const { store } = daemon.claims;
+  const [ledger, duplicates] = [new LedgerIndex(), new Duplicates(store, clock)];
+  const scan = new ClaimScan(store, signal, (name, claim) => {
+    ledger.add(name, claim);
+    if (claim !== undefined) duplicates.add(name, claim.order);
+  });
+  return ALL.set(daemon, { scan, ledger, duplicates }).get(daemon)!;
+}

@@ -1,0 +1,99 @@
+/**
+ * Keeps the names of all payments in the order of the ledger: the latest submission first, and the rows of a
+ * file in their own order. That depends only on what the holders have agreed on, so all parties have the
+ * same order, and a list can be continued at another party.
+ */
+import { MpcError } from '../../core/errors.js';
+import type { Claim, Order } from '../../daemon/claims/claim.js';
+
+interface Position {
+  readonly since: number;
+  readonly row: number;
+  readonly name: string;
+}
+
+export interface LedgerEntry extends Position {
+  /** All rows of its file. */
+  readonly file: readonly LedgerEntry[] | undefined;
+}
+
+/** How many of the latest payments to one payee are remembered. */
+const RECENT_PAYMENTS = 3;
+
+const compare = (a: Position, b: Position): number =>
+  b.since - a.since || a.row - b.row || Number(a.name > b.name) - Number(a.name < b.name);
+
+/** Returns the value of `after` with which a list continues behind this entry. */
+export const cursorOf = ({ since, row, name }: Position): string => `${since}.${row}.${name}`;
+
+function positionOf(cursor: string): Position {
+  const [, since, row, name] = /^(\d{1,16})\.(\d{1,4})\.([\w-]+)$/.exec(cursor) ?? [];
+  if (name !== undefined) return { since: Number(since), row: Number(row), name };
+  throw new MpcError('USAGE', '`after` is not from this list', {
+    hint: 'give the `next` of the previous page',
+  });
+}
+
+/** Returns the index of the first of the sorted `entries` that comes after `position`. */
+function indexAfter(entries: readonly Position[], position: Position): number {
+  let [low, high] = [0, entries.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (compare(entries[middle]!, position) > 0) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+export type Payee = Pick<Order, 'chain' | 'asset' | 'to'>;
+
+const nameOfPayee = ({ chain, asset, to }: Payee): string => `${chain} ${to.toLowerCase()} ${asset}`;
+
+export class LedgerIndex {
+  readonly #byName = new Map<string, LedgerEntry>();
+  readonly #files = new Map<string, LedgerEntry[]>();
+  readonly #recent = new Map<string, readonly LedgerEntry[]>();
+  /** Sorted only when it is read. Until then, it can have entries that later ones have replaced. */
+  #entries: LedgerEntry[] = [];
+  #isSorted = true;
+
+  /** A claim that cannot be read comes last. A list fails when it gets there, and so omits nothing. */
+  add(name: string, claim: Pick<Claim, 'order' | 'accepted'> | undefined): void {
+    const { since = 0, file } = claim?.order ?? {};
+    let entry = this.#byName.get(name);
+    if (entry?.since !== since || entry.file !== (file && this.#files.get(file.id))) {
+      const earlier = entry?.file as LedgerEntry[] | undefined;
+      earlier?.splice(earlier.indexOf(entry!), 1);
+      if (file && !this.#files.has(file.id)) this.#files.set(file.id, []);
+      const rows = file && this.#files.get(file.id);
+      entry = { since, row: file?.row ?? 0, name, file: rows };
+      rows?.splice(indexAfter(rows, entry), 0, entry);
+      this.#byName.set(name, entry);
+      this.#entries.push(entry);
+      this.#isSorted = false;
+    }
+    if (claim?.accepted === undefined || 'closed' in claim.accepted.binding) return;
+    const payee = nameOfPayee(claim.order);
+    const others = this.#recent.get(payee)?.filter((each) => each.name !== name) ?? [];
+    this.#recent.set(payee, [entry, ...others].sort(compare).slice(0, RECENT_PAYMENTS));
+  }
+
+  /** Returns up to `count` entries behind the cursor `after`, of all payments or of one file. */
+  from(after: string | undefined, count: number, file?: string): LedgerEntry[] {
+    if (!this.#isSorted)
+      this.#entries = this.#entries.filter((each) => this.#byName.get(each.name) === each).sort(compare);
+    this.#isSorted = true;
+    const entries = file === undefined ? this.#entries : this.rowsOf(file);
+    const start = after === undefined ? 0 : indexAfter(entries, positionOf(after));
+    return entries.slice(start, start + count);
+  }
+
+  rowsOf(file: string): readonly LedgerEntry[] {
+    return this.#files.get(file) ?? [];
+  }
+
+  /** Returns the names of the latest signed payments of one asset to one address. */
+  recentTo(payee: Payee): string[] {
+    return this.#recent.get(nameOfPayee(payee))?.map(({ name }) => name) ?? [];
+  }
+}

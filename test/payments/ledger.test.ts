@@ -1,0 +1,171 @@
+// Tests the ledger: its rows at each party, its filters and pages, and the entries of files.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { parse } from 'csv-parse/sync';
+import { MpcError } from '#src/core/errors.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { nameOf } from '#src/daemon/claims/claim.js';
+import { ClaimStore } from '#src/daemon/claims/claim-store.js';
+import { ledgerCsv } from '#src/service/ledger/csv.js';
+import { PaymentConsoles } from '../support/approvals/payment-consoles.js';
+import { DaemonsWithKey } from '../support/daemons/daemons.js';
+import { ACME, PayingDaemons } from '../support/daemons/payments.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const OTHER = `0x${'12'.repeat(20)}`;
+const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
+after(() => shared[Symbol.dispose]());
+
+async function csvAt(cluster: PayingDaemons, self: string, filter = {}, most?: number): Promise<string> {
+  let text = '';
+  for await (const piece of ledgerCsv((page) => cluster.run(self, 'payments', { ...filter, ...page }), most))
+    text += piece;
+  return text;
+}
+
+const rowsOf = (csv: string): Record<string, string>[] => parse(csv, { columns: true });
+
+const rowsFor = (count: number, amount = '0.5') =>
+  Array.from({ length: count }, (_, at) => ({
+    id: `row-${count - at}`,
+    amount: `${amount}${at + 1}`,
+    asset: 'ETH',
+    to: ACME,
+  }));
+
+test('all parties export the same rows before a block is final, also one that was down', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.kill('charlie');
+  const note = '=HYPERLINK("http://x"), März';
+  const { request = '' } = await cluster.pay('alice', 'rent', '5', { note }, { by: 'ann' });
+  await cluster.pass(5_000);
+  cluster.approve(request);
+  const paid = await cluster.reaches('alice', 'rent', 'paid');
+  await cluster.pay('bob', '007', '0.25', { to: OTHER });
+  await cluster.pay('bob', 'denied', '11');
+  await cluster.pay('alice', 'open', '4');
+  await cluster.up('charlie');
+  await cluster.pass(40_000);
+  const [csv, ...others] = await Promise.all(PARTIES.map((self) => csvAt(cluster, self)));
+  assert.deepEqual(others, [csv, csv]);
+  const rows = rowsOf(csv!);
+  assert.deepEqual(
+    rows
+      .map(({ id, state, sender, approvers, party }) => [id, state, sender, approvers, party].join())
+      .sort(),
+    [
+      "'007,paid,operator,,bob",
+      'denied,failed,operator,,bob',
+      'open,waiting,operator,,alice',
+      'rent,paid,ann,ann, bea,alice',
+    ],
+  );
+  const { payee, address, amount, asset, chain, fee, hash, minedAt, ...rest } = rows.at(-1)!;
+  assert.deepEqual(
+    [payee, address, amount, asset, chain, fee, hash, minedAt, rest.note],
+    ['Acme Ltd', ACME, '5', 'ETH', '1', paid.fee, paid.hash, paid.minedAt, `'${note}`],
+  );
+  assert.match(minedAt!, /^\d{4}-/);
+  assert.equal((await cluster.get('charlie', 'rent')).final, undefined);
+});
+
+test('the filters select by the time of the block, the payee and words, and refuse what is not valid', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.pay('alice', 'first', '0.5', { note: 'Miete März' });
+  await cluster.pay('alice', 'second', '0.25', { to: OTHER });
+  const { minedAt } = await cluster.reaches('alice', 'first', 'paid');
+  await cluster.reaches('alice', 'second', 'paid');
+  const idsOf = async (filter: object): Promise<string> =>
+    rowsOf(await csvAt(cluster, 'alice', filter))
+      .map(({ id }) => id)
+      .sort()
+      .join();
+  const shifted = (millis: number): string => new Date(Date.parse(minedAt!) + millis).toISOString();
+  for (const [filter, ids] of [
+    [{ to: 'acme ltd' }, 'first'],
+    [{ to: OTHER }, 'second'],
+    [{ to: 'Acme' }, ''],
+    [{ search: 'märz acme' }, 'first'],
+    [{ state: 'failed' }, ''],
+    [{ to: ACME, since: minedAt, until: minedAt }, 'first'],
+    [{ to: ACME, since: shifted(1) }, ''],
+    [{ to: ACME, until: shifted(-1) }, ''],
+  ] as const)
+    assert.equal(await idsOf(filter), ids, JSON.stringify(filter));
+  for (const filter of [{ since: '2026-02-30' }, { to: '0x1234' }, { after: '17' }])
+    await assert.rejects(cluster.run('alice', 'payments', filter), { code: 'USAGE' });
+});
+
+test('a list has the rows of a file in their order, and another party can continue it', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  const payments = rowsFor(5);
+  await cluster.run('alice', 'pay', { payments, file: 'payroll.csv' });
+  await cluster.pass(5_000);
+  const ids: string[] = [];
+  let next: string | undefined;
+  for (const self of PARTIES) {
+    const page = await cluster.run(self, 'payments', { limit: 2, after: next });
+    ids.push(...page.payments.map(({ id }) => id));
+    next = page.next;
+  }
+  assert.deepEqual([ids, next], [payments.map(({ id }) => id), undefined]);
+  assert.equal(rowsOf(await csvAt(cluster, 'bob', {}, 3)).length, 3);
+});
+
+test('an export fails if a payment cannot be read, and does not leave it out', async ({ mock }) => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.run('alice', 'pay', { payments: rowsFor(2, '0.1') });
+  await cluster.reaches('alice', 'row-1', 'paid');
+  await cluster.kill('bob');
+  const [{ get }, damaged] = [ClaimStore.prototype, nameOf({ key: cluster.key, path: '', id: 'row-1' })];
+  mock.method(ClaimStore.prototype, 'get', function (this: ClaimStore, name: string) {
+    if (name === damaged) throw new MpcError('FILE', 'the journal is damaged');
+    return get.call(this, name);
+  });
+  await cluster.up('bob');
+  await assert.rejects(csvAt(cluster, 'bob'), { code: 'FILE' });
+});
+
+test('a file is one entry with its total and progress, and its end is one message in the chat', async () => {
+  const consoles = await PaymentConsoles.start(shared);
+  const { cluster } = consoles;
+  const { payments } = await cluster.run(
+    'alice',
+    'pay',
+    { payments: rowsFor(4), file: 'payroll.csv' },
+    { by: 'ann' },
+  );
+  await cluster.pay('bob', 'single', '0.1');
+  await cluster.run('alice', 'cancel-payment', { id: 'row-2' });
+  await cluster.pass(10_000);
+  const entriesAt = async (self: string): Promise<unknown[]> => {
+    const { payments, files = [] } = await cluster.run(self, 'payments', { byFile: true });
+    return [
+      payments.map(({ id }) => id),
+      files.map(({ name, totals, states }) => [name, totals[0]!.amount, states]),
+    ];
+  };
+  assert.deepEqual(await entriesAt('charlie'), [
+    ['single', 'row-4'],
+    [['payroll.csv', '2.1', { waiting: 3, failed: 1 }]],
+  ]);
+  assert.deepEqual(consoles.eventsAt('alice'), ['waiting']);
+  cluster.approve(payments[0]!.request!);
+  await cluster.reaches('alice', 'row-1', 'paid');
+  await consoles.restart('alice');
+  await cluster.pass(30_000);
+  assert.deepEqual(await entriesAt('charlie'), [
+    ['single', 'row-4'],
+    [['payroll.csv', '2.1', { paid: 3, failed: 1 }]],
+  ]);
+  const [end, ...more] = consoles.posts.filter(
+    ({ party, event }) => party === 'alice' && event.startsWith('pa'),
+  );
+  assert.deepEqual([end!.event, more], ['payment-failed', []]);
+  assert.match(
+    end!.text,
+    /^File not paid in full at `alice`\nFile: `payroll\[\.\]csv`\nPayments: `3 paid, 1 failed`\nTotal paid: `1\.57 ETH on Ethereum`\nFailed: `row-2: .*cancelled.*`ann`/s,
+  );
+  assert.equal(cluster.ends.filter((each) => each.startsWith('alice row-')).length, 4);
+});
