@@ -274,6 +274,7 @@ export function parseJson(text: string): unknown {
  */
 export const PERMISSIONS: readonly string[] = Object.keys({
   sign: true,
+  read: true,
   keygen: true,
   refresh: true,
   backup: true,

@@ -18,6 +18,7 @@ import { type Client, keyNamed, PERMISSIONS, type Permission } from '#src/servic
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { describeStatus } from '#src/service/describe.js';
+import { keysOf } from '#src/service/ethereum/accounts.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import { PAYMENT_COMMANDS } from '#src/service/payment-schemas.js';
 import { COMMANDS, type CommandResult, type OperationResult, type Status } from '#src/service/schemas.js';
@@ -141,12 +142,33 @@ test('a client with all permissions is still refused every command and operation
     const asked = isOperation(name) ? idle.ask(name, {}) : idle.run(name, {});
     await assert.rejects(asked, { code: 'FORBIDDEN' }, name);
   }
-  const withoutSigning = clientWith(PERMISSIONS.filter((name) => name !== 'sign'));
+  const withoutSigning = clientWith(PERMISSIONS.filter((name) => name !== 'sign' && name !== 'read'));
   for (const name of Object.keys(PAYMENT_COMMANDS))
     await assert.rejects(withoutSigning.run(name, { key: 'quick' }), { code: 'FORBIDDEN' }, name);
   const dryRun = { KeyId: 'alias/quick', Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256', DryRun: true };
   await assert.rejects(answerKms(idle, 'TrentService.Sign', dryRun), { code: 'FORBIDDEN' });
   await assert.rejects(answerKms(bot, 'TrentService.Sign', dryRun), { type: 'DryRunOperationException' });
+});
+
+test('`read` allows only the payment commands that change nothing, and `sign` includes it', async (t) => {
+  t.mock.method(Service.prototype, 'run', async () => ({}));
+  const allowedWith = async (permission: Permission): Promise<string[]> => {
+    const bot = clientWith([permission]);
+    const names = Object.keys(PAYMENT_COMMANDS);
+    const results = await Promise.allSettled(names.map((name) => bot.run(name, {})));
+    return names.filter((_, at) => results[at]!.status === 'fulfilled').sort();
+  };
+  assert.deepEqual(await allowedWith('read'), ['balances', 'payment', 'payments']);
+  assert.deepEqual(await allowedWith('sign'), Object.keys(PAYMENT_COMMANDS).sort());
+  const reader = clientWith(['read']);
+  const signing = { KeyId: 'alias/quick', Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256' };
+  for (const refused of [
+    () => reader.ask('sign', { key: 'quick', items: ITEMS }),
+    () => reader.announce({ key: 'quick', ...ITEMS[0] }),
+    () => answerKms(reader, 'TrentService.Sign', signing),
+    async () => keysOf(reader),
+  ])
+    await assert.rejects(refused, { code: 'FORBIDDEN', message: /lacks the permission sign/ });
 });
 
 test("a key that is not the client's gives the same error as an unknown key, by name, id or prefix", async () => {

@@ -17,6 +17,7 @@ import { webhookFields, webhookSchema } from './webhook.js';
 /** The permissions that can be granted to a client. A client needs no permission to list its own keys. */
 export const PERMISSIONS = [
   'sign',
+  'read',
   'keygen',
   'refresh',
   'backup',
@@ -76,13 +77,13 @@ const clientSchema = clientOfFormat1.extend({
 export type Client = z.output<typeof clientSchema>;
 
 export const clientsSchema = z.strictObject({
-  version: z.literal(3),
+  version: z.literal(4),
   clients: z.array(clientSchema).max(MAX_CLIENTS),
 });
 
 const anyFormat = z.discriminatedUnion('version', [
-  // Version 2 has no `oldSecrets`, which get their default.
-  clientsSchema.extend({ version: z.literal([2, 3]) }),
+  // Version 2 has no `oldSecrets`, which get their default. Version 4 adds the permission `read`.
+  clientsSchema.extend({ version: z.literal([2, 3, 4]) }),
   z.strictObject({ version: z.literal(1), clients: z.array(clientOfFormat1).max(MAX_CLIENTS) }),
 ]);
 
@@ -105,7 +106,7 @@ export function readClients(store: Keystore): readonly Client[] {
 
 /** Throws `USAGE`, and writes nothing, when the file would be too large to be read again. */
 export function writeClients(store: Keystore, clients: readonly Client[]): void {
-  using content = Secret.own(encodeAs(clientsSchema, { version: 3, clients: [...clients] }));
+  using content = Secret.own(encodeAs(clientsSchema, { version: 4, clients: [...clients] }));
   if (content.bytes.length > CONTENT_MAX_BYTES)
     throw new MpcError('USAGE', 'the clients of this daemon have too many keys together', {
       hint: 'remove a client that is not used: ecdsa-mpc clients remove NAME',

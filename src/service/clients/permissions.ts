@@ -74,6 +74,8 @@ const FOR_SIGNERS = {
   answer: <R>(_view: ClientView, asked: CallParams, run: (params: object) => R): R => run(asked),
 } as const;
 
+const FOR_READERS = { ...FOR_SIGNERS, needs: 'read' } as const;
+
 const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> | typeof NEVER } = {
   keys: { needs: 'nothing', answer: listKeys },
   'public-key': {
@@ -92,11 +94,11 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> |
   // These commands check the client's keys and paths themselves: see payments/payer.ts.
   pay: FOR_SIGNERS,
   'pay-dry-run': FOR_SIGNERS,
-  payment: FOR_SIGNERS,
-  payments: FOR_SIGNERS,
+  payment: FOR_READERS,
+  payments: FOR_READERS,
   'speed-up-payment': FOR_SIGNERS,
   'cancel-payment': FOR_SIGNERS,
-  balances: FOR_SIGNERS,
+  balances: FOR_READERS,
   'add-client': NEVER,
   'approval-policy': NEVER,
   'backup-all': NEVER,
@@ -146,6 +148,8 @@ function granted<R extends PermissionRule>(permission: R | typeof NEVER, client:
       hint: "only the operator can use it, on the daemon's machine; no client can be given this permission",
     });
   if (permission.needs === 'nothing' || client.may.includes(permission.needs)) return permission;
+  // A client that pays must be able to follow its payments.
+  if (permission.needs === 'read' && client.may.includes('sign')) return permission;
   throw new MpcError('FORBIDDEN', `the client ${client.name} lacks the permission ${permission.needs}`, {
     hint: `the operator can create a client that has it: \`ecdsa-mpc clients add NAME --keys KEYS --may ${permission.needs}\``,
   });
