@@ -12,6 +12,7 @@ import {
   budgetSchema,
   ruleSchema,
   testSchema,
+  viewerSchema,
 } from '../dist/approvals/policy.js';
 import { buildProgram } from '../dist/cli/program.js';
 import { clusterSchema } from '../dist/config/cluster.js';
@@ -225,6 +226,7 @@ const PAGES = {
   'approvals/approvers.md': {
     file: () => fieldTable(approvalPolicySchema, ['tokens', 'rules', 'budgets', 'tests']),
     people: () => fieldTable(approverSchema),
+    viewers: () => fieldTable(viewerSchema, ['passkeys']),
   },
   'approvals/rules.md': {
     grave,

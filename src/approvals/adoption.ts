@@ -11,6 +11,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { enrolmentId } from './enrolments.js';
 import { readApprovalPolicy } from './flaws.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
+import { usersOf } from './users.js';
 
 /** A newly enrolled passkey, as a daemon lists it. */
 export interface EnrolledPasskey {
@@ -86,10 +87,10 @@ export function checkChosen(chosen: readonly string[], taken: readonly EnrolledP
     });
 }
 
-/** Maps the fingerprint of each passkey in a policy to the name of its approver. */
-export const fingerprintsIn = ({ people }: ApprovalPolicy): ReadonlyMap<string, string> =>
+/** Maps the fingerprint of each passkey in a policy to the name of its owner. */
+export const fingerprintsIn = (policy: ApprovalPolicy): ReadonlyMap<string, string> =>
   new Map(
-    [...people].flatMap(([person, { passkeys }]) =>
+    [...usersOf(policy)].flatMap(([person, { passkeys }]) =>
       passkeys.map((each) => [enrolmentId(person, each), person]),
     ),
   );

@@ -13,7 +13,7 @@ import { signedTimeField } from '../core/time-fields.js';
 import { hash } from '../core/transcript.js';
 import { quoted } from '../core/untrusted.js';
 import { passkeyApproval, passkeyDecision } from '../storage/audit/record.js';
-import type { ApprovalPolicy, Passkey } from './policy.js';
+import type { ApprovalPolicy, Passkey, PasskeySite } from './policy.js';
 
 /**
  * An approval in the form in which it is sent and stored. Binary fields are base64url unless documented
@@ -116,7 +116,12 @@ export function checkPasskeyApproval(
 /** A WebAuthn assertion: the response of a passkey and a browser to a challenge. */
 export type Assertion = Pick<PasskeyApproval, 'person' | 'credential' | EncodedField>;
 
-function passkeyOf({ people }: ApprovalPolicy, { person, credential }: Assertion): Passkey {
+/** The parts of a policy that an assertion is verified against. */
+export interface Signers extends PasskeySite {
+  readonly people: ReadonlyMap<string, { readonly passkeys: readonly Passkey[] }>;
+}
+
+function passkeyOf({ people }: Signers, { person, credential }: Assertion): Passkey {
   const passkey = people.get(person)?.passkeys.find((each) => each.id === credential);
   if (!people.has(person)) throw refused(person, 'is not named in the approval policy');
   if (passkey === undefined) throw refused(person, 'has no such passkey in the approval policy');
@@ -127,11 +132,7 @@ function passkeyOf({ people }: ApprovalPolicy, { person, credential }: Assertion
  * Verifies that the approver has signed `challenge` at a console, and returns the party of that console.
  * Throws `FORBIDDEN` otherwise.
  */
-export function checkAssertion(
-  policy: ApprovalPolicy,
-  approval: Assertion,
-  challenge: Uint8Array,
-): PartyName {
+export function checkAssertion(policy: Signers, approval: Assertion, challenge: Uint8Array): PartyName {
   const { rpId, consoles } = policy;
   const { person } = approval;
   const passkey = passkeyOf(policy, approval);

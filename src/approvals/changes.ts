@@ -27,6 +27,7 @@ import type { ApprovalPolicy, approvalPolicySchema, Budget, Rule } from './polic
 import { phrasesOfBudget, phrasesOfRule, textOfBudget, textOfRule } from './sentences.js';
 import { rulesOf } from './summary.js';
 import { type Surroundings, untriedConsoleWarnings } from './surroundings.js';
+import { ABILITIES, userOf, usersOf } from './users.js';
 import { warningsOf } from './warnings.js';
 import { capital, counted, inQuotes, joined, joinedAbridged, titled, word } from './wording.js';
 
@@ -135,6 +136,21 @@ const SECTIONS = {
       ],
       headlineOfChange: () => passkeyHeadline(name, before, policy),
       effects: () => [`can approve ${joinedAbridged(rulesOf(name, policy).map(titled)) || 'nothing'}`],
+    })),
+  ),
+  viewers: ofItems('viewers and clerks', ({ viewers }, before) =>
+    Array.from(viewers, ([name, { role, passkeys }]) => ({
+      key: name,
+      title: `the ${role} ${name}`,
+      value: [role, passkeys],
+      phrases: () => [
+        ...passkeys.map((passkey) => `passkey with the fingerprint ${enrolmentId(name, passkey)}`),
+        ABILITIES[role],
+      ],
+      headlineOfChange: () => {
+        const old = before.viewers.get(name)!.role;
+        return old === role ? undefined : `makes the ${old} ${name} a ${role}`;
+      },
     })),
   ),
   rpId: ({ rpId: old }, { rpId }) =>
@@ -310,13 +326,20 @@ function fewerIn(rule: Rule, old: Rule): 'approvers' | 'consoles' | undefined {
   return consolesOf(rule) < consolesOf(old) ? 'consoles' : undefined;
 }
 
+/** A payment from a console is an Ethereum transaction without a client. */
+const letsSenderPayAlone = ({ operation, approvals, client, kind }: Rule): boolean =>
+  operation === 'sign' && approvals === 0 && client === undefined && (kind?.includes('ethereum') ?? true);
+
 function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
   if (before.rpId !== after.rpId)
     yield 'the domain of passkeys changes, so no passkey of today works any more';
-  for (const [name, { passkeys }] of after.people) {
-    const known = before.people.get(name)?.passkeys.map((passkey) => enrolmentId(name, passkey));
+  for (const [name, { role, passkeys }] of usersOf(after)) {
+    const known = userOf(before, name)?.passkeys.map((passkey) => enrolmentId(name, passkey));
     if (known !== undefined && passkeys.some((passkey) => !known.includes(enrolmentId(name, passkey))))
-      yield `${name} gets a new passkey, whose holder approves as ${name}: ask ${name} for its fingerprint`;
+      yield `${name} gets a new passkey, whose holder ${role === 'approver' ? 'approves' : 'signs in'} as ${name}: ask ${name} for its fingerprint`;
+    if (role === 'clerk' && userOf(before, name)?.role !== role)
+      for (const rule of after.rules.filter(letsSenderPayAlone))
+        yield `where Send is on, the clerk ${name} can pay without any approval under ${titled(rule.name)}`;
   }
   const removed = before.rules.filter((old) => !after.rules.some(({ name }) => name === old.name));
   for (const rule of after.rules) {

@@ -17,6 +17,7 @@ import { CONTENT_ROWS, type ConditionName } from './conditions.js';
 import { hasLimit } from './limits.js';
 import { seenAs } from './lists.js';
 import type { ApprovalPolicy, Budget, Passkey, PasskeySite, Rule } from './policy.js';
+import { fieldOfRole, usersOf } from './users.js';
 
 /**
  * Returns the approvers whose approvals count for a rule, without duplicates. If `including` reserves all of
@@ -194,11 +195,11 @@ export function isOriginOf(rpId: string, text: string): boolean {
  * Checks that each passkey has a valid key and is listed only once. A passkey under two names would count as
  * two approvers.
  */
-function* passkeyProblems({ people }: ApprovalPolicy): Generator<ConfigProblem> {
+function* passkeyProblems(policy: ApprovalPolicy): Generator<ConfigProblem> {
   const owners = new Map<string, string>();
-  for (const [person, { passkeys }] of people)
+  for (const [person, { role, passkeys }] of usersOf(policy))
     for (const [index, passkey] of passkeys.entries()) {
-      const field = `people.${person}.passkeys[${index}]`;
+      const field = `${fieldOfRole(role)}.${person}.passkeys[${index}]`;
       if (keyOf(passkey) === undefined)
         yield {
           what: `${field}.key is not a valid key for its algorithm`,
@@ -242,7 +243,10 @@ const KEY_CHECKS: Readonly<Record<Passkey['algorithm'], (key: KeyObject, der: Ui
   '-8': ({ asymmetricKeyType }) => asymmetricKeyType === 'ed25519',
 };
 
-function* nameProblems({ people, groups, lists }: ApprovalPolicy): Generator<ConfigProblem> {
+function* nameProblems({ people, viewers, groups, lists }: ApprovalPolicy): Generator<ConfigProblem> {
+  for (const name of viewers.keys())
+    if (people.has(name))
+      yield { what: `${name} is in both people and viewers`, hint: 'give each person one role' };
   for (const [group, members] of groups) {
     if (lists.has(group))
       yield {

@@ -22,6 +22,7 @@ import { appendAt, type JsonEditPath, removeAt, setAt } from './json-edits.js';
 import { assetsNamed, checkAddress, isSameName, recipientNamed, refusal } from './lookups.js';
 import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Budget, Passkey, Rule } from './policy.js';
+import { type ConsoleUser, fieldOfRole, type Role, userOf } from './users.js';
 import { titled } from './wording.js';
 
 /**
@@ -106,12 +107,14 @@ const without = <T>(
     text,
   );
 
-// Approvers
+// Approvers, viewers and clerks
 
 export interface NewApprover {
   readonly name: string;
   /** The passkeys that the approver has enrolled. */
   readonly passkeys: readonly Passkey[];
+  /** By default, a known user keeps their role, and a new one becomes an approver. */
+  readonly role?: Role | undefined;
   readonly groups?: readonly string[] | undefined;
   /**
    * The parties that the approver operates. The approver cannot approve requests that start at these parties.
@@ -120,22 +123,35 @@ export interface NewApprover {
 }
 
 /**
- * Adds an approver. If the approver already exists, the new passkeys, groups and parties are added to the
- * existing ones.
+ * Adds an approver, a viewer or a clerk. If the name already exists, the new passkeys, groups and parties are
+ * added to the existing ones, and `role` replaces the role.
  */
 export const addApprover: PolicyTextEdit<NewApprover> = edit(
-  (policy, { name, passkeys, groups = [], asks = [] }) => {
-    const known = policy.people.get(name);
+  (policy, { name, passkeys, role: wanted, groups = [], asks = [] }) => {
+    const known = userOf(policy, name);
+    const role = wanted ?? known?.role ?? 'approver';
+    if (role !== 'approver' && groups.length + asks.length > 0)
+      throw refusal(
+        `a ${role} counts in no rule`,
+        'name no groups and no parties, or choose the role approver',
+      );
     const keys = passkeys
       .filter(({ id }) => !known?.passkeys.some((old) => old.id === id))
       .map(({ id, algorithm, key }) => ({ id, algorithm, key }));
     if (known === undefined && keys.length === 0)
       throw refusal(`${show(name)} has no passkey`, 'have the approver enrol at the consoles of two parties');
     let { text } = policy;
-    for (const passkey of keys) text = appendAt(text, ['people', name, 'passkeys'], passkey);
+    const field = fieldOfRole(role);
+    if (known !== undefined && fieldOfRole(known.role) !== field) {
+      text = withoutUser(policy, name);
+      keys.unshift(...known.passkeys);
+    }
+    if (role !== 'approver' && role !== known?.role) text = setAt(text, [field, name, 'role'], role);
+    for (const passkey of keys) text = appendAt(text, [field, name, 'passkeys'], passkey);
     for (const party of asks) checkParty(policy, party);
-    const parties = new Set([...(known?.asks ?? []), ...asks]);
-    if (parties.size > (known?.asks.length ?? 0)) text = setAt(text, ['people', name, 'asks'], [...parties]);
+    const operated = policy.people.get(name)?.asks ?? [];
+    const parties = new Set([...operated, ...asks]);
+    if (parties.size > operated.length) text = setAt(text, ['people', name, 'asks'], [...parties]);
     for (const group of new Set(groups.map((each) => each.replace(/^@/, '')))) {
       const members = policy.groups.get(group);
       if (members === undefined)
@@ -148,14 +164,22 @@ export const addApprover: PolicyTextEdit<NewApprover> = edit(
 );
 
 /**
- * Removes an approver from the policy, including its groups and rules. If a test of the policy names the
- * approver, another approver with the same permissions takes that place. If there is none, the test is
- * removed.
+ * Removes a user from the policy, including its groups and rules. If a test of the policy names the approver,
+ * another approver with the same permissions takes that place. If there is none, the test is removed.
  */
-export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((policy, { name }) => {
-  if (!policy.people.has(name))
-    throw refusal(`there is no approver ${show(name)}`, listing('approvers', policy.people.keys()));
-  let text = removeAt(policy.text, ['people', name]);
+export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((policy, { name }) =>
+  withoutUser(policy, name),
+);
+
+function userNamed(policy: ApprovalPolicy, name: string): ConsoleUser {
+  const user = userOf(policy, name);
+  if (user !== undefined) return user;
+  const others = policy.viewers.size === 0 ? '' : `; ${listing('viewers and clerks', policy.viewers.keys())}`;
+  throw refusal(`there is no approver ${show(name)}`, listing('approvers', policy.people.keys()) + others);
+}
+
+function withoutUser(policy: ApprovalPolicy, name: string): string {
+  let text = removeAt(policy.text, [fieldOfRole(userNamed(policy, name).role), name]);
   const shouldRemove = (each: string): boolean => each === name;
   for (const [group, members] of policy.groups)
     text = without(text, ['groups', group], members, shouldRemove);
@@ -191,7 +215,7 @@ export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((p
         : removeAt(setAt(text, [...path, other], approvals[name]), [...path, name]);
   }
   return text;
-});
+}
 
 export interface PasskeyName {
   readonly name: string;
@@ -199,11 +223,9 @@ export interface PasskeyName {
   readonly passkey?: string | undefined;
 }
 
-/** Removes one passkey of an approver, who must keep another. */
+/** Removes one passkey of a user, who must keep another. */
 export const removePasskey: PolicyTextEdit<PasskeyName> = edit((policy, { name, passkey = '' }) => {
-  const passkeys = policy.people.get(name)?.passkeys;
-  if (passkeys === undefined)
-    throw refusal(`there is no approver ${show(name)}`, listing('approvers', policy.people.keys()));
+  const { role, passkeys } = userNamed(policy, name);
   const digits = passkey.replace(/\s/g, '').toLowerCase();
   const index = passkeys.findIndex(
     (each) =>
@@ -222,7 +244,7 @@ export const removePasskey: PolicyTextEdit<PasskeyName> = edit((policy, { name, 
       `this is the only passkey of ${name}`,
       `first add a new one with \`ecdsa-mpc approvals add-person ${name}\`, or run \`ecdsa-mpc approvals remove-person ${name}\``,
     );
-  return removeAt(policy.text, ['people', name, 'passkeys', index]);
+  return removeAt(policy.text, [fieldOfRole(role), name, 'passkeys', index]);
 });
 
 // Recipients

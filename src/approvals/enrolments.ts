@@ -22,6 +22,7 @@ import { approverField, firstUse, passkeyField } from './approver-fields.js';
 import { checkPasskeyApproval, isForDomain } from './assertion.js';
 import { keyOf } from './checks.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
+import { userOf } from './users.js';
 
 export { approverField, firstUse, passkeyField };
 
@@ -233,11 +234,12 @@ export class Enrolments {
    * Call this when a policy takes effect. It removes the enrolments of the passkeys that the policy contains,
    * because they are not new any more.
    */
-  applyPolicy({ people, hash }: ApprovalPolicy): void {
+  applyPolicy(policy: ApprovalPolicy): void {
+    const { people, hash } = policy;
     const count = (): number => [...this.#uses.values()].flat().length;
     const before = count();
     const isNew = ({ person, passkey }: FirstUse): boolean =>
-      !people.get(person)?.passkeys.some(({ id }) => id === passkey.id);
+      !userOf(policy, person)?.passkeys.some(({ id }) => id === passkey.id);
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.filter(isNew)]));
     if (count() < before) this.#write();
     // All approvers have been removed, so the setup is starting over. The next policy draft will then include

@@ -16,6 +16,7 @@ import { checkParty, edit, type PolicyTextEdit } from './edits.js';
 import { removeAt, setAt } from './json-edits.js';
 import { refusal } from './lookups.js';
 import type { ApprovalPolicy, PasskeySite } from './policy.js';
+import { fieldOfRole, usersOf } from './users.js';
 
 const START = 'ecdsa-mpc approvals move-consoles PARTY=URL…';
 
@@ -58,7 +59,7 @@ export interface MoveReadiness {
 }
 
 /**
- * Completes the move. Throws `USAGE` if an approver would be left without a passkey, or if a party does not
+ * Completes the move. Throws `USAGE` if a user would be left without a passkey, or if a party does not
  * serve its new address yet.
  */
 export const finishMove: PolicyTextEdit<MoveReadiness> = edit((policy, { passkeys, served }) => {
@@ -77,10 +78,10 @@ export const finishMove: PolicyTextEdit<MoveReadiness> = edit((policy, { passkey
   }
   if (rpId === policy.rpId) return text;
   const missing: string[] = [];
-  for (const name of policy.people.keys()) {
+  for (const [name, { role }] of usersOf(policy)) {
     const own = passkeys.flatMap(({ person, passkey }) => (person === name ? [passkey] : []));
     if (own.length === 0) missing.push(name);
-    text = setAt(text, ['people', name, 'passkeys'], own);
+    text = setAt(text, [fieldOfRole(role), name, 'passkeys'], own);
   }
   if (missing.length === 0) return text;
   throw refusal(

@@ -35,6 +35,7 @@ import {
   ruleSchema,
   testRequestSchema,
   testSchema,
+  viewerSchema,
 } from './policy.js';
 import { withSolanaChain } from './solana-chain.js';
 import { hintForSshWord } from './ssh-conditions.js';
@@ -45,6 +46,7 @@ const words: FileErrorTexts = {
     if (field === undefined) return Object.keys(approvalPolicySchema.shape);
     if (field === 'people')
       return Object.keys((passkey === undefined ? approverSchema : passkeySchema).shape);
+    if (field === 'viewers') return Object.keys((passkey === undefined ? viewerSchema : passkeySchema).shape);
     if (field === 'next') return ['rpId', 'consoles'];
     if (field === 'budgets')
       return Object.keys((part === undefined ? budgetSchema : budgetAssetSchema).shape);
@@ -93,6 +95,7 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
     consoles: new Map(Object.entries(file.consoles)),
     next: file.next && { rpId: file.next.rpId, consoles: new Map(Object.entries(file.next.consoles)) },
     people: new Map(Object.entries(file.people)),
+    viewers: new Map(Object.entries(file.viewers)),
     groups: new Map(Object.entries(file.groups)),
     lists,
     names: namesIn(file.lists),

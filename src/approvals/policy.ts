@@ -81,6 +81,11 @@ export const approverSchema = z.strictObject({
     .describe('parties that this approver operates; the approver cannot approve their requests'),
 });
 
+export const viewerSchema = z.strictObject({
+  role: z.enum(['viewer', 'clerk']).describe('`viewer` reads and exports; `clerk` can also send payments'),
+  passkeys: approverSchema.shape.passkeys.describe('their passkeys, written like those of an approver'),
+});
+
 const { hours, ...requesterShape } = ruleShapeOf(REQUEST_CONDITIONS);
 
 /**
@@ -217,6 +222,10 @@ export const approvalPolicySchema = z.strictObject({
       '`rpId` and `consoles` to which the consoles are moving. Approvers can enrol there, but not approve',
     ),
   people: z.record(approverName, approverSchema).describe('approvers, by name'),
+  viewers: z
+    .record(approverName, viewerSchema)
+    .default({})
+    .describe('[viewers and clerks](#viewers-and-clerks), by name. They count in no rule'),
   groups: z
     .record(approverName, z.array(approverName).max(1000))
     .default({})
@@ -244,6 +253,7 @@ export const approvalPolicySchema = z.strictObject({
 
 export type Passkey = Readonly<z.output<typeof passkeySchema>>;
 export type Approver = Readonly<z.output<typeof approverSchema>>;
+export type Viewer = Readonly<z.output<typeof viewerSchema>>;
 /**
  * A rule, which grants a permission. Each condition of the rule must hold for every message of a request.
  * Exception: if a message contains several contract calls, a different rule may allow each of them (see
@@ -272,6 +282,8 @@ export interface ApprovalPolicy extends Catalog {
   /** The domain and addresses to which the consoles are moving. See move.ts. */
   readonly next?: PasskeySite | undefined;
   readonly people: ReadonlyMap<string, Approver>;
+  /** The viewers and clerks. See users.ts. */
+  readonly viewers: ReadonlyMap<string, Viewer>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: NamedLists;
   /**

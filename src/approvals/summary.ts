@@ -4,9 +4,10 @@ import { approversOf } from './checks.js';
 import { holdLinesOf } from './holds.js';
 import type { ApprovalPolicy } from './policy.js';
 import { textOfBudget, textOfRule } from './sentences.js';
+import { ABILITIES } from './users.js';
 
 /**
- * Returns lines for a terminal: two for each rule and budget, one for each approver, and one for each payee
+ * Returns lines for a terminal: two for each rule and budget, one for each user, and one for each payee
  * that is on hold. `mark` is put before the name of each rule.
  */
 export const summaryOf = (policy: ApprovalPolicy, mark = ''): string[] => [
@@ -16,6 +17,7 @@ export const summaryOf = (policy: ApprovalPolicy, mark = ''): string[] => [
     policy.people.keys(),
     (person) => `${person} can approve: ${rulesOf(person, policy).join('; ') || 'nothing'}`,
   ),
+  ...Array.from(policy.viewers, ([name, { role }]) => `${name} is a ${role}: ${ABILITIES[role]}`),
   ...holdLinesOf(policy, new Date()),
 ];
 

@@ -16,6 +16,7 @@ import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { startWarningsOf } from './start-warnings.js';
 import { clusterWarningsOf, type Surroundings, whyNeverMet } from './surroundings.js';
+import { usersOf } from './users.js';
 import { titled, word } from './wording.js';
 
 export const NO_APPROVERS = 'the policy has no approvers: nobody can approve anything';
@@ -30,7 +31,7 @@ export function* warningsOf(policy: ApprovalPolicy, known: Surroundings = {}): G
   yield* clusterWarningsOf(policy, known);
   yield* startWarningsOf(policy);
   yield* warningsOfHolds(policy, new Date());
-  yield* lookAlikeNameWarnings([...policy.people.keys()]);
+  yield* lookAlikeNameWarnings([...usersOf(policy).keys()]);
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {
     const warnings = [

@@ -38,10 +38,38 @@ const enrolments = z.array(
 /** The peers that are not connected. They may know of suspensions and payments that this party does not. */
 const unreached = parties.optional();
 
+const user = z.strictObject({
+  name: z.string(),
+  passkeys: z.array(passkeyField),
+  /** True if the approver is suspended, so that their approvals do not count. */
+  suspended: z.boolean(),
+  /**
+   * The parties that have suspended the approver. If bob passes on a suspension by alice, and alice's
+   * signature on it cannot be verified, then bob is listed instead of alice.
+   */
+  suspendedBy: z.array(party).optional(),
+  /** The parties in `suspendedBy` that have only passed on another party's suspension. */
+  relayedBy: parties.optional(),
+  /** The connected peers that report the approver as suspended. */
+  suspendedAt: parties.optional(),
+  /** The parties whose suspensions of this approver are ignored at this party. */
+  ignored: z.array(party).optional(),
+  /**
+   * Each time a suspension of this approver is lifted, that lifting gets a random id. These are the
+   * ids, in hex. An approval must include them in the signed data, to prove that it was given after
+   * the liftings.
+   */
+  liftings: z.array(z.string()).optional(),
+});
+
 export const APPROVAL_COMMANDS = {
   /** Returns this party's approval policy, and the policy hash that each peer has reported. */
   'approval-policy': {
-    params: z.strictObject(limitsParam),
+    params: z.strictObject({
+      ...limitsParam,
+      /** Asks for `viewers`. Released programs refuse a result with a field that they do not know. */
+      viewers: z.boolean().optional(),
+    }),
     result: z.strictObject({
       event: z.literal('approval-policy'),
       party,
@@ -58,31 +86,9 @@ export const APPROVAL_COMMANDS = {
        * policy is installed yet, they are the origins that the parties report.
        */
       consoles: z.record(z.string(), z.string()),
-      people: z.array(
-        z.strictObject({
-          name: z.string(),
-          passkeys: z.array(passkeyField),
-          /** True if the approver is suspended, so that their approvals do not count. */
-          suspended: z.boolean(),
-          /**
-           * The parties that have suspended the approver. If bob passes on a suspension by alice, and alice's
-           * signature on it cannot be verified, then bob is listed instead of alice.
-           */
-          suspendedBy: z.array(party).optional(),
-          /** The parties in `suspendedBy` that have only passed on another party's suspension. */
-          relayedBy: parties.optional(),
-          /** The connected peers that report the approver as suspended. */
-          suspendedAt: parties.optional(),
-          /** The parties whose suspensions of this approver are ignored at this party. */
-          ignored: z.array(party).optional(),
-          /**
-           * Each time a suspension of this approver is lifted, that lifting gets a random id. These are the
-           * ids, in hex. An approval must include them in the signed data, to prove that it was given after
-           * the liftings.
-           */
-          liftings: z.array(z.string()).optional(),
-        }),
-      ),
+      people: z.array(user),
+      /** The viewers and clerks. Sent only with `viewers`. */
+      viewers: z.array(user.extend({ role: z.enum(['viewer', 'clerk']) })).optional(),
       /**
        * The suspended approvers who are not in the policy. If a later policy adds them again, they are still
        * suspended.

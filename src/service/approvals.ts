@@ -1,6 +1,7 @@
 /** Implements the commands for the approval policy and for the decisions of approvers. */
 
 import { checkPasskeyApproval } from '../approvals/assertion.js';
+import type { Passkey } from '../approvals/policy.js';
 import { partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
@@ -24,9 +25,29 @@ interface ApprovalCommandParts {
 
 const unlessEmpty = <T>(list: T[]): T[] | undefined => (list.length > 0 ? list : undefined);
 
+const describeUser = (
+  { statements }: PublicContext,
+  name: string,
+  passkeys: readonly Passkey[],
+): CommandResult<'approval-policy'>['people'][number] => ({
+  name,
+  passkeys: [...passkeys],
+  suspended: statements.suspended.has(name),
+  ...statements.prohibitions.describe(name),
+  suspendedAt: unlessEmpty(statements.reports.peersWith(name)),
+});
+
+const describeViewers = (context: PublicContext): CommandResult<'approval-policy'>['viewers'] =>
+  unlessEmpty(
+    Array.from(context.policyApprovals.file.policy?.viewers ?? [], ([name, { role, passkeys }]) => ({
+      ...describeUser(context, name, passkeys),
+      role,
+    })),
+  );
+
 export function describeApprovalPolicy(
   { context, daemon }: ApprovalCommandParts,
-  { limits }: CommandParams<'approval-policy'> = {},
+  { limits, viewers }: CommandParams<'approval-policy'> = {},
 ): CommandResult<'approval-policy'> {
   const { self, cluster, policyApprovals, statements } = context;
   const { file, people } = policyApprovals;
@@ -50,13 +71,8 @@ export function describeApprovalPolicy(
     previous: policy?.previous ?? undefined,
     rpId: policy?.rpId,
     consoles: Object.fromEntries(policy?.consoles ?? consolesOf(daemon, partiesOf(cluster))),
-    people: Array.from(policy?.people ?? [], ([name, { passkeys }]) => ({
-      name,
-      passkeys: [...passkeys],
-      suspended: statements.suspended.has(name),
-      ...statements.prohibitions.describe(name),
-      suspendedAt: unlessEmpty(statements.reports.peersWith(name)),
-    })),
+    people: Array.from(policy?.people ?? [], ([name, { passkeys }]) => describeUser(context, name, passkeys)),
+    viewers: viewers ? describeViewers(context) : undefined,
     unnamedSuspended: unlessEmpty(statements.prohibitions.unnamed),
     unreached: unlessEmpty(statements.reports.unreached),
     warnings: policyApprovals.warnings.all,

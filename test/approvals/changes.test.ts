@@ -118,6 +118,14 @@ const SECTIONS = {
       { asks: several(one('alice', 'bob'), 1) },
     ),
   ),
+  viewers: named(
+    fc.record({
+      role: one('viewer', 'clerk'),
+      passkeys: fc.tuple(
+        fc.record({ id: one('AAAA', 'BBBB'), algorithm: one(-7, -8), key: one('CCCC', 'DDDD') }),
+      ),
+    }),
+  ),
   groups: named(several(one('ann', 'bea'))),
   lists: named(
     several(
@@ -208,6 +216,7 @@ function unchecked(sections: object): {
     policy: {
       ...file,
       ...maps,
+      viewers: map(file.viewers),
       next: file.next && { ...file.next, consoles: map(file.next.consoles) },
       text,
       hash: '',

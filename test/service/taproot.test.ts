@@ -91,7 +91,7 @@ test('KMS, PKCS#11, JWKS and Ethereum do not offer the key', async () => {
 
 test("the key's page in the console has its address and the data for a watch-only wallet", async () => {
   const asked = { service: new Service(bob), params: { key: 'vault' }, user: nobody() };
-  const { keys, wallet } = (await KEYS.routes['GET /keys/:key']!(asked as never)) as KeysView;
+  const { keys, wallet } = (await KEYS.routes['GET /keys/:key']![1](asked as never)) as KeysView;
   const { bitcoin, internalKey, xpub, fingerprint, descriptors } = await publicKeyAt(await clientAt());
   assert.deepEqual(keys[0]!.addresses, { bitcoin });
   assert.deepEqual(wallet, {

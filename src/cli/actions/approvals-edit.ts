@@ -9,6 +9,7 @@ import * as edits from '../../approvals/edits.js';
 import { cancelMove, finishMove, startMove } from '../../approvals/move.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
+import { type Role, userOf, usersOf } from '../../approvals/users.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { show } from '../../config/json-file.js';
 import { defaultConsole } from '../../config/settings.js';
@@ -133,6 +134,7 @@ export const addBudget = (
   });
 
 export interface ApproverOptions extends EditOptions {
+  readonly role?: Role;
   readonly group?: string[];
   readonly asks?: string[];
   /** Prefixes of the fingerprints of the passkeys to add. */
@@ -141,16 +143,18 @@ export interface ApproverOptions extends EditOptions {
 
 export const addApprover = (name: string, options: ApproverOptions, context: CommandContext): Promise<void> =>
   change(options, context, (text, report) => {
-    const { group: groups, asks, passkey: chosen = [] } = options;
+    const { role, group: groups, asks, passkey: chosen = [] } = options;
     if (report === undefined) throw noDaemon(requireSelf(options));
-    const isKnown = parseAcceptedPolicy(text, APPROVALS_FILE).people.has(name);
-    // Do not look for a new passkey if the operator only changes --group or --asks for an existing approver.
-    const wantsPasskey = !isKnown || chosen.length > 0 || (groups ?? asks) === undefined;
+    const present = userOf(parseAcceptedPolicy(text, APPROVALS_FILE), name)?.role;
+    const isKnown = present !== undefined;
+    const changesRole = role !== undefined && role !== present;
+    // Do not look for a new passkey if the operator only changes --role, --group or --asks of a known name.
+    const wantsPasskey = !isKnown || chosen.length > 0 || (!changesRole && (groups ?? asks) === undefined);
     const enrolled = wantsPasskey ? passkeysOf(name, report.enrolments, chosen) : [];
     checkChosen(chosen, enrolled);
     if (wantsPasskey && enrolled.length === 0) throw notEnrolled(name, report, isKnown);
     const passkeys = enrolled.map(({ passkey }) => passkey);
-    return edits.addApprover(text, { name, passkeys, groups, asks }, 'draft');
+    return edits.addApprover(text, { name, passkeys, role, groups, asks }, 'draft');
   });
 
 function notEnrolled(
@@ -223,7 +227,7 @@ export const moveConsoles = (
         hint: 'run `ecdsa-mpc console setup URL` at each party, restart, and run `ecdsa-mpc approvals setup`',
       });
     if (!finish) return cancel ? cancelMove(text, undefined, 'draft') : startMove(text, urls, 'draft');
-    const passkeys = report.people.flatMap(({ name }) =>
+    const passkeys = [...usersOf(parseAcceptedPolicy(text, APPROVALS_FILE)).keys()].flatMap((name) =>
       passkeysOf(name, report.nextEnrolments ?? [], chosen),
     );
     checkChosen(chosen, passkeys);

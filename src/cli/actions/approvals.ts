@@ -21,9 +21,12 @@ interface SuspendOptions extends SharedOptions {
 }
 
 export async function showFile(options: SharedOptions, context: CommandContext): Promise<void> {
-  const found = await withLimits((param) => askDaemon('approval-policy', param, options, context));
+  const found = await withParam('viewers', (first) =>
+    withLimits((second) => askDaemon('approval-policy', { ...first, ...second }, options, context)),
+  );
   if (options.json) return printJson(found);
-  const { party, hash, text = '', peers, people } = found;
+  const { party, hash, text = '', peers, viewers = [] } = found;
+  const people = [...found.people, ...viewers];
   // Print the text without escaping it, so that a saved copy of the output has the same hash. This is safe
   // for the terminal: a valid policy is printable ASCII, apart from names and titles, and those may contain
   // only visible characters.
@@ -35,6 +38,7 @@ export async function showFile(options: SharedOptions, context: CommandContext):
     tell(`${peer}: ${other === undefined ? 'none, or not connected' : other === hash ? 'the same' : other}`);
   for (const { name, passkeys } of people)
     tell(`passkeys of ${name}: ${passkeys.map((each) => shortFingerprint(name, each)).join(', ')}`);
+  for (const { name, role } of viewers) tell(`${name} is a ${role}`);
   for (const warning of found.warnings ?? []) tell(`warning: ${warning}`);
   const suspended = people.filter((person) => person.suspended).map(({ name }) => name);
   if (suspended.length > 0) tell(`suspended: ${suspended.join(', ')}`);
@@ -86,14 +90,22 @@ export async function suspendApprover(
   if (json) return printJson(told);
   const { party, suspendedAt, suspectPasskeys, unreached } = told;
   const isEverywhere = suspendedAt === undefined && unreached === undefined;
-  if (!off) printLine(`approvals of ${person} no longer count`);
+  const { viewers } = await withParam('viewers', (param) =>
+    askDaemon('approval-policy', param, options, context),
+  );
+  const role = viewers?.find(({ name }) => name === person)?.role;
+  if (role !== undefined)
+    printLine(`the ${role} ${person} can ${off ? 'sign in again' : 'no longer sign in'}`);
+  else if (!off) printLine(`approvals of ${person} no longer count`);
   else if (isEverywhere) printLine(`new approvals of ${person} count again at all parties`);
   else printLine(`approvals of ${person} count again at ${party}`);
   if (suspectPasskeys !== undefined) {
     printLine(
       `warning: no passkey of ${person} was removed during the suspension. Still in the policy: ${suspectPasskeys.join(', ')}`,
     );
-    printLine(`if one is lost, whoever has it can approve. Suspend ${person} again, and remove it:`);
+    printLine(
+      `if one is lost, whoever has it can ${role ? 'sign in' : 'approve'}. Suspend ${person} again, and remove it:`,
+    );
     printLine(`  ecdsa-mpc approvals suspend ${person} --self ${party}`);
     const fingerprint = suspectPasskeys.length > 1 ? 'FINGERPRINT' : suspectPasskeys[0]!;
     if (wasLockedOut) removalByHand(person, fingerprint, party).forEach(printLine);

@@ -114,12 +114,18 @@ const nameFlag = (): Option => new Option('--name <name>').hideHelp();
 function approverCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-person',
-    'add an approver who has enrolled a passkey',
-    'Add an approver who has created a passkey at one console and confirmed it at another. For an existing ' +
-      'approver, add the new passkey; with --group or --asks, only if --passkey names it.',
+    'add an approver, viewer or clerk who has enrolled a passkey',
+    'Add somebody who has created a passkey at one console and confirmed it at another. For an existing ' +
+      'name, add the new passkey; with --group, --asks or another --role, only if --passkey names it.',
   )
     .argument('[name]', 'the name that the approver enrolled with')
     .addOption(nameFlag())
+    .addOption(
+      new Option(
+        '--role <role>',
+        'a viewer reads and exports, and a clerk can also send; by default the present role, or else approver',
+      ).choices(['approver', 'clerk', 'viewer']),
+    )
     .addOption(groupOption())
     .option(
       '--asks <parties>',
@@ -132,7 +138,7 @@ function approverCommands(context: CommandContext): Command[] {
     );
   const remove = editing(
     'remove-person',
-    'remove an approver and their passkeys',
+    'remove an approver, viewer or clerk, and their passkeys',
     'Remove an approver from the policy, including its groups and rules. Every rule must keep enough ' +
       'approvers. To block an approver immediately, use `approvals suspend`.',
   )

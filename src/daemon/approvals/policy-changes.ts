@@ -12,6 +12,7 @@ import { enrolmentId } from '../../approvals/enrolments.js';
 import { gateDigest, genuineRecords, isCommittedByMajority } from '../../approvals/gate-records.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { evaluatePolicy } from '../../approvals/rules.js';
+import { usersOf } from '../../approvals/users.js';
 import type { PartyName } from '../../core/errors.js';
 import { refused, timeOf } from '../../party/request-fields.js';
 import { describeRequest } from '../validate-request.js';
@@ -111,11 +112,11 @@ export class PolicyChanges {
   }
 
   /**
-   * Returns the approvers who have an unconfirmed passkey in the given policy. A passkey is confirmed if it
+   * Returns the users who have an unconfirmed passkey in the given policy. A passkey is confirmed if it
    * is already in the policy in force, or if this party knows that it was used at two consoles.
    */
-  #unknownPasskeys({ people }: ApprovalPolicy): readonly string[] {
-    const old = this.#state.policy().people;
+  #unknownPasskeys(next: ApprovalPolicy): readonly string[] {
+    const old = usersOf(this.#state.policy());
     const known = new Set(
       this.#state.people
         .enrolments()
@@ -123,7 +124,7 @@ export class PolicyChanges {
     );
     for (const [person, { passkeys }] of old)
       for (const passkey of passkeys) known.add(enrolmentId(person, passkey));
-    return [...people].flatMap(([person, { passkeys }]) =>
+    return [...usersOf(next)].flatMap(([person, { passkeys }]) =>
       passkeys.every((passkey) => known.has(enrolmentId(person, passkey))) ? [] : [person],
     );
   }

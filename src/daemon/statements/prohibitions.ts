@@ -28,6 +28,7 @@
  */
 import { liftingsIn, MAX_LIFTINGS, type PasskeyApproval } from '../../approvals/assertion.js';
 import { approverField, shortFingerprint } from '../../approvals/enrolments.js';
+import { userOf, usersOf } from '../../approvals/users.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -260,7 +261,7 @@ export class Prohibitions {
   }
 
   #passkeysOf(person: string): string[] | undefined {
-    const passkeys = this.#context.policyApprovals.file.policy?.people.get(person)?.passkeys;
+    const passkeys = userOf(this.#context.policyApprovals.file.policy, person)?.passkeys;
     return passkeys?.map((each) => shortFingerprint(person, each));
   }
 
@@ -317,14 +318,14 @@ export class Prohibitions {
   }
 
   /**
-   * Suspends an approver if `isOn` is true. Throws `USAGE` if the approver is unknown.
+   * Suspends an approver, a viewer or a clerk if `isOn` is true. Throws `USAGE` if the name is unknown.
    *
    * If `isOn` is false, lifts this party's own suspension of the approver, and overrules the suspensions that
    * peers have issued. For the peers in `ignored`, future suspensions of this approver are overruled too.
    */
   suspend(person: string, isOn: boolean, ignored: readonly PartyName[] = [], reason?: string): void {
     const { self, record, sync } = this.#context;
-    if (!policyOf(this.#context).people.has(person) && (isOn || !this.#entries.suspension.has(person)))
+    if (!usersOf(policyOf(this.#context)).has(person) && (isOn || !this.#entries.suspension.has(person)))
       throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
         hint: 'list its approvers: ecdsa-mpc approvals show',
       });
@@ -776,7 +777,7 @@ export class Prohibitions {
   }
 
   #isNamed(person: string): boolean {
-    return this.#context.policyApprovals.file.policy?.people.has(person) ?? false;
+    return userOf(this.#context.policyApprovals.file.policy, person) !== undefined;
   }
 
   #isIgnored(person: string, party: PartyName): boolean {
@@ -806,8 +807,8 @@ export class Prohibitions {
   }
 
   #update(person: string): void {
-    const mayApprove = this.#context.policyApprovals.file.policy?.people.has(person) ?? true;
-    if (mayApprove && this.authorsOf(person).length > 0) this.suspended.add(person);
+    const isUser = this.#context.policyApprovals.file.policy === undefined || this.#isNamed(person);
+    if (isUser && this.authorsOf(person).length > 0) this.suspended.add(person);
     else this.suspended.delete(person);
   }
 }

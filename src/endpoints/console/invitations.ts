@@ -9,6 +9,7 @@ import { z } from 'zod';
 import { type Enrolment, enrolmentId, firstUse } from '../../approvals/enrolments.js';
 import { consoleAt, consoleMismatch } from '../../approvals/own-console.js';
 import type { ApprovalPolicy, Passkey, PasskeySite } from '../../approvals/policy.js';
+import { userOf, usersOf } from '../../approvals/users.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { APPROVAL_COMMANDS } from '../../service/approval-schemas.js';
@@ -68,7 +69,7 @@ export interface InvitationView extends Invitation {
  * has signed in, or undefined if an operator's sign-in link opened the session.
  *
  * `invited` means that the operator vouches that the passkey belongs to `person`. It is set only for a new
- * name. Otherwise the user of a sign-in link, who can type any name, could pose as an existing approver.
+ * name. Otherwise the user of a sign-in link, who can type any name, could pose as an existing user.
  */
 export function enrolInSession(
   { context: { self, policyApprovals }, daemon }: Service,
@@ -77,7 +78,7 @@ export function enrolInSession(
 ): CommandResult<'enrol'> {
   const { person, passkey, proof } = parse(APPROVAL_COMMANDS.enrol.params, input);
   checkOwnName(person, signedInApprover);
-  const invited = !policyOf(policyApprovals).people.has(person);
+  const invited = !usersOf(policyOf(policyApprovals)).has(person);
   const fingerprint = daemon.exchange.enrol({ person, passkey, proof, invited });
   return { event: 'enrolled', party: self, person, fingerprint };
 }
@@ -110,7 +111,7 @@ export function followInvitation(
     if (proof === undefined) return { ...challengeFor(context, { person, passkey }), rpId };
     invitation.used = daemon.exchange.enrol({ person, passkey, proof, invited: true });
   }
-  const passkeys = policy.people.get(person)?.passkeys ?? [];
+  const passkeys = userOf(policy, person)?.passkeys ?? [];
   return {
     ...invitation,
     party: self,

@@ -22,6 +22,7 @@ import { type Context, Hono } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { secureHeaders } from 'hono/secure-headers';
 import { z } from 'zod';
+import { userOf } from '../../approvals/users.js';
 import type { ConsoleAddress } from '../../config/settings.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
@@ -37,7 +38,7 @@ import { DOCUMENT, ICON } from './document.js';
 import { shownJson } from './escapes.js';
 import { enrolInSession, followInvitation } from './invitations.js';
 import { SECTIONS } from './sections/all.js';
-import { Download } from './sections/section.js';
+import { DECIDERS, Download, EVERYBODY, type RouteName, type SessionRole } from './sections/section.js';
 import { MAX_UPLOAD_BYTES } from './sections/uploads.js';
 import type { ConsoleSessions } from './sessions.js';
 import { SignIn } from './sign-in.js';
@@ -107,7 +108,7 @@ function signInOf({ address, sessions, service }: ConsoleOptions): SignIn | unde
   return signIn;
 }
 
-function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnections) {
+export function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnections) {
   const {
     address: { origin },
     sessions,
@@ -180,17 +181,17 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
   // These two routes need no session, because a suspended approver cannot sign in but must still be able to
   // freeze a key.
   app.post('/sign-in/keys', limit(MAX_BODY_BYTES), async (call) => {
-    signingIn().identify(await inputIn(call));
+    signingIn().checkMayFreeze(await inputIn(call));
     return answer(call, freezableKeys(service.context));
   });
   app.post('/sign-in/freeze', limit(MAX_BODY_BYTES), async (call) => {
     const input = await inputIn(call);
     signingIn().checkFreeze(input);
-    await service.run('give-freeze', input, userOf(call));
+    await service.run('give-freeze', input, callerOf(call));
     return answer(call, {});
   });
   /**
-   * Throws `FORBIDDEN` unless the call has a valid session. Returns the signed-in approver, or undefined if a
+   * Throws `FORBIDDEN` unless the call has a valid session. Returns the signed-in user, or undefined if a
    * sign-in link opened the session.
    */
   const checkSession = (call: HttpContext): string | undefined => {
@@ -211,11 +212,23 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
     }
   });
   app.use((call, next) => limit(maxBytesAt(call.req.path))(call, next));
-  app.post('/sign-out', (call) => {
+  /** Adds a route for sessions. The role is read at each call, so a change of role applies at once. */
+  const addRoute = (
+    name: RouteName,
+    roles: readonly SessionRole[],
+    handle: (call: HttpContext) => Response | Promise<Response>,
+  ): void => {
+    const [method, path] = name.split(' ') as [string, string];
+    app.on(method, path, (call) => {
+      checkRole(service, checkSession(call), roles);
+      return handle(call);
+    });
+  };
+  addRoute('POST /sign-out', EVERYBODY, (call) => {
     sessions.end(secretOf(call));
     return answer(call, {});
   });
-  app.get('/state', async (call) => {
+  addRoute('GET /state', EVERYBODY, async (call) => {
     // Validate only the known query parameters, and ignore the rest. A tool may add parameters of its own,
     // for example to bypass a cache.
     const { seen, page, find } = call.req.query();
@@ -224,30 +237,36 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
     const state = await statePoller.after(Number(seen), view, call.req.raw.signal, () => checkSession(call));
     return call.body(state, 200, JSON_TYPE);
   });
-  for (const [name, route] of SECTIONS.flatMap(({ routes }) => Object.entries(routes))) {
-    const [method, path] = name.split(' ') as [string, string];
-    app.on(method, path, async (call) => {
-      const input = method === 'GET' ? { ...call.req.query() } : await inputIn(call);
+  for (const [name, [roles, route]] of SECTIONS.flatMap(({ routes }) => Object.entries(routes))) {
+    addRoute(name as RouteName, roles, async (call) => {
+      const input = name.startsWith('GET') ? { ...call.req.query() } : await inputIn(call);
       const check = () => checkSession(call);
-      const asked = { service, input, params: call.req.param(), person: check(), user: userOf(call), check };
+      const asked = {
+        service,
+        input,
+        params: call.req.param(),
+        person: check(),
+        user: callerOf(call),
+        check,
+      };
       const result = await route(asked);
       if (!(result instanceof Download)) return answer(call, result);
       return call.body(await streamOf(result.pieces), 200, { 'Content-Type': result.type });
     });
   }
-  app.post('/challenge', async (call) =>
+  addRoute('POST /challenge', DECIDERS, async (call) =>
     answer(call, challengeFor(service.context, await inputIn(call), checkSession(call))),
   );
-  app.post('/enrol', async (call) =>
+  addRoute('POST /enrol', DECIDERS, async (call) =>
     answer(call, enrolInSession(service, await inputIn(call), checkSession(call))),
   );
-  app.post('/freeze-challenge', async (call) =>
+  addRoute('POST /freeze-challenge', DECIDERS, async (call) =>
     answer(call, freezeChallengeFor(service.context, await inputIn(call))),
   );
-  app.post('/:command', async (call) => {
+  addRoute('POST /:command', DECIDERS, async (call) => {
     const command = DECISIONS.find((name) => name === call.req.param('command'));
     if (command === undefined) return refuse('the console has no such command');
-    return answer(call, await service.run(command, await inputIn(call), userOf(call)));
+    return answer(call, await service.run(command, await inputIn(call), callerOf(call)));
   });
   app.notFound(() => refuse('there is nothing at this path'));
   app.onError((error, call) => {
@@ -264,6 +283,16 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
   return app;
 }
 
+function checkRole({ context }: Service, person: string | undefined, roles: readonly SessionRole[]): void {
+  const role = person === undefined ? 'link' : userOf(context.policyApprovals.file.policy, person)?.role;
+  if (role !== undefined && roles.includes(role)) return;
+  throw role === 'link'
+    ? new MpcError('FORBIDDEN', 'a sign-in link does not allow this', {
+        hint: 'sign out, and sign in with your passkey',
+      })
+    : new MpcError('FORBIDDEN', `the role of ${person} does not allow this`, { hint: 'ask an approver' });
+}
+
 const maxBytesAt = (path: string): number =>
   path === '/payments/file'
     ? MAX_UPLOAD_BYTES
@@ -276,7 +305,7 @@ const limit = (maxSize: number) => bodyLimit({ maxSize, onError: () => refuse('t
 const secretOf = (call: HttpContext): string =>
   /^Bearer ([\w-]+)$/.exec(call.req.header('Authorization') ?? '')?.[1] ?? '';
 
-const userOf = (call: HttpContext): User => ({ emit: () => {}, signal: call.req.raw.signal });
+const callerOf = (call: HttpContext): User => ({ emit: () => {}, signal: call.req.raw.signal });
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 

@@ -25,7 +25,7 @@ const MAX_LINKS = 256;
 /** The maximum number of sessions of one approver. */
 const MAX_SESSIONS_PER_APPROVER = 16;
 
-/** The approver who has signed in, and the passkey that they used. */
+/** The approver, viewer or clerk who has signed in, and the passkey that they used. */
 export interface SignedInApprover {
   readonly person: string;
   readonly passkey: Passkey;

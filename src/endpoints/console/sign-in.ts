@@ -1,5 +1,5 @@
 /**
- * Sign-in with a passkey. An approver enters a name, receives a challenge, and signs it.
+ * Sign-in with a passkey. An approver, a viewer or a clerk enters a name, and signs a challenge.
  *
  * Anybody can request challenges, so the daemon does not store them. Instead, each challenge comes with a
  * ticket, which the browser sends back with the signature. The ticket holds its issue time, and a message
@@ -11,9 +11,10 @@
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
-import { type Assertion, checkAssertion } from '../../approvals/assertion.js';
+import { type Assertion, checkAssertion, type Signers } from '../../approvals/assertion.js';
 import { approverFreezeSchema, freezeChallenge } from '../../approvals/freeze.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { userOf, usersOf } from '../../approvals/users.js';
 import type { Random } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -95,7 +96,7 @@ export class SignIn {
       ticket,
       challenge: Buffer.from(this.#challengeOf(person, ticket)).toString('base64url'),
       rpId: policy?.rpId ?? new URL(this.#context.origin).hostname,
-      passkeys: policy?.people.get(person)?.passkeys.map(({ id }) => id) ?? decoys,
+      passkeys: userOf(policy, person)?.passkeys.map(({ id }) => id) ?? decoys,
     };
   }
 
@@ -104,8 +105,20 @@ export class SignIn {
     const approver = this.identify(input);
     if (this.mayStay(approver)) return approver;
     throw new MpcError('FORBIDDEN', `${approver.person} is suspended`, {
-      hint: 'ask an operator why; you can still freeze a key',
+      hint: `ask an operator why${this.#isApprover(approver) ? '; you can still freeze a key' : ''}`,
     });
+  }
+
+  /** Like {@link identify}, but throws `FORBIDDEN` for a viewer or a clerk. */
+  checkMayFreeze(input: unknown): void {
+    if (!this.#isApprover(this.identify(input)))
+      throw new MpcError('FORBIDDEN', 'only an approver can freeze a key', {
+        hint: 'tell an approver or an operator',
+      });
+  }
+
+  #isApprover({ person }: SignedInApprover): boolean {
+    return this.#context.policy()?.people.has(person) === true;
   }
 
   /**
@@ -114,7 +127,7 @@ export class SignIn {
    */
   checkFreeze(input: unknown): void {
     const { freeze } = parse(z.strictObject({ freeze: approverFreezeSchema }), input);
-    this.#verify(freeze, freezeChallenge(freeze));
+    this.#verify(freeze, freezeChallenge(freeze), ({ people }) => people);
   }
 
   /**
@@ -128,13 +141,17 @@ export class SignIn {
     const [given, right] = [Buffer.from(ticket), Buffer.from(this.#ticket(person, issued))];
     const isOurs = given.length === right.length && timingSafeEqual(given, right);
     if (!isOurs || this.#micros() >= issued + TICKET_MICROS) throw tooOld();
-    const policy = this.#verify(assertion, this.#challengeOf(person, ticket));
+    const policy = this.#verify(assertion, this.#challengeOf(person, ticket), usersOf);
     if (issued <= (this.#used.get(person) ?? 0)) throw tooOld();
     this.#used.set(person, issued);
-    return { person, passkey: policy.people.get(person)!.passkeys.find(({ id }) => id === credential)! };
+    return { person, passkey: userOf(policy, person)!.passkeys.find(({ id }) => id === credential)! };
   }
 
-  #verify(assertion: Assertion, challenge: Uint8Array): ApprovalPolicy {
+  #verify(
+    assertion: Assertion,
+    challenge: Uint8Array,
+    among: (policy: ApprovalPolicy) => Signers['people'],
+  ): ApprovalPolicy {
     const { self, origin } = this.#context;
     const policy = this.#context.policy();
     if (policy === undefined) throw noSuchPasskey();
@@ -143,7 +160,7 @@ export class SignIn {
       // consoles of all parties. Without this check, bob could fetch a challenge from alice's console and let
       // an approver sign it at bob's console. Bob could then sign in at alice's console as that approver.
       const consoles = new Map([[self, origin]]);
-      checkAssertion({ ...policy, consoles }, assertion, challenge);
+      checkAssertion({ ...policy, people: among(policy), consoles }, assertion, challenge);
     } catch (error) {
       throw asMpcError(error).code === 'FORBIDDEN' ? noSuchPasskey() : error;
     }
@@ -151,10 +168,10 @@ export class SignIn {
   }
 
   /**
-   * Whether the approval policy contains this approver with this passkey, and the approver is not suspended.
+   * Whether the approval policy contains this user with this passkey, and the user is not suspended.
    */
   mayStay({ person, passkey }: SignedInApprover): boolean {
-    const passkeys = this.#context.policy()?.people.get(person)?.passkeys ?? [];
+    const passkeys = userOf(this.#context.policy(), person)?.passkeys ?? [];
     const isListed = passkeys.some(({ id, key }) => id === passkey.id && key === passkey.key);
     return isListed && !this.#context.isSuspended(person);
   }
@@ -173,14 +190,14 @@ export class SignIn {
 }
 
 /**
- * Returns invented passkey ids for a name that belongs to no approver. The number of ids and their lengths
- * are copied from a real approver.
+ * Returns invented passkey ids for a name that belongs to no user. The number of ids and their lengths are
+ * copied from a real user.
  *
  * The ids must be the same at every console and after a restart, just like real ids. So they are derived from
  * a value that all parties know and visitors do not: the public key of the first passkey in the policy.
  */
 function decoysOf(name: string, policy: ApprovalPolicy | undefined, otherSecret: Uint8Array): string[] {
-  const people = [...(policy?.people.values() ?? [])];
+  const people = policy === undefined ? [] : [...usersOf(policy).values()];
   const secret = people[0]?.passkeys[0]?.key ?? otherSecret;
   const bytes = (index: number, length: number): Buffer =>
     Buffer.from(hash('sign-in decoy', [secret, name, BigInt(index)], length));

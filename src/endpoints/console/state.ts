@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { isRoutine } from '../../approvals/recorded-rows.js';
 import { type TotalKey, totalKeysOf } from '../../approvals/spend-entries.js';
+import { type Role, userOf } from '../../approvals/users.js';
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { decimal, MAX_DECIMALS } from '../../content/amount.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
@@ -73,6 +74,8 @@ export interface ShownRequest extends RequestDescription {
 }
 
 export interface ConsoleState extends RequestListView {
+  /** The role of `person`. */
+  readonly role: Role | undefined;
   readonly status: Status;
   /** The list of requests is split into pages. These are the requests on the current page, oldest first. */
   readonly requests: readonly ShownRequest[];
@@ -106,7 +109,7 @@ export interface ConsoleState extends RequestListView {
  */
 type WindowFields = Pick<
   ConsoleState,
-  keyof RequestListView | 'pages' | 'moreRequests' | 'forMe' | 'waitingForMe'
+  keyof RequestListView | 'role' | 'pages' | 'moreRequests' | 'forMe' | 'waitingForMe'
 >;
 
 /** A fragment of JSON text, with its hash. */
@@ -139,7 +142,7 @@ export class ConsoleSnapshot {
     this.#service = service;
     this.#awaited = awaited;
     this.#requests = listRequests(daemon, context.self).flatMap((listed) => forApprovers(context, listed));
-    const { text: _, ...approvals } = describeApprovalPolicy(service);
+    const { text: _, ...approvals } = describeApprovalPolicy(service, { viewers: true });
     const { policy } = context.policyApprovals.file;
     const common: Omit<ConsoleState, keyof WindowFields | 'requests'> = {
       // Omit the round-trip times to the peers. They change constantly, so every snapshot would look like a
@@ -166,6 +169,10 @@ export class ConsoleSnapshot {
     const { shown, page, pages } = pageOf(this.#requests, view, isForMe);
     const own: WindowFields = {
       person,
+      role:
+        person === undefined
+          ? undefined
+          : userOf(this.#service.context.policyApprovals.file.policy, person)?.role,
       page,
       pages,
       find,

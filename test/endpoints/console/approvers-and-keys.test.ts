@@ -265,15 +265,15 @@ test('a signed-in approver can enrol only under their own name; a spare passkey 
   assert.deepEqual([await name.inputValue(), await name.isEditable()], ['ann', false]);
   await page.getByRole('button', { name: 'Add ben…' }).waitFor();
   await assertUsable(page);
-  await click('Add an approver');
+  await click('Add a person');
   await click('Preview change');
   await page.getByText('a field is empty or invalid').waitFor();
-  await page.getByLabel('Approver and new passkey').selectOption(enrolmentId('ben', spare.passkey));
+  await page.getByLabel('Name and new passkey').selectOption(enrolmentId('ben', spare.passkey));
   await click('Preview change');
   await page.getByText('This passkey has no invitation on record').waitFor();
   await carryThrough(/new passkey for ben/, (text) => text.includes(spare.passkey.key));
   await ann.goTo('Approvers and rules');
-  assert.equal(await page.locator('#person-ann details button').count(), 0);
+  assert.equal(await page.locator('#person-ann details [data-do=remove]').count(), 0);
   await page.locator('#person-ben summary').click();
   await click(`Remove the passkey ${enrolmentId('ben', spare.passkey).slice(0, 16)}`);
   await carryThrough(

@@ -47,7 +47,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}, settings:
   const service = new Service({ ...alice, approvals: alice.waiting, status: () => ({ links: [] }) as never });
   /** Calls a route of alice's console. */
   const call = async <T>(route: string, person?: string, input: object = {}, params = {}): Promise<T> =>
-    (await ROUTES.get(route)!({
+    (await ROUTES.get(route)![1]({
       service,
       input: { ...input },
       params,

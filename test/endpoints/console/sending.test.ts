@@ -53,7 +53,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}) {
     cancelFor: async () => false,
   });
   const call = async <T>(route: string, person?: string, input: object = {}, params = {}): Promise<T> =>
-    (await ROUTES.get(route)!({
+    (await ROUTES.get(route)![1]({
       service,
       input: { ...input },
       params,

@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a console session counts as an invitation for an existing approver',
     file: 'endpoints/console/invitations',
-    edits: [['!policyOf(policyApprovals).people.has(person)', 'true']],
+    edits: [['!usersOf(policyOf(policyApprovals)).has(person)', 'true']],
     test: 'cli/new-passkeys',
     named: 'a passkey that a console session enrols for an existing approver is added only by its',
   },

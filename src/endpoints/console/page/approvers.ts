@@ -2,6 +2,8 @@
  * The "Approvers and rules" page. It shows the approval policy in force, with buttons that propose changes to
  * it.
  */
+
+import type { Role } from '../../../approvals/users.js';
 import type { ApproversView } from '../sections/approvers.js';
 import type { NonceChallenge } from '../sections/nonces.js';
 import type { PolicyView } from '../sections/policy-view.js';
@@ -14,9 +16,9 @@ import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
 import { askToConfirm, askToEnrol, enrolments } from './enrolments.js';
 import { limitNotices } from './limits.js';
-import type { ConsolePage, PageContext } from './page.js';
+import { type ConsolePage, mayDecide, type PageContext, userIn } from './page.js';
 import { signAsPerson } from './passkeys.js';
-import { addApprover, addContract, addPayee, addToken, review } from './proposals.js';
+import { addApprover, addContract, addPayee, addToken, changeRole, review } from './proposals.js';
 import {
   budgets,
   contracts,
@@ -64,8 +66,9 @@ export const PEOPLE: ConsolePage<ApproversView> = {
       head(TITLE, agreement(state)),
       element('div', { id: 'notices' }, notices(state, isInForce, policy), limitNotices(state, policy), why),
       isLarge ? [budgets(policy), rules(policy)] : undefined,
-      titled('Approvers', buttons.add('Add an approver', 'add-person'), people(policy, pageContext, buttons)),
-      enrolments(state, noProposals === undefined),
+      titled('Approvers', buttons.add('Add a person', 'add-person'), people(policy, pageContext, buttons)),
+      viewers(policy, pageContext, buttons),
+      mayDecide(state) ? enrolments(state, noProposals === undefined) : undefined,
       isLarge ? undefined : [budgets(policy), rules(policy)],
       lists(policy, buttons, opened),
       tokens(policy, buttons),
@@ -79,6 +82,7 @@ export const PEOPLE: ConsolePage<ApproversView> = {
     suspend: askToSuspend,
     remove: (edit, pageContext) => review(JSON.parse(edit), pageContext),
     'add-person': (fingerprint, pageContext, data) => addApprover(fingerprint, pageContext, data!.policy!),
+    'change-role': (name, pageContext) => changeRole(name, roleIn(pageContext.state, name), pageContext),
     'add-payee': (_, pageContext, data) => addPayee(pageContext, data!.policy!),
     'add-token': (_, pageContext) => addToken(pageContext),
     'add-contract': (_, pageContext) => addContract(pageContext),
@@ -126,62 +130,90 @@ function notices({ approvals, status }: ConsoleState, isInForce: boolean, policy
   ];
 }
 
-function people(
-  policy: PolicyView,
-  { state, person: self }: PageContext,
-  { remove }: ProposalButtons,
-): DomContent {
+function people(policy: PolicyView, pageContext: PageContext, buttons: ProposalButtons): DomContent {
   if (policy.people.length === 0) return card(quiet('There are no approvers yet. Create a passkey below.'));
-  const suspenders = new Map(state.approvals.people.map(({ name, suspendedBy }) => [name, suspendedBy]));
-  const row = ({ name, groups, asks, fingerprints, rules }: PolicyView['people'][number]): HTMLElement => {
-    const by = suspenders.get(name) ?? [];
+  const items = policy.people.map(({ groups, asks, rules, ...user }) => {
     const facts = [
-      count(fingerprints.length, 'passkey'),
       `can approve under ${count(rules, 'rule')}`,
       ...(asks.length === 0 ? [] : [`operates ${list(asks)}`]),
     ];
-    return element(
-      'li',
-      { id: `person-${name}` },
-      line(
-        element(
-          'p',
-          { class: 'badges' },
-          element('strong', {}, name),
-          name === self ? badge('you', 'good') : undefined,
-          groups.map((group) => badge(group)),
-          by.length === 0 ? undefined : badge(`suspended by ${list(by)}: approvals are ignored`, 'bad'),
-        ),
-        by.length > 0
-          ? undefined
-          : button('Suspend…', 'suspend', name, { class: 'plain danger', 'aria-label': `Suspend ${name}` }),
-        remove(name, { edit: 'remove-person', name }),
-      ),
-      element(
-        'details',
-        { class: 'small' },
-        element('summary', {}, facts.join(', ')),
-        fingerprints.map((passkey) =>
-          line(
-            element('p', {}, 'Fingerprint ', address(passkey)),
-            fingerprints.length > 1
-              ? remove(`the passkey ${passkey.slice(0, 16)}`, { edit: 'remove-passkey', name, passkey })
-              : undefined,
-          ),
-        ),
-      ),
-    );
-  };
-  return card(rows(policy.people.map(row)));
+    return row({ ...user, badges: groups, facts }, pageContext, buttons);
+  });
+  return card(rows(items));
 }
 
-function askToSuspend(name: string, { state: { approvals, status }, tell }: PageContext): Promise<void> {
+function viewers(policy: PolicyView, pageContext: PageContext, buttons: ProposalButtons): DomContent {
+  const items = policy.viewers.map(({ role, abilities, ...user }) =>
+    row({ ...user, badges: [role], facts: [abilities] }, pageContext, buttons),
+  );
+  return items.length === 0 ? undefined : section('Viewers and clerks', card(rows(items)));
+}
+
+interface UserRow {
+  readonly name: string;
+  readonly fingerprints: readonly string[];
+  readonly badges: readonly string[];
+  readonly facts: readonly string[];
+}
+
+function row(
+  { name, fingerprints, badges, facts }: UserRow,
+  { state, person: self }: PageContext,
+  { remove, changeRole }: ProposalButtons,
+): HTMLElement {
+  const by = userIn(state, name)?.suspendedBy ?? [];
+  const effect = roleIn(state, name) === 'approver' ? 'approvals are ignored' : 'cannot sign in';
+  return element(
+    'li',
+    { id: `person-${name}` },
+    line(
+      element(
+        'p',
+        { class: 'badges' },
+        element('strong', {}, name),
+        name === self ? badge('you', 'good') : undefined,
+        badges.map((text) => badge(text)),
+        by.length === 0 ? undefined : badge(`suspended by ${list(by)}: ${effect}`, 'bad'),
+      ),
+      by.length > 0 || !mayDecide(state)
+        ? undefined
+        : button('Suspend…', 'suspend', name, { class: 'plain danger', 'aria-label': `Suspend ${name}` }),
+      remove(name, { edit: 'remove-person', name }),
+    ),
+    element(
+      'details',
+      { class: 'small' },
+      element('summary', {}, [count(fingerprints.length, 'passkey'), ...facts].join(', ')),
+      fingerprints.map((passkey) =>
+        line(
+          element('p', {}, 'Fingerprint ', address(passkey)),
+          fingerprints.length > 1
+            ? remove(`the passkey ${passkey.slice(0, 16)}`, { edit: 'remove-passkey', name, passkey })
+            : undefined,
+        ),
+      ),
+      changeRole(name),
+    ),
+  );
+}
+
+const roleIn = ({ approvals: { viewers } }: ConsoleState, name: string): Role =>
+  viewers?.find((each) => each.name === name)?.role ?? 'approver';
+
+function askToSuspend(name: string, { state, tell }: PageContext): Promise<void> {
+  const { approvals, status } = state;
   const challenges = new Challenges<NonceChallenge>(`/people/${name}/suspension-challenge`);
   void challenges.prepare({});
   return confirm({
     title: `Suspend ${name}?`,
     content: [
-      element('p', {}, `All parties will ignore approvals by ${name}, including earlier ones.`),
+      element(
+        'p',
+        {},
+        roleIn(state, name) === 'approver'
+          ? `All parties will ignore approvals by ${name}, including earlier ones.`
+          : `All consoles will sign ${name} out. Payments that are already submitted continue.`,
+      ),
       element(
         'p',
         {},

@@ -32,9 +32,13 @@ export async function openSession(path: '/session' | '/sign-in', proof: object):
 export const forgetSession = (): void => sessionStorage.removeItem(SESSION_STORAGE_KEY);
 
 /**
- * The approver who has signed in with a passkey. `person` is undefined if a sign-in link opened the session.
+ * The user who has signed in with a passkey, and the ids of their passkeys. `person` is undefined if a
+ * sign-in link opened the session.
  */
-export const session: { person: string | undefined } = { person: undefined };
+export const session: { person: string | undefined; passkeys: readonly string[] } = {
+  person: undefined,
+  passkeys: [],
+};
 
 /**
  * Sends a POST with `input` as its body, or a GET if there is no `input`. Throws {@link ResponseError} for an

@@ -7,6 +7,7 @@ import { session } from './client.js';
 import { address, badge, button, card, rows, section } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
+import { userIn } from './page.js';
 import { createPasskey, type Enrolment, prepareFirstUse } from './passkeys.js';
 import { line } from './rules.js';
 import { list } from './words.js';
@@ -92,12 +93,9 @@ export function askToConfirm(
   });
 }
 
-export async function askToEnrol(
-  form: HTMLFormElement,
-  { approvals: { rpId, people } }: ConsoleState,
-): Promise<void> {
+export async function askToEnrol(form: HTMLFormElement, state: ConsoleState): Promise<void> {
   const person = String(new FormData(form).get('person'));
-  const own = people.find(({ name }) => name === person)?.passkeys ?? [];
+  const own = userIn(state, person)?.passkeys ?? [];
   let retry: (() => Promise<void>) | undefined;
   await confirm({
     title: `Create a passkey for ${person}`,
@@ -108,7 +106,10 @@ export async function askToEnrol(
     ),
     verb: 'Create the passkey',
     async act() {
-      const use = prepareFirstUse({ person, passkey: await createPasskey(person, rpId!, own) });
+      const use = prepareFirstUse({
+        person,
+        passkey: await createPasskey(person, state.approvals.rpId!, own),
+      });
       form.reset();
       await use().catch(() => {
         retry = use;

@@ -1,4 +1,4 @@
-/** The layout around every page: the party's name, the navigation, and the name of the signed-in approver. */
+/** The layout around every page: the party's name, the navigation, and the signed-in user with their role. */
 import { button, icon, notice } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
@@ -44,7 +44,13 @@ export const frame = (
           { class: 'who' },
           person === undefined
             ? element('span', { class: 'quiet small' }, 'Signed in by link')
-            : element('strong', {}, element('span', { class: 'unseen' }, 'Signed in as '), person),
+            : element(
+                'span',
+                {},
+                element('strong', {}, element('span', { class: 'unseen' }, 'Signed in as '), person),
+                ' ',
+                element('span', { class: 'quiet small' }, state.role),
+              ),
           button('Sign out', SIGN_OUT, '', { class: 'plain' }),
         ),
       ),

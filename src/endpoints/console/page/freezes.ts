@@ -8,7 +8,7 @@ import { ask } from './client.js';
 import { button } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
-import type { PageContext } from './page.js';
+import { mayDecide, type PageContext } from './page.js';
 import { prepareFreeze } from './passkeys.js';
 import { proposed } from './proposals.js';
 import { fact, list, time } from './words.js';
@@ -43,15 +43,11 @@ export function frozenFacts(key: ShownKey, canPropose: boolean): DomContent {
 }
 
 /**
- * The button that freezes a key. Freezing needs a passkey, so the button is omitted if the policy has no
- * approvers.
+ * The button that freezes a key. Freezing needs an approver's passkey, so the button is omitted if the policy
+ * has no approvers.
  */
-export const freezeButton = (
-  key: ShownKey,
-  { people }: ConsoleState['approvals'],
-  look: string,
-): DomContent =>
-  people.length === 0
+export const freezeButton = (key: ShownKey, state: ConsoleState, look: string): DomContent =>
+  state.approvals.people.length === 0 || !mayDecide(state)
     ? undefined
     : button('Freeze…', 'freeze', key.keyId, { class: look, 'aria-label': `Freeze ${nameOf(key)}` });
 

@@ -36,7 +36,7 @@ function unused(view: InvitationView): DomContent {
     return [
       step(
         'Step 1 of 2: create your passkey',
-        'You will approve requests with it, so use a device that only you can unlock. It will ask you twice.',
+        'You will sign in and act with it, so use a device that only you can unlock. It will ask you twice.',
       ),
       buttons(button('Create passkey', 'enrol', '', { class: 'first' })),
     ];

@@ -198,7 +198,7 @@ const item = (key: ShownKey, { state }: PageContext, data: KeysView): HTMLElemen
         element('h2', {}, element('a', { href: addressOf(`keys/${key.keyId}`) }, nameOf(key))),
         badges(key),
       ),
-      freezeButton(key, state.approvals, 'plain danger'),
+      freezeButton(key, state, 'plain danger'),
     ),
     element('dl', {}, factsOf(key, data)),
   );
@@ -219,7 +219,7 @@ function keyDetails(key: ShownKey, { state }: PageContext, data: KeysView): DomC
         ? element('a', { class: 'button', href: addressOf('payments', { key: keyId }) }, 'Key payments')
         : undefined,
       element('a', { class: 'button', href: addressOf('history', { key: keyId }) }, 'Key history'),
-      freezeButton(key, state.approvals, 'danger'),
+      freezeButton(key, state, 'danger'),
     ),
     card(
       element(

@@ -16,7 +16,7 @@ import { errorText, whatIsWrong } from './dialogue.js';
 import { type DomContent, element, update } from './elements.js';
 import { frame, SIGN_OUT, waitingOf } from './frame.js';
 import { showInvitation } from './invitation.js';
-import type { ConsolePage, PageContext } from './page.js';
+import { type ConsolePage, type PageContext, userIn } from './page.js';
 import { PAGES } from './pages.js';
 import { askToSignIn } from './sign-in.js';
 import { announce, forgetRequests, statusMessage, tell } from './status-message.js';
@@ -169,6 +169,7 @@ async function follow(): Promise<void> {
       );
       ({ change: seen, state } = answer);
       session.person = state.person;
+      session.passkeys = userIn(state, state.person)?.passkeys.map(({ id }) => id) ?? [];
       if (root.classList.contains('stale')) tell('');
       root.classList.remove('stale');
       draw();

@@ -8,7 +8,7 @@ import type { DomContent } from './elements.js';
 /** The context that a page gets while it is shown. */
 export interface PageContext {
   readonly state: ConsoleState;
-  /** The approver who has signed in with a passkey. Undefined if a sign-in link opened the session. */
+  /** The user who has signed in with a passkey. Undefined if a sign-in link opened the session. */
   readonly person: string | undefined;
   /**
    * The part of the URL after the page name, for example `abc` in `#/history/abc?key=k`. Empty if there is
@@ -53,6 +53,16 @@ export interface ConsolePage<Data = undefined> {
     >
   >;
 }
+
+/** Whether to offer what only approvers can do. The user of a sign-in link may have an approver's passkey. */
+export const mayDecide = ({ person, role }: ConsoleState): boolean =>
+  person === undefined || role === 'approver';
+
+/** Returns the approver, viewer or clerk with this name. */
+export const userIn = (
+  { approvals: { people, viewers = [] } }: ConsoleState,
+  name: string | undefined,
+): (typeof people)[number] | undefined => [...people, ...viewers].find((each) => each.name === name);
 
 /**
  * Returns the URL fragment of a page, for `href` or `location.hash`. Empty values of `query` are left out.

@@ -134,14 +134,16 @@ export function prepareFreeze(key: string, people: People): () => Promise<Comman
  * Prompts the user of this window to sign a challenge with one of their passkeys. The result contains the
  * signature, and all fields of the first argument except `challenge` and `rpId`.
  *
- * A signed-in approver is offered only their own passkeys. A session that was opened with a sign-in link
+ * A signed-in user is offered only their own passkeys. A session that was opened with a sign-in link
  * belongs to no particular approver, so it is offered everybody's passkeys, or is asked for a name.
  */
 export async function signAsPerson<C extends Pick<Challenge, 'challenge' | 'rpId'>>(
   challenge: C,
   people: People,
 ) {
-  const passkeys = passkeysOf(people.filter(({ name }) => name === (session.person ?? name)));
+  const { person: self, passkeys: own } = session;
+  if (self !== undefined) return await sign(challenge, new Map(own.map((id) => [id, self])));
+  const passkeys = passkeysOf(people);
   if (passkeys.size === 0) throw new Error('nobody has a passkey yet: create one under Approvers and rules');
   if (passkeys.size <= MAX_OFFERED) return await sign(challenge, passkeys);
   return await askWho(people, (person) => sign(challenge, passkeysOf([person])));

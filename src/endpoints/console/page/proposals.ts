@@ -2,6 +2,8 @@
  * The forms that propose a change of the approval policy. Each form shows a preview of the change before it
  * submits the proposal.
  */
+
+import type { Role } from '../../../approvals/users.js';
 import type { PolicyView } from '../sections/policy-view.js';
 import type { PolicyEdit, ProposalPreview } from '../sections/proposals.js';
 import { changeList } from './changes.js';
@@ -9,7 +11,7 @@ import { ask } from './client.js';
 import { field, notice, PLAIN } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
-import { addressOf, type PageContext } from './page.js';
+import { addressOf, type PageContext, userIn } from './page.js';
 import { capital } from './words.js';
 
 /**
@@ -128,8 +130,22 @@ const choices = (legend: string, name: string, values: readonly string[]): DomCo
 const chain = (): DomContent =>
   input('Chain id (1 is Ethereum)', 'chain', { type: 'number', min: '1', value: '1' });
 
+const ROLES: readonly (readonly [Role, string])[] = [
+  ['approver', 'Approver: decides on requests'],
+  ['clerk', 'Clerk: reads, exports and sends'],
+  ['viewer', 'Viewer: reads and exports'],
+];
+
+export const changeRole = (name: string, present: Role, pageContext: PageContext): Promise<void> =>
+  fillIn(
+    `Change the role of ${name}`,
+    select('Role', 'role', [['', 'Choose…'], ...ROLES.filter(([role]) => role !== present)]),
+    (values) => ({ edit: 'change-role', name, role: values.text('role') as Role }),
+    pageContext,
+  );
+
 /**
- * Shows the form that adds an approver. `wanted` is the fingerprint of the passkey that the user has already
+ * Shows the form that adds a user. `wanted` is the fingerprint of the passkey that the user has already
  * chosen. If it is empty, the form preselects no passkey.
  */
 export function addApprover(wanted: string, pageContext: PageContext, { groups }: PolicyView): Promise<void> {
@@ -143,20 +159,25 @@ export function addApprover(wanted: string, pageContext: PageContext, { groups }
     ({ person, fingerprint }) => [fingerprint, `${person}, ${fingerprint.slice(0, 16)}`] as const,
   );
   const picked = options.filter(([fingerprint]) => fingerprint === wanted);
+  // A further passkey must not change the role of its owner.
+  const isNew = (chosen: string): boolean =>
+    ready.some(({ person, fingerprint }) => fingerprint === chosen && !userIn(pageContext.state, person));
   return fillIn(
-    'Add an approver',
+    'Add a person',
     [
       select(
-        'Approver and new passkey',
+        'Name and new passkey',
         'fingerprint',
         picked.length > 0 ? picked : [['', 'Choose…'], ...options],
       ),
+      wanted === '' || isNew(wanted) ? select('Role, if the name is new', 'role', ROLES) : undefined,
       choices('Groups', 'groups', groups),
       choices('Operator of (cannot approve these parties’ requests)', 'asks', Object.keys(consoles)),
     ],
     (values) => ({
       edit: 'add-person',
       fingerprint: values.text('fingerprint'),
+      role: isNew(values.text('fingerprint')) ? (values.text('role') as Role) : undefined,
       groups: values.all('groups'),
       asks: values.all('asks'),
     }),

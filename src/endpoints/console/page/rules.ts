@@ -82,16 +82,24 @@ export const budgets = ({ budgets }: PolicyView): DomContent =>
       );
 
 /**
- * Creates the buttons that propose a change. Both methods return undefined if this session cannot make
+ * Creates the buttons that propose a change. The methods return undefined if this session cannot make
  * proposals.
  */
 export interface ProposalButtons {
   add(text: string, action: string): DomContent;
   remove(what: string, edit: object): DomContent;
+  changeRole(name: string): DomContent;
 }
 
 export const proposalButtons = (canPropose: boolean): ProposalButtons => ({
   add: (text, action) => (canPropose ? button(text, action) : undefined),
+  changeRole: (name) =>
+    canPropose
+      ? button('Change role…', 'change-role', name, {
+          class: 'plain',
+          'aria-label': `Change role of ${name}`,
+        })
+      : undefined,
   remove: (what, edit) =>
     canPropose
       ? button('Remove…', 'remove', JSON.stringify(edit), { class: 'plain', 'aria-label': `Remove ${what}` })

@@ -2,7 +2,7 @@
 import { MpcError } from '../../../core/errors.js';
 import { type PolicyView, viewOf } from './policy-view.js';
 import { preview, proposeChange, proposeLifting, proposerOf } from './proposals.js';
-import type { ConsoleCall, ConsoleSection } from './section.js';
+import { type ConsoleCall, type ConsoleSection, DECIDERS, EVERYBODY, PROPOSERS } from './section.js';
 import { suspend, suspensionChallenge } from './suspending.js';
 
 export interface ApproversView {
@@ -38,12 +38,12 @@ function describe(asked: ConsoleCall): ApproversView {
 
 export const PEOPLE: ConsoleSection = {
   routes: {
-    'GET /people': describe,
-    'POST /people/:name/suspension-challenge': suspensionChallenge,
-    'POST /people/:name/suspension': suspend,
-    'POST /proposals/preview': preview,
-    'POST /proposals': proposeChange,
-    'POST /proposals/lifting': proposeLifting,
+    'GET /people': [EVERYBODY, describe],
+    'POST /people/:name/suspension-challenge': [DECIDERS, suspensionChallenge],
+    'POST /people/:name/suspension': [DECIDERS, suspend],
+    'POST /proposals/preview': [PROPOSERS, preview],
+    'POST /proposals': [PROPOSERS, proposeChange],
+    'POST /proposals/lifting': [PROPOSERS, proposeLifting],
   },
   style: `
 .titled { position: relative; }

@@ -8,7 +8,7 @@ import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { search } from '../../../storage/history/search.js';
-import type { ConsoleCall, ConsoleSection } from './section.js';
+import { type ConsoleCall, type ConsoleSection, EVERYBODY } from './section.js';
 
 const MINUTE = 60_000;
 const SPANS = {
@@ -134,7 +134,7 @@ function signatures({ service: { context }, input }: ConsoleCall): Promise<Chart
 }
 
 export const CLUSTER: ConsoleSection = {
-  routes: { 'GET /signatures': signatures },
+  routes: { 'GET /signatures': [EVERYBODY, signatures] },
   style: `
 .spans { display: flex; gap: 0.25rem; }
 .spans a { padding: 0.25rem 0.625rem; border-radius: 0.5rem; color: var(--quiet); text-decoration: none; white-space: nowrap; }

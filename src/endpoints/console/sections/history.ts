@@ -5,7 +5,7 @@ import { parse } from '../../../service/parse.js';
 import { CSV_HEAD, csvRows } from '../../../storage/history/csv.js';
 import { entriesOf, searchSchema } from './history-search.js';
 import { type HistoryDetails, type HistoryRow, historyDetailsOf, rowOf } from './history-story.js';
-import { type ConsoleCall, type ConsoleSection, Download } from './section.js';
+import { type ConsoleCall, type ConsoleSection, Download, EVERYBODY } from './section.js';
 
 const PAGE_SIZE = 25;
 /** The CSV is sent in chunks of about this many characters. */
@@ -69,12 +69,18 @@ function csv({ service: { context }, input, check }: ConsoleCall): Download {
 
 export const HISTORY: ConsoleSection = {
   routes: {
-    'GET /history': ({ service, input: { limit, ...filter }, user }) =>
-      service.run('history', { ...filter, limit: limit === undefined ? undefined : Number(limit) }, user),
-    'GET /history/:id': ({ service, params: { id }, user }) => service.run('kept-request', { id }, user),
-    'GET /history-page': page,
-    'GET /history-story/:id': story,
-    'GET /history.csv': csv,
+    'GET /history': [
+      EVERYBODY,
+      ({ service, input: { limit, ...filter }, user }) =>
+        service.run('history', { ...filter, limit: limit === undefined ? undefined : Number(limit) }, user),
+    ],
+    'GET /history/:id': [
+      EVERYBODY,
+      ({ service, params: { id }, user }) => service.run('kept-request', { id }, user),
+    ],
+    'GET /history-page': [EVERYBODY, page],
+    'GET /history-story/:id': [EVERYBODY, story],
+    'GET /history.csv': [EVERYBODY, csv],
   },
   style: `
 .filters { display: grid; grid-template-columns: repeat(auto-fill, minmax(max(8.5rem, 30%), 1fr)); gap: 0.625rem; margin-top: 0.25rem; }

@@ -19,7 +19,7 @@ import type { KeyDescription } from '../../../service/schemas.js';
 import type { Service } from '../../../service/service.js';
 import type { ListedKey, PublicStore } from '../../../storage/keystore/keystore.js';
 import { whyNoProposals } from './approvers.js';
-import type { ConsoleCall, ConsoleSection } from './section.js';
+import { type ConsoleCall, type ConsoleSection, EVERYBODY } from './section.js';
 
 const KEYS_ON_PAGE = 20;
 
@@ -139,22 +139,25 @@ async function walletOf(store: PublicStore, listed: ListedKey): Promise<KeysView
 
 export const KEYS: ConsoleSection = {
   routes: {
-    'GET /keys': listKeys,
-    'GET /keys/:key': async (call): Promise<KeysView> => {
-      const { store } = call.service.context;
-      const key = chooseKey(store, call.params.key);
-      const [keys, wallet] = [await show(call.service, key), await walletOf(store, key)];
-      return {
-        keys,
-        wallet,
-        page: 1,
-        pages: 1,
-        found: 1,
-        all: 1,
-        frozen: 0,
-        noProposals: whyNoProposals(call),
-      };
-    },
+    'GET /keys': [EVERYBODY, listKeys],
+    'GET /keys/:key': [
+      EVERYBODY,
+      async (call): Promise<KeysView> => {
+        const { store } = call.service.context;
+        const key = chooseKey(store, call.params.key);
+        const [keys, wallet] = [await show(call.service, key), await walletOf(store, key)];
+        return {
+          keys,
+          wallet,
+          page: 1,
+          pages: 1,
+          found: 1,
+          all: 1,
+          frozen: 0,
+          noProposals: whyNoProposals(call),
+        };
+      },
+    ],
   },
   style: `
 .figure { margin: 0; font-size: 1.5rem; font-weight: 600; line-height: 1.3; }

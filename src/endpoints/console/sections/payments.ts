@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { payeeLists } from '../../../approvals/edits.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
+import { mayChangePayment } from '../../../approvals/users.js';
 import { chainName } from '../../../content/ethereum/assets.js';
 import { asMpcError, MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
@@ -20,7 +21,7 @@ import type { Service } from '../../../service/service.js';
 import { nameOf } from '../../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';
 import { addressesIn } from './keys.js';
-import { type ConsoleCall, type ConsoleSection, Download } from './section.js';
+import { type ConsoleCall, type ConsoleSection, Download, EVERYBODY, SENDERS } from './section.js';
 import { hasSend, senderOf } from './sender.js';
 import { paymentChallenge, perform, review, withLabel } from './sending.js';
 import { preview } from './uploads.js';
@@ -183,6 +184,8 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Quer
     if (mined !== (cache.mined ?? mined)) cache.latest = undefined;
     cache.mined = mined;
   }
+  const isOthers = (payment: Payment): boolean =>
+    policy !== undefined && call.person !== undefined && !mayChangePayment(policy, call.person, payment);
   return {
     key,
     name,
@@ -193,7 +196,7 @@ async function describeAccount(call: ConsoleCall, listed: ListedKey, query: Quer
     payments: payments.map((payment) => ({
       ...withLabel(payment, policy),
       chainName: chainName(payment.chain, policy),
-      actions: actionsFor(payment, self),
+      actions: isOthers(payment) ? [] : actionsFor(payment, self),
       explorer: explorerOf(payment, policy),
     })),
     files,
@@ -253,13 +256,13 @@ async function balances({ service, params }: ConsoleCall): Promise<{ readonly ba
 
 export const PAYMENTS: ConsoleSection = {
   routes: {
-    'GET /payments': describe,
-    'GET /payments.csv': csv,
-    'GET /balances/:key': balances,
-    'POST /payments/review': review,
-    'POST /payments/file': preview,
-    'POST /payments/challenge': paymentChallenge,
-    'POST /payments': perform,
+    'GET /payments': [EVERYBODY, describe],
+    'GET /payments.csv': [EVERYBODY, csv],
+    'GET /balances/:key': [EVERYBODY, balances],
+    'POST /payments/review': [SENDERS, review],
+    'POST /payments/file': [SENDERS, preview],
+    'POST /payments/challenge': [SENDERS, paymentChallenge],
+    'POST /payments': [SENDERS, perform],
   },
   style: `
 #page-payments { max-width: 72rem; padding-top: 1.5rem; }

@@ -6,6 +6,7 @@ import type { ApprovalPolicy, Rule } from '../../../approvals/policy.js';
 import { type RuleDescription, textOfBudget, wordsOfRule } from '../../../approvals/sentences.js';
 import { rulesOf } from '../../../approvals/summary.js';
 import { clusterWarningsOf } from '../../../approvals/surroundings.js';
+import { ABILITIES } from '../../../approvals/users.js';
 import { warningsOf } from '../../../approvals/warnings.js';
 import { withThousandsSeparators } from '../../../approvals/wording.js';
 import { partiesOf } from '../../../config/cluster.js';
@@ -48,6 +49,12 @@ const partsOf = memoized((policy: ApprovalPolicy) => ({
     fingerprints: passkeys.map((passkey) => enrolmentId(name, passkey)),
     groups: [...policy.groups].flatMap(([group, members]) => (members.includes(name) ? [group] : [])),
     rules: rulesOf(name, policy).length,
+  })),
+  viewers: Array.from(policy.viewers, ([name, { role, passkeys }]) => ({
+    name,
+    role,
+    abilities: ABILITIES[role],
+    fingerprints: passkeys.map((passkey) => enrolmentId(name, passkey)),
   })),
   groups: [...policy.groups.keys()],
   payeeLists: payeeLists(policy),

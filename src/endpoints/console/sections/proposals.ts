@@ -36,8 +36,17 @@ const texts = z.array(text).max(1000);
 const chain = z.int().min(1);
 const tokenChain = z.union([chain, z.literal('solana')]);
 
+const role = z.enum(['approver', 'clerk', 'viewer']);
+
 const editSchema = z.discriminatedUnion('edit', [
-  z.strictObject({ edit: z.literal('add-person'), fingerprint: text, groups: texts, asks: texts }),
+  z.strictObject({
+    edit: z.literal('add-person'),
+    fingerprint: text,
+    role: role.optional(),
+    groups: texts,
+    asks: texts,
+  }),
+  z.strictObject({ edit: z.literal('change-role'), name: text, role }),
   z.strictObject({ edit: z.literal('remove-person'), name: text }),
   z.strictObject({ edit: z.literal('remove-passkey'), name: text, passkey: text }),
   z.strictObject({
@@ -94,6 +103,8 @@ export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'p
   // approver would be asked.
   if (policy === undefined || !policyApprovals.decides('approvals'))
     throw forbidden(`the approval policy is not enforced at ${self}`, askOperator);
+  const viewer = person === undefined ? undefined : policy.viewers.get(person);
+  if (viewer !== undefined) throw forbidden(`a ${viewer.role} cannot propose changes`, 'ask an approver');
   if (person === undefined)
     throw forbidden('only a signed-in approver can propose changes', 'sign in with your passkey');
   const known = policy.people.get(person);
@@ -152,6 +163,8 @@ function edited(
         );
       return edits.addApprover(text, { ...edit, name: found.person, passkeys: [found.passkey] });
     }
+    case 'change-role':
+      return edits.addApprover(text, { ...edit, passkeys: [] });
     case 'remove-person':
       return edits.removeApprover(text, edit);
     case 'remove-passkey':

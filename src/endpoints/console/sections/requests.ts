@@ -3,7 +3,7 @@
 import { findRequest } from '../../../service/open-requests.js';
 import type { CommandResult } from '../../../service/schemas.js';
 import { type PaymentRow, rowsOfRequest } from '../payment-rows.js';
-import type { ConsoleCall, ConsoleSection } from './section.js';
+import { type ConsoleCall, type ConsoleSection, EVERYBODY } from './section.js';
 
 export interface RequestDetails extends CommandResult<'request'> {
   /** Set if the request has only plain payments. */
@@ -17,7 +17,7 @@ async function details({ service, params: { id = '' }, user }: ConsoleCall): Pro
 }
 
 export const REQUESTS: ConsoleSection = {
-  routes: { 'GET /requests/:id': details },
+  routes: { 'GET /requests/:id': [EVERYBODY, details] },
   style: `
 #search { margin-bottom: 1.25rem; }
 .head + section > h2, #search + section > h2 { margin-top: 0; }

@@ -2,6 +2,7 @@
 import type { z } from 'zod';
 import { checkAssertion, InvalidAssertion } from '../../../approvals/assertion.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
+import { userOf, usersOf } from '../../../approvals/users.js';
 import { MpcError } from '../../../core/errors.js';
 import { chooseKey } from '../../../party/choose-key.js';
 import { freezesOf } from '../../../party/freezes/freezes.js';
@@ -26,8 +27,9 @@ export function hasSend({ context }: Service, { keyId, terms }: Pick<ListedKey, 
 }
 
 /**
- * Returns the session's approver. Throws `FORBIDDEN` unless they may send from this key at this console. A
- * freeze does not prevent a cancellation, because that is how a payment is kept from going on afterwards.
+ * Returns the session's approver or clerk. Throws `FORBIDDEN` unless they may send from this key at this
+ * console. A freeze does not prevent a cancellation, because that is how a payment is kept from going on
+ * afterwards.
  */
 export function senderOf(
   { service, person }: Pick<ConsoleCall, 'service' | 'person'>,
@@ -49,15 +51,18 @@ export function senderOf(
     throw forbidden(`the approval policy is not enforced at ${self}`, 'ask an operator');
   if (person === undefined)
     throw forbidden('a sign-in link does not let you send', 'sign out, and sign in with your passkey');
-  const known = policy.people.get(person);
-  if (known === undefined || statements.suspended.has(person))
+  const role = userOf(policy, person)?.role;
+  if (role === undefined || statements.suspended.has(person))
     throw forbidden(`${person} is suspended or removed`, 'ask an operator');
+  if (role === 'viewer')
+    throw forbidden(`${person} is a viewer, and cannot send`, 'ask a clerk or an approver');
+  const asks = policy.people.get(person)?.asks ?? [];
   // An approver cannot approve the requests of the parties in `asks`. A payment at another console would be
   // a request of that console's party, which the sender could approve.
-  if (known.asks.length > 0 && !known.asks.includes(self))
+  if (asks.length > 0 && !asks.includes(self))
     throw forbidden(
-      `${person} operates ${known.asks.join(', ')}, and must not approve their own payments`,
-      `send at the console of ${known.asks[0]}`,
+      `${person} operates ${asks.join(', ')}, and must not approve their own payments`,
+      `send at the console of ${asks[0]}`,
     );
   if (kind !== 'cancel' && freezesOf(store).isFrozen(id))
     throw forbidden(`the key ${name} is frozen`, 'the Keys page shows who has frozen it');
@@ -77,7 +82,9 @@ export function checkConfirmation(
   if (signed.person !== sender.person)
     throw refused(`${sender.person} is signed in, and not ${signed.person}`);
   try {
-    if (checkAssertion(sender.policy, signed, challenge) !== context.self)
+    if (
+      checkAssertion({ ...sender.policy, people: usersOf(sender.policy) }, signed, challenge) !== context.self
+    )
       throw refused('the passkey was used at another console');
   } catch (error) {
     throw error instanceof InvalidAssertion ? refused(`${sender.person} ${error.problem}`) : error;

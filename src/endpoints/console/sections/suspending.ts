@@ -1,6 +1,6 @@
 /**
- * Lets an approver suspend another approver, or themselves. The parties ignore the approvals of a suspended
- * approver.
+ * Lets an approver suspend any user, also themselves. The parties ignore the approvals of a suspended
+ * approver, and no suspended user can sign in.
  *
  * The approver who asks signs a challenge with a passkey. This daemon verifies the signature, and then
  * announces the suspension as if its operator had ordered it. The peers do not need the signature, because
@@ -50,11 +50,12 @@ export async function suspend({
     throw refused('the challenge has expired or was already used', 'try again');
   if (checkAssertion(policy, signed, challengeOf(suspect, nonce)) !== self)
     throw refused('the passkey was used at another console', 'try again');
-  const { suspended } = statements;
+  const suspended = new Set([...statements.suspended].filter((name) => policy.people.has(name)));
   if (suspended.has(person)) throw refused(`${person} is suspended`, askOperator);
   // Once somebody is suspended, each further suspension must leave enough approvers. Otherwise a thief with
   // ann's passkey could suspend everybody else. Nobody could then suspend ann, or reject the thief's changes.
-  if (suspect !== person && suspended.size > 0 && !leavesEnough(policy, new Set([...suspended, suspect])))
+  const isOtherApprover = suspect !== person && policy.people.has(suspect);
+  if (isOtherApprover && suspended.size > 0 && !leavesEnough(policy, new Set([...suspended, suspect])))
     throw refused('another approver is suspended, and too few would be left', askOperator);
   // An earlier suspension by this party is not enough, because a peer's operator may have overruled it.
   statements.prohibitions.suspend(suspect, true, [], `${person} has asked for it with a passkey`);
