@@ -8,7 +8,7 @@ import { ask } from './client.js';
 import { button, buttons, empty, field, head, notice, section } from './components.js';
 import { confirm } from './dialogue.js';
 import { type DomContent, element } from './elements.js';
-import { addressOf, type ConsolePage, type PageContext } from './page.js';
+import { addressOf, type ConsolePage, mayDecide, type PageContext } from './page.js';
 import { pager, search } from './paging.js';
 import { prepareDecision } from './passkeys.js';
 import {
@@ -65,7 +65,7 @@ export const REQUESTS: ConsolePage<HistoryDetails | null> = {
 
 const overview = (state: ConsoleState): DomContent => [
   head('Requests', summary(state)),
-  modeNotice(state),
+  mayDecide(state) ? modeNotice(state) : undefined,
   passkeyNotice(state),
   search(state),
   state.requests.length === 0
@@ -81,7 +81,11 @@ const overview = (state: ConsoleState): DomContent => [
 function single(id: string, state: ConsoleState, ended: HistoryDetails | null | undefined): DomContent {
   const request = state.requests.find((each) => each.id === id);
   if (request !== undefined)
-    return [head('Request'), modeNotice(state), element('ul', {}, item(request, state))];
+    return [
+      head('Request'),
+      mayDecide(state) ? modeNotice(state) : undefined,
+      element('ul', {}, item(request, state)),
+    ];
   if (ended !== null) return ended === undefined ? head('Request') : story(ended);
   const history = element('a', { href: addressOf(`history/${id}`) }, 'Look in the history');
   return [head('Request'), empty(`This request is not open on ${state.status.party}. `, history, '.')];
@@ -109,17 +113,17 @@ const passkeyNotice = ({ person }: ConsoleState): DomContent =>
       )
     : undefined;
 
-function summary({ person, waiting, waitingForMe }: ConsoleState): string | undefined {
+function summary({ role, waiting, waitingForMe }: ConsoleState): string | undefined {
   if (waiting === 0) return undefined;
   const all = `${count(waiting, 'request is waiting', 'requests are waiting')} for a decision`;
-  if (person === undefined) return `${all}.`;
+  if (role !== 'approver') return `${all}.`;
   if (waitingForMe === waiting)
     return `${count(waiting, 'request is waiting', 'requests are waiting')} for you.`;
   return `${all}, ${waitingForMe || 'none'} of them for you.`;
 }
 
 function groups(state: ConsoleState): DomContent {
-  const others = state.person === undefined ? 'Waiting' : 'Waiting for others';
+  const others = state.role === 'approver' ? 'Waiting for others' : 'Waiting';
   const groupOf = (request: ConsoleRequest): string =>
     state.forMe.includes(request.id)
       ? 'Waiting for me'
@@ -148,7 +152,12 @@ const item = (request: ConsoleRequest, state: ConsoleState): HTMLElement =>
       ),
     ),
     element('div', { class: 'stand' }, approvalStatus(request)),
-    element('div', { class: 'decide' }, progressLine(request), decisions(request, state)),
+    element(
+      'div',
+      { class: 'decide' },
+      progressLine(request),
+      mayDecide(state) ? decisions(request, state) : undefined,
+    ),
   );
 
 function decisions(
