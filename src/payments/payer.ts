@@ -1,4 +1,6 @@
 /** Finds the account that a caller means, within the permissions of a client. */
+
+import { mayChangePayment } from '../approvals/users.js';
 import { MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
 import { parsePath } from '../crypto/curve/derivation.js';
@@ -57,8 +59,14 @@ export class Payer {
   }
 
   /** Throws `FORBIDDEN` unless this caller may speed up or cancel the payment. */
-  checkMayChange({ client: owner }: Pick<Payment, 'client'>): void {
-    const { client } = this;
+  checkMayChange(payment: Pick<Payment, 'client' | 'by'>): void {
+    const { client, by } = this;
+    const { client: owner } = payment;
+    const { policy } = this.#service.context.policyApprovals.file;
+    if (by !== undefined && policy !== undefined && !mayChangePayment(policy, by, payment))
+      throw new MpcError('FORBIDDEN', `${by} can speed up or cancel only their own payments`, {
+        hint: 'ask an approver',
+      });
     if (client !== undefined && client.name !== owner && !client.may.includes('reject'))
       throw forbidden(client, "speed up or cancel another caller's payment");
   }
