@@ -11,25 +11,29 @@ const sending = (name: string, from: string, to: string, named: string, file = '
   test: 'endpoints/console/sending',
   named,
 });
+const sender = (name: string, from: string, to: string, named: string): Mutant =>
+  sending(name, from, to, named, 'sender');
+const roles = (name: string, file: string, from: string, to: string, named: string): Mutant => ({
+  name,
+  file,
+  edits: [[from, to]],
+  test: 'endpoints/console/roles',
+  named,
+});
 const WHO = 'only a signed-in approver in good standing';
 const ONCE = 'a confirmation works once';
 
 export const mutants: readonly Mutant[] = [
-  sending('Send is on for every key', '!hasSend(service, stored)', 'false', 'Send is off until'),
-  sending('Send works without the rules', '|| !policyApprovals.isInForce', '', WHO),
-  sending('a suspended approver can send', '|| statements.suspended.has(person)', '', WHO),
-  sending('a frozen key can send', 'freezesOf(store).isFrozen(id)', 'false', 'a frozen key'),
-  sending(
-    'an operator can approve their own payment',
-    'known.asks.length > 0',
-    'false',
-    'cannot bypass `asks`',
-  ),
-  sending('a payment’s nonce is not checked', '!useNonce(', 'false && !useNonce(', ONCE),
+  sender('Send is on for every key', '!hasSend(service, stored)', 'false', 'Send is off until'),
+  sender('Send works without the rules', '|| !policyApprovals.isInForce', '', WHO),
+  sender('a suspended approver can send', '|| statements.suspended.has(person)', '', WHO),
+  sender('a frozen key can send', 'freezesOf(store).isFrozen(id)', 'false', 'a frozen key'),
+  sender('an operator can approve their own payment', 'asks.length > 0', 'false', 'cannot bypass `asks`'),
+  sender('a payment’s nonce is not checked', '!useNonce(', 'false && !useNonce(', ONCE),
   sending('a nonce never expires', 'context.clock.millis() < end', 'end > 0', ONCE, 'nonces'),
   sending('a payment’s challenge has no nonce', 'policy.hash, nonce,', 'policy.hash,', ONCE),
-  sending('a payment can be confirmed at another console', '!== self)', '=== undefined)', ONCE),
-  sending('a payment can be confirmed by somebody else', 'signed.person !== sender.person', 'false', ONCE),
+  sender('a payment can be confirmed at another console', '!== context.self)', '=== undefined)', ONCE),
+  sender('a payment can be confirmed by somebody else', 'signed.person !== sender.person', 'false', ONCE),
   ...['policy.hash,', 'action.kind,', 'action.id, ...', 'action.asset,', 'action.to,', 'action.amount,'].map(
     (field) =>
       sending(
@@ -47,6 +51,34 @@ export const mutants: readonly Mutant[] = [
   ),
   sending('a payment’s challenge lacks the chain', 'BigInt(action.chain),', '', 'covers every field'),
   sending('a payment’s challenge lacks the note', "action.note ?? ''", "''", 'covers every field'),
+  roles(
+    'every role can call every route',
+    'endpoints/console/server',
+    '&& roles.includes(role)',
+    '',
+    'each route',
+  ),
+  roles(
+    'a viewer can list the keys to freeze',
+    SIGN_IN.file,
+    '!this.#isApprover(this.identify(input))',
+    '!this.identify(input)',
+    'cannot approve',
+  ),
+  roles(
+    'a viewer is offered Send',
+    'endpoints/console/sections/sender',
+    "role === 'viewer'",
+    'false',
+    'a clerk sends',
+  ),
+  roles(
+    'a clerk can cancel any payment',
+    'payments/payer',
+    '!mayChangePayment(policy, by, payment)',
+    'false',
+    'a clerk sends',
+  ),
   {
     name: 'a sign-in can be replayed',
     ...SIGN_IN,
@@ -68,7 +100,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'another console can relay a challenge',
     ...SIGN_IN,
-    edits: [['{ ...policy, consoles }', 'policy']],
+    edits: [['among(policy), consoles }', 'among(policy) }']],
     named: 'a signature is valid only for its own challenge, approver and console',
   },
   {
