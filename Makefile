@@ -27,7 +27,7 @@ ALONE := node scripts/alone.js
 
 help:
 	@echo 'make demo          run all parties of CONFIG on this machine, in one terminal'
-	@echo 'make trial         run three daemons on this machine, and approve a payment in your browser'
+	@echo 'make trial         run three daemons and a local chain, and approve a payment in your browser'
 	@echo 'make run-alice     run one party; likewise run-bob, run-charlie, run-dave'
 	@echo 'make certs         make the certificates of CONFIG that are missing'
 	@echo 'make test          run the quick tests, which need only Node.js, npm and make'
@@ -64,8 +64,10 @@ demo: build
 	@$(ALONE) $(PROGRAM) certs --if-none --config="$$CONFIG" >&2
 	@exec $(PROGRAM) demo $(OPTIONS)
 
+# The trial also runs without anvil, and then says how to get it.
 trial: build
-	@exec $(PROGRAM) dev --people
+	@command -v anvil >/dev/null || $(ALONE) sh scripts/anvil/install.sh || true
+	@PATH="$$PATH:$$PWD/scripts/anvil/node_modules/.bin" exec $(PROGRAM) dev --people
 
 run-%: build
 	@$(ALONE) $(PROGRAM) certs --if-none --config="$$CONFIG" >&2

@@ -1,15 +1,14 @@
-/** Finds the chains of the nodes that a throw-away cluster is given by URL. */
+/** Finds the chains of the nodes that a throw-away cluster is given by URL, and gets test coins. */
 import type { NodeAddress } from '../config/node-list.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { systemClock } from '../core/clock.js';
-import type { ClusterPlan } from './messages.js';
+import { MpcError } from '../core/errors.js';
+import type { ClusterPlan, PlanWithChains } from './messages.js';
 
 /** The coin with which an unknown chain is listed. */
 export const LISTED_COIN = 'ETH';
 
-export interface PlanWithChains extends ClusterPlan {
-  readonly nodes?: readonly NodeAddress[] | undefined;
-}
+const TEST_COINS = `0x${(10n ** 20n).toString(16)}`;
 
 /**
  * Asks each node that is given by URL for its chain, and lists that chain if it is unknown. Everything else
@@ -32,4 +31,21 @@ export async function withChains(
       chains.push({ chain, name: 'Development chain', coin: LISTED_COIN });
   }
   return { ...plan, nodes, chains: chains.length > 0 ? chains : listed };
+}
+
+/**
+ * Asks the node to create 100 coins in a new account, and returns whether it has. Only a development node,
+ * such as anvil or Hardhat, can do that, so such coins are never real money.
+ */
+export async function fund(address: NodeAddress, account: string, signal: AbortSignal): Promise<boolean> {
+  const { HttpNode } = await import('../endpoints/http/ethereum/node.js');
+  const node = new HttpNode(address, { clock: systemClock, signal });
+  try {
+    await node.call('hardhat_setBalance', account, TEST_COINS);
+    return (await node.call('eth_getBalance', account, 'latest')) === TEST_COINS;
+  } catch (error) {
+    signal.throwIfAborted();
+    if (error instanceof MpcError) return false;
+    throw error;
+  }
 }

@@ -8,7 +8,7 @@
  * - `testing.ts` is the public API.
  * - `supervisor.ts` runs the daemons. Its process begins in `src/cli/dev-main.ts`.
  * - `provision.ts` creates their files and keys.
- * - `chains.ts` finds the chains of its nodes.
+ * - `chains.ts` finds the chains of its nodes, and `anvil.ts` starts a node for the tour.
  * - `rules.ts` puts an approval policy in force. `approvers.ts` and `passkey.ts` play its approvers.
  * - `tour.ts` is the guided tour of `dev --people`.
  */
@@ -17,7 +17,7 @@ import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { whenAborted } from '../core/abort-signal.js';
 import { MpcError } from '../core/errors.js';
-import type { ClusterDetails, ClusterPlan, SupervisorMessage } from './messages.js';
+import type { PlanWithChains, ReadyCluster, SupervisorMessage } from './messages.js';
 
 const SUPERVISOR = fileURLToPath(new URL('../cli/dev-main.js', import.meta.url));
 
@@ -33,8 +33,7 @@ const ATTEMPTS = 3;
  */
 const NOT_INHERITED = /^(ECDSA_MPC_|NODE_(?!EXTRA_CA_CERTS$))/;
 
-export interface RunningCluster {
-  readonly details: ClusterDetails;
+export interface RunningCluster extends ReadyCluster {
   /** Resolves when the cluster has exited, with an error that says why. */
   readonly ended: Promise<MpcError>;
   /** Stops the cluster. Resolves when its process has exited and its files are deleted. */
@@ -47,11 +46,11 @@ export interface RunningCluster {
  * Starts the cluster, and resolves when it can sign. If the start fails or `signal` is aborted, cleans up and
  * throws the error or the abort reason.
  */
-export const launch = (plan: ClusterPlan, signal: AbortSignal | undefined): Promise<RunningCluster> =>
+export const launch = (plan: PlanWithChains, signal: AbortSignal | undefined): Promise<RunningCluster> =>
   tryLaunch(plan, signal, ATTEMPTS);
 
 async function tryLaunch(
-  plan: ClusterPlan,
+  plan: PlanWithChains,
   signal: AbortSignal | undefined,
   attempts: number,
 ): Promise<RunningCluster> {
@@ -78,7 +77,7 @@ async function tryLaunch(
   child.on('error', (cause) => {
     failure = new MpcError('UNREACHABLE', `the local cluster cannot start: ${cause.message}`, { cause });
   });
-  const ready = new Promise<ClusterDetails>((resolve) =>
+  const ready = new Promise<ReadyCluster>((resolve) =>
     child.on('message', (report: SupervisorMessage) => {
       if ('folder' in report) folder = report.folder;
       else if ('ready' in report) resolve(report.ready);
@@ -104,10 +103,10 @@ async function tryLaunch(
   const stopListening = whenAborted(signal, () => child.kill());
   try {
     child.send(plan, () => {});
-    const details = await Promise.race([ready, ended]);
+    const started = await Promise.race([ready, ended]);
     signal?.throwIfAborted();
-    if (details instanceof MpcError) throw details;
-    return { details, ended, stop, unref };
+    if (started instanceof MpcError) throw started;
+    return { ...started, ended, stop, unref };
   } catch (error) {
     await stop();
     // A supervisor that was killed reports no failure, and is not started again.

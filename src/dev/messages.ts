@@ -29,8 +29,15 @@ export interface ClusterLists {
 export interface ClusterPlan extends ClusterLists {
   /** The fields `people`, `groups`, `lists`, `rules` and `budgets` of the approval policy, if any. */
   readonly policy?: object | undefined;
-  /** Whether to start a console at each party and create the key `treasury`, for `dev --people`. */
+  /**
+   * Whether to start a console at each party, back up the shares and create the key `treasury`, for
+   * `dev --people`. Without `nodes`, the supervisor also tries to start anvil.
+   */
   readonly people?: boolean | undefined;
+}
+
+export interface PlanWithChains extends ClusterPlan {
+  readonly nodes?: readonly { readonly chain: number; readonly url: string }[] | undefined;
 }
 
 export interface ClusterKey {
@@ -66,7 +73,13 @@ export interface ClusterDetails {
   readonly keys: readonly ClusterKey[];
 }
 
+export interface ReadyCluster {
+  readonly details: ClusterDetails;
+  /** The plan, with the supervisor's anvil if it has started one. */
+  readonly plan: PlanWithChains;
+}
+
 export type SupervisorMessage =
   | { readonly folder: string }
-  | { readonly ready: ClusterDetails }
+  | { readonly ready: ReadyCluster }
   | { readonly error: ErrorDescription };

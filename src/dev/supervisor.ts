@@ -11,8 +11,10 @@ import { terminalSafe } from '../core/untrusted.js';
 import { withHint } from '../core/with-hint.js';
 import { runCommand } from '../endpoints/control/client.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
+import { startAnvil } from './anvil.js';
+import { withChains } from './chains.js';
 import { configIn, createFolder, PARTIES, socketIn } from './folder.js';
-import type { ClusterPlan, SupervisorMessage } from './messages.js';
+import type { PlanWithChains, SupervisorMessage } from './messages.js';
 import { createKeys, writeFiles } from './provision.js';
 import { enforce, sharesPolicy } from './rules.js';
 
@@ -64,24 +66,27 @@ async function untilAll(
     }
 }
 
-async function supervise(plan: ClusterPlan, serve: Serve): Promise<void> {
+async function supervise(given: PlanWithChains, serve: Serve): Promise<void> {
   process.umask(0o077);
   const folder = createFolder();
   // A write that a daemon has begun may still create a file while the folder is being deleted.
   process.once('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
-  process.chdir(folder);
   await sendToParent({ folder });
+  // The path may have relative entries, so anvil starts before the working directory changes.
+  const anvil = given.people && given.nodes === undefined ? await startAnvil(end) : undefined;
+  const plan = anvil === undefined ? given : await withChains({ ...given, nodes: [anvil] });
+  process.chdir(folder);
   const { url, policy, stores } = await writeFiles(folder, plan);
   const exits = stores.map((store) => runDaemon(folder, store, serve));
   const exited = Promise.race(exits);
   await untilAll(folder, exited, isConnected);
-  const ready = await Promise.race([exited, createKeys(folder, url, plan)]);
+  const details = await Promise.race([exited, createKeys(folder, url, plan)]);
   // The rules come last, so that they need not allow the creation of the keys.
   if (policy !== undefined) {
     await Promise.race([exited, enforce(folder, policy)]);
     await untilAll(folder, exited, sharesPolicy);
   }
-  await sendToParent({ ready });
+  await sendToParent({ ready: { details, plan } });
   // From here on, only the end of alice ends the cluster, because she can sign with either peer.
   await exits[0];
 }
@@ -100,5 +105,5 @@ export function runSupervisor(serve: Serve): void {
   // Without a listener, this signal would start the debugger of Node.js, which can read the shares.
   process.on('SIGUSR1', () => {});
   process.on('uncaughtException', end);
-  process.once('message', (plan: ClusterPlan) => process.connected && supervise(plan, serve).catch(end));
+  process.once('message', (plan: PlanWithChains) => process.connected && supervise(plan, serve).catch(end));
 }

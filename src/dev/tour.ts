@@ -1,29 +1,68 @@
 /**
  * The guided tour of `dev --people`. It installs an approval policy in a local cluster, and leads the user
- * through creating a passkey and approving a payment.
+ * through creating a passkey and approving a payment. With test coins, the payments are made on their chain.
+ * Without them, the tour only signs transactions, and sends none.
  */
 import { setTimeout } from 'node:timers/promises';
 import { firstApprovers } from '../approvals/adoption.js';
 import { nextDraft } from '../approvals/draft.js';
 import { parseAcceptedPolicy } from '../approvals/parse.js';
+import { decimal } from '../content/amount.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
+import { hasEnded, type Payment } from '../core/payment.js';
 import { signatureOf } from '../crypto/signatures/described.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { requestOperation } from '../endpoints/control/operations.js';
-import { LISTED_COIN, type PlanWithChains } from './chains.js';
+import { LISTED_COIN } from './chains.js';
 import { PARTIES, socketIn } from './folder.js';
+import type { PlanWithChains } from './messages.js';
 import { enforce, install } from './rules.js';
 
 /** A sign-in link for the console of each party. */
 type SignInLinks = Record<string, string>;
 
+export interface Tour {
+  readonly folder: string;
+  readonly plan: PlanWithChains;
+  /** The chain on which the key `treasury` has test coins, if any. */
+  readonly chain: number | undefined;
+}
+
 const [ACME, HOSTING, UNLISTED] = ['35'.repeat(20), '42'.repeat(20), '66'.repeat(20)];
 
+interface Invoice {
+  readonly id: string;
+  readonly note: string;
+  /** The party that submits it. */
+  readonly at: string;
+  readonly to: string;
+  /** The amount, in thousandths of the chain's coin. No two are equal, or they would look like duplicates. */
+  readonly milli: bigint;
+}
+
+const HISTORY: readonly Invoice[] = [
+  { id: 'invoice-1041', note: 'Office chairs', at: 'charlie', to: ACME, milli: 80n },
+  { id: 'hosting-1', note: 'Servers, last month', at: 'bob', to: HOSTING, milli: 95n },
+  { id: 'invoice-1042', note: 'Desk lamps', at: 'charlie', to: ACME, milli: 75n },
+  { id: 'hosting-2', note: 'Servers, this month', at: 'bob', to: HOSTING, milli: 100n },
+];
+const DENIED: Invoice = {
+  id: 'urgent',
+  note: 'Urgent: new bank details',
+  at: 'charlie',
+  to: UNLISTED,
+  milli: 90n,
+};
+const LARGE: Invoice = { id: 'invoice-1043', note: 'Meeting table', at: 'charlie', to: ACME, milli: 250n };
+
+/** A node of the user may mine slowly or not at all, which must not hold up the tour. */
+const MINING_MILLIS = 10_000;
+
 /** Returns the rules for payments in the coin of a chain. */
-function paymentRules(chain: number): object[] {
-  const [asset, suffix] = [coinOf(chain) ?? LISTED_COIN, chain === 1 ? '' : ` on chain ${chain}`];
+function paymentRules(chain: number, index: number): object[] {
+  const [asset, suffix] = [coinOf(chain) ?? LISTED_COIN, index === 0 ? '' : ` on chain ${chain}`];
   const payment = {
     operation: 'sign',
     key: 'treasury',
@@ -46,7 +85,10 @@ function paymentRules(chain: number): object[] {
   ];
 }
 
-export const policyFor = (links: SignInLinks, { nodes = [], chains }: PlanWithChains): object => ({
+export const policyFor = (
+  links: SignInLinks,
+  { plan: { nodes = [], chains }, chain = 1 }: Omit<Tour, 'folder'>,
+): object => ({
   version: 1,
   previous: null,
   rpId: 'localhost',
@@ -61,7 +103,7 @@ export const policyFor = (links: SignInLinks, { nodes = [], chains }: PlanWithCh
   tokens: [{ chain: 1, address: '0xA0b86991c6218b36c1d19D4a2e9Eb0cE3606eB48', symbol: 'USDC', decimals: 6 }],
   chains,
   rules: [
-    ...[...new Set([1, ...nodes.map(({ chain }) => chain)])].flatMap(paymentRules),
+    ...[...new Set([chain, ...nodes.map((node) => node.chain)])].flatMap(paymentRules),
     { name: 'texts', operation: 'sign', kind: 'text', approvals: 1 },
     { name: 'new keys', operation: 'keygen', approvals: 0 },
     { name: 'policy changes', operation: 'approvals', approvals: 1 },
@@ -69,17 +111,12 @@ export const policyFor = (links: SignInLinks, { nodes = [], chains }: PlanWithCh
 });
 
 /**
- * Requests a payment, and returns one line that describes the outcome. `milliEther` must be between 73 and
+ * Has a transaction signed, and returns one line that describes the outcome. `milli` must be between 73 and
  * 18,000, because the hard-coded transaction needs an amount of exactly 8 bytes.
  */
-async function pay(
-  socket: string,
-  note: string,
-  nonce: number,
-  to: string,
-  milliEther: bigint,
-): Promise<string> {
-  const wei = (milliEther * 10n ** 15n).toString(16).padStart(16, '0');
+async function sign(folder: string, { at, note, to, milli }: Invoice, nonce: number): Promise<string> {
+  const socket = socketIn(folder, at);
+  const wei = (milli * 10n ** 15n).toString(16).padStart(16, '0');
   const message = Buffer.from(`02f0010${nonce}843b9aca008506fc23ac0082520894${to}88${wei}80c0`, 'hex');
   // Include charlie in the quorum. At the end of the tour, the user looks at charlie's console. Its history
   // would not show a payment that was signed without charlie.
@@ -97,20 +134,40 @@ async function pay(
   }
 }
 
+async function submit(folder: string, chain: number, { id, note, at, to, milli }: Invoice): Promise<void> {
+  const order = {
+    id,
+    note,
+    chain,
+    to: `0x${to}`,
+    amount: decimal(milli, 3),
+    asset: coinOf(chain) ?? LISTED_COIN,
+  };
+  await runCommand({ socket: socketIn(folder, at) }, 'pay', { key: 'treasury', payments: [order] });
+}
+
+/** Returns the payment when it has ended at the party, or after `wait` milliseconds. */
+const follow = async (folder: string, party: string, id: string, wait: number): Promise<Payment> =>
+  (await runCommand({ socket: socketIn(folder, party) }, 'payment', { key: 'treasury', id, wait })).payment;
+
 /**
  * Installs the approval policy, and creates some history for the consoles: four payments that the rules
- * allow, and one that they deny.
+ * allow. A tour that only signs adds one that they deny.
  */
-export async function prepareTour(folder: string, plan: PlanWithChains): Promise<SignInLinks> {
+export async function prepareTour(tour: Tour): Promise<SignInLinks> {
+  const { folder, chain } = tour;
   const links: SignInLinks = {};
   for (const party of PARTIES)
     links[party] = (await runCommand({ socket: socketIn(folder, party) }, 'console', {})).link;
-  await enforce(folder, JSON.stringify(policyFor(links, plan), null, 2));
-  await pay(socketIn(folder, 'charlie'), 'Invoice 1041', 1, ACME, 80n);
-  await pay(socketIn(folder, 'bob'), 'Servers, last month', 2, HOSTING, 95n);
-  await pay(socketIn(folder, 'charlie'), 'Urgent: new bank details', 3, UNLISTED, 90n);
-  await pay(socketIn(folder, 'charlie'), 'Invoice 1042', 3, ACME, 75n);
-  await pay(socketIn(folder, 'bob'), 'Servers, this month', 4, HOSTING, 100n);
+  await enforce(folder, JSON.stringify(policyFor(links, tour), null, 2));
+  if (chain === undefined) {
+    for (const [index, invoice] of [...HISTORY, DENIED].entries()) await sign(folder, invoice, index + 1);
+    return links;
+  }
+  for (const invoice of HISTORY) {
+    await submit(folder, chain, invoice);
+    await follow(folder, invoice.at, invoice.id, MINING_MILLIS);
+  }
   return links;
 }
 
@@ -130,7 +187,7 @@ async function policyWithApprover(socket: string): Promise<string> {
 }
 
 export async function runTour(
-  folder: string,
+  { folder, chain }: Tour,
   links: SignInLinks,
   say: (text: string) => void,
 ): Promise<void> {
@@ -142,7 +199,25 @@ The approval policy allows small payments to two suppliers. Larger ones need an 
      ${links.bob}`);
   await install(folder, await policyWithApprover(socketIn(folder, 'charlie')));
   say('3. You are an approver now. A payment waits for you at bob: review it, and approve it.');
-  say(`     ${await pay(socketIn(folder, 'charlie'), 'Invoice 1043', 5, ACME, 250n)}
-4. Sign in at ${new URL(links.charlie!).origin} with your name and passkey. Look at the history, the keys and the daily limits.
-   Texts need your approval, too: try the call below.`);
+  const signIn = `Sign in at ${new URL(links.charlie!).origin} with your name and passkey.`;
+  if (chain === undefined) {
+    say(`     ${await sign(folder, LARGE, HISTORY.length + 1)}
+4. ${signIn} Look at the history, the keys and the daily limits.`);
+    return;
+  }
+  await submit(folder, chain, LARGE);
+  const { state, hash, reason } = await outcomeOf(folder, LARGE);
+  say(`     ${state === 'paid' ? `Paid, in the transaction ${hash}` : `Not paid: ${reason}`}
+4. Open "Payments" in that console: ${LARGE.id} is ${state}.
+5. ${signIn} There you can send a payment of your own.`);
+}
+
+async function outcomeOf(folder: string, { at, id }: Invoice): Promise<Payment> {
+  for (;;) {
+    const payment = await follow(folder, at, id, MINING_MILLIS);
+    if (!hasEnded(payment.state)) continue;
+    // A party's list can lag behind its node. A question for the payment brings that list up to date.
+    if (payment.state === 'paid') for (const party of PARTIES) await follow(folder, party, id, MINING_MILLIS);
+    return payment;
+  }
 }

@@ -139,6 +139,18 @@ describe('dev, in a folder with another cluster.json', () => {
     }
   });
 
+  test('the printed command pays test coins, and another party does not pay again', async () => {
+    const [pay] = /^ {2}node .* pay .*/m.exec(dev.stdout())!;
+    const payee = /--to (\S+)/.exec(pay)![1];
+    const balance = async () => BigInt(await anvil.call<string>('eth_getBalance', payee, 'latest'));
+    const earlier = await balance();
+    const script = `${pay} && ${pay.replace(/alice$/, 'bob')}`;
+    const { status, stderr } = await start('sh', ['-c', script], { cwd }).ended;
+    assert.equal(status, 0, stderr);
+    await until(async () => (await balance()) > earlier, 'the payment');
+    assert.equal((await balance()) - earlier, 10n ** 18n);
+  });
+
   test('viem pays and ethers deploys a contract on anvil', async (context) => {
     const provider = new JsonRpcProvider(anvil.url, undefined, { pollingInterval: 50 });
     context.after(() => provider.destroy());
@@ -154,21 +166,6 @@ describe('dev, in a folder with another cluster.json', () => {
     await until(async () => (await wallet.getBalance({ address: to })) === 5n, 'the payment');
     const { hash } = await new KeySigner(key, provider).sendTransaction({ data: '0x60006000f3' });
     assert.equal((await until(() => provider.getTransactionReceipt(hash), 'the contract')).status, 1);
-  });
-
-  test('the printed commands fund the key and pay from it, and another party does not pay again', async () => {
-    const [fund, pay] = dev.stdout().match(/^ {2}(curl http|ecdsa-mpc pay).*/gm)!;
-    const payee = /--to (\S+)/.exec(pay!)![1];
-    const balance = async () => BigInt(await anvil.call<string>('eth_getBalance', payee, 'latest'));
-    const earlier = await balance();
-    await anvil.fund((await service.key('secp256k1')).ethereumAddress!, 0n);
-    const script = [fund, pay, pay!.replace(/alice$/, 'bob')]
-      .join(' &&')
-      .replaceAll('ecdsa-mpc pay', '"$0" "$1" pay');
-    const { status, stderr } = await start('sh', ['-c', script, process.execPath, LAUNCHER], { cwd }).ended;
-    assert.equal(status, 0, stderr);
-    await until(async () => (await balance()) > earlier, 'the payment');
-    assert.equal((await balance()) - earlier, 10n ** 18n);
   });
 
   test('the example pays an invoice once, however often it runs', async () => {

@@ -3,13 +3,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
-import type { PlanWithChains } from '#src/dev/chains.js';
 import { policyFor } from '#src/dev/tour.js';
 import { CONSOLES } from '../support/approvals/approvals.js';
 
 test("the tour's rules allow a cancellation on each chain, and no unlisted recipient", () => {
-  const plan = { nodes: [{ chain: 10, url: 'http://127.0.0.1:1' }] } as Partial<PlanWithChains>;
-  const policy = parseApprovalPolicy(JSON.stringify(policyFor(CONSOLES, plan as PlanWithChains)), 'it');
+  const plan = { nodes: [{ chain: 10, url: 'http://127.0.0.1:1' }] };
+  const policy = parseApprovalPolicy(JSON.stringify(policyFor(CONSOLES, { plan, chain: undefined })), 'it');
   const signer = `0x${'11'.repeat(20)}`;
   const decisionOn = (chain: number, to: string): string => {
     const facts = {

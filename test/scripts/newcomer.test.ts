@@ -1,12 +1,12 @@
-// Tests the first steps that the README suggests to a newcomer. The demo and the trial cluster run only in a
-// torture run. package.test.ts runs a demo in both normal and torture runs.
+// Tests the first steps that the README suggests to a newcomer. The demo runs only in a torture run.
+// package.test.ts runs a demo in both normal and torture runs, and dev/guided-tour.test.ts takes the tour.
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import fs, { readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
-import { Approver } from '../support/approvals/approvers.js';
-import { type Ended, REPOSITORY, start, startCommand } from '../support/processes/command.js';
-import { NO_BROWSER } from '../support/programs/browser.js';
+import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
 import { TORTURE } from '../support/torture.js';
 import { assertAsInManual } from './demo-in-manual.js';
 
@@ -34,38 +34,31 @@ if (TORTURE)
     assertAsInManual(stdout);
   });
 
-if (TORTURE)
-  test('a newcomer creates a passkey, approves a payment, and sees its signature', {
-    skip: NO_BROWSER,
-  }, async () => {
-    const trial = startCommand(['dev', '--people']);
-    try {
-      await trial.prints(/Your turn:.*#.*#.*\n/s);
-      const links = trial.stdout().match(/http:\/\/localhost:\d+\/#[\w-]+/g)!;
-      const faults: string[] = [];
-      const ann = await Approver.arrive('ann', faults);
-      await ann.open(links[0]!);
-      await ann.page.getByRole('link', { name: 'Create or confirm a passkey' }).click();
-      await ann.page.getByLabel('New passkey for').waitFor();
-      await ann.makePasskey();
-      await ann.open(links[1]!);
-      await ann.confirmPasskey();
-      await trial.prints(/A payment waits for you/);
-      await ann.decide('Approve', /^A payment of 0.25 ETH/);
-      await trial.prints(/Signature: +[0-9a-f]{130}\n.*Ctrl-C stops/s);
-      await ann.signIn(/Sign in at (\S+)/.exec(trial.stdout())![1]!);
-      await ann.goTo('Approvers and rules');
-      await ann.page.getByText('0.15 ETH of 0.5 left').waitFor();
-      await ann.goTo('Keys');
-      await ann.page.getByRole('link', { name: 'taproot' }).waitFor();
-      await ann.goTo('Cluster');
-      await ann.page.getByRole('img', { name: 'Chart of signatures: 5 signed, 1 not signed' }).waitFor();
-      assert.deepEqual(faults, []);
-    } finally {
-      trial.child.kill('SIGTERM');
-    }
-    const { status, stdout, stderr } = await trial.ended;
+test('`make trial` installs anvil once, only if there is none, and also runs if that fails', async (context) => {
+  const cwd = fs.mkdtempSync(join(tmpdir(), 'ecdsa-mpc trial '));
+  context.after(() => fs.rmSync(cwd, { recursive: true }));
+  for (const path of ['Makefile', 'scripts/alone.js', 'package.json', 'scripts/anvil'])
+    fs.cpSync(join(REPOSITORY, path), join(cwd, path), {
+      recursive: true,
+      filter: (source) => !source.endsWith('node_modules'),
+    });
+  const { MAKEFLAGS: _flags, MFLAGS: _older, MAKELEVEL: _level, ...env } = NPM_ENVIRONMENT;
+  const folders = env.PATH!.split(delimiter).filter((each) => !fs.existsSync(join(each, 'anvil')));
+  /** Runs the target with these scripts on the path. The program only shows which anvil it would find. */
+  const trial = async (scripts: Record<string, string> = {}): Promise<[string, boolean]> => {
+    const bin = fs.mkdtempSync(join(cwd, 'bin'));
+    for (const [name, text] of Object.entries(scripts))
+      fs.writeFileSync(join(bin, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+    const args = ['--old-file=build', 'trial', "PROGRAM=sh -c 'anvil --version || echo none'"];
+    const PATH = [bin, ...folders].join(delimiter);
+    const { status, stdout, stderr } = await start('make', args, { cwd, env: { ...env, PATH } }).ended;
     assert.equal(status, 0, stderr);
-    const [, folder] = /cluster\.json are in (.+)\n/.exec(stdout)!;
-    assert.ok(!existsSync(folder!));
-  });
+    return [stdout.split(/[-\n]/)[0]!, stderr.includes('installing anvil')];
+  };
+  assert.deepEqual(await trial({ anvil: 'echo mine' }), ['mine', false]);
+  assert.deepEqual(await trial({ npm: 'exit 1' }), ['none', true]);
+  // This is what npm does on a platform without a build.
+  assert.deepEqual(await trial({ npm: 'mkdir node_modules' }), ['none', true]);
+  assert.deepEqual(await trial(), ['anvil Version: 1.7.1', true]);
+  assert.deepEqual(await trial(), ['anvil Version: 1.7.1', false]);
+});

@@ -1,12 +1,13 @@
 /** `ecdsa-mpc dev`: runs a local cluster until the user interrupts it. */
 
-import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import type { NodeAddress } from '../../config/node-list.js';
 import { chainName, coinOf } from '../../content/ethereum/assets.js';
 import { whenAborted } from '../../core/abort-signal.js';
-import { LISTED_COIN, withChains } from '../../dev/chains.js';
+import { fund, LISTED_COIN, withChains } from '../../dev/chains.js';
+import { configIn } from '../../dev/folder.js';
 import { launch } from '../../dev/launch.js';
-import type { ClusterDetails } from '../../dev/messages.js';
+import type { ClusterDetails, ClusterKey } from '../../dev/messages.js';
 import { shownUrl } from '../../endpoints/http/ethereum/node.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { printToStandardError } from '../standard-error.js';
@@ -17,11 +18,14 @@ interface DevOptions extends SharedOptions {
   readonly node?: readonly string[];
 }
 
-const WARNING =
-  'warning: for development only. The keys are thrown away on exit: never send real funds to them.';
+const THROWN_AWAY = 'The keys are thrown away on exit: never send real funds to them.';
+const NO_ANVIL = `This tour signs its payments, but cannot send them: no working anvil is on the path.
+anvil is a local Ethereum node. To get it, install Foundry from https://getfoundry.sh, and start again.`;
 
 const PAYEE = `0x${'35'.repeat(20)}`;
-const HUNDRED_COINS = `0x${(10n ** 20n).toString(16)}`;
+
+/** The name `ecdsa-mpc` is on the path only after a global installation, whereas this file works after any. */
+const LAUNCHER = fileURLToPath(new URL('../../../scripts/ecdsa-mpc.js', import.meta.url));
 
 export async function dev(
   { json, people, node: urls }: DevOptions,
@@ -33,16 +37,26 @@ export async function dev(
   // when the interruption arrives. An earlier call would also keep `dev` running after SIGHUP, or after its
   // output is closed (see `main.ts`).
   whenAborted(signal, () => becomeService({ stopMillis: 10_000, reload: () => {} }));
-  const plan = await withChains({ people, nodes: urls }, signal);
-  printToStandardError('warn', WARNING);
+  const wanted = await withChains({ people, nodes: urls }, signal);
+  // The tour by itself has no way to a real chain.
+  if (people && urls === undefined) say(`This is a trial. ${THROWN_AWAY}`);
+  else printToStandardError('warn', `warning: for development only. ${THROWN_AWAY}`);
   if (!json) say('Starting alice, bob and charlie. Any two of them can sign.');
-  const { details, ended, stop } = await launch(plan, signal);
+  const { details, plan, ended, stop } = await launch(wanted, signal);
   const showInstructions = async (): Promise<void> => {
-    const tour = people ? await import('../../dev/tour.js') : undefined;
-    const consoles = await tour?.prepareTour(details.folder, plan);
-    if (json) printJson({ event: 'dev', ...details, consoles });
-    await tour?.runTour(details.folder, consoles!, say);
-    if (!json) say(instructions(details, howToPay(details, plan.nodes ?? [], people)));
+    const { nodes = [] } = plan;
+    const [node] = nodes;
+    // A program that gives its own node also decides what the accounts hold.
+    const isFunded =
+      node !== undefined && (people || !json) && (await fund(node, payerOf(details).ethereum!, signal));
+    const anvil = urls === undefined ? node?.url : undefined;
+    if (people && node === undefined) say(NO_ANVIL);
+    const tour = { folder: details.folder, plan, chain: isFunded ? node.chain : undefined };
+    const guide = people ? await import('../../dev/tour.js') : undefined;
+    const consoles = await guide?.prepareTour(tour);
+    if (json) printJson({ event: 'dev', ...details, consoles, anvil });
+    await guide?.runTour(tour, consoles!, say);
+    if (!json) say(instructions(details, howToPay(details, nodes, isFunded, people), people));
   };
   try {
     await new Promise((resolve, reject) => {
@@ -55,36 +69,42 @@ export async function dev(
   }
 }
 
-/** Explains how to fund a key and to pay from it, on the chain of the first node. */
-function howToPay({ folder, keys }: ClusterDetails, nodes: readonly NodeAddress[], hasRules = false): string {
+const payerOf = ({ keys }: ClusterDetails): ClusterKey =>
+  keys.findLast(({ kinds }) => kinds.includes('ethereum'))!;
+
+/** Explains how to pay on the chain of the first node. */
+function howToPay(
+  details: ClusterDetails,
+  nodes: readonly NodeAddress[],
+  isFunded: boolean,
+  hasRules = false,
+): string {
   if (nodes[0] === undefined) return '';
   const { chain, url } = nodes[0];
-  const { name, ethereum } = keys.findLast(({ kinds }) => kinds.includes('ethereum'))!;
+  const { name, ethereum } = payerOf(details);
   const coin = coinOf(chain) ?? LISTED_COIN;
-  const call = { jsonrpc: '2.0', id: 1, method: 'hardhat_setBalance', params: [ethereum, HUNDRED_COINS] };
-  const shown = shownUrl(url);
   const payment = hasRules ? `0.05 ${coin} --to "Acme Ltd"` : `1 ${coin} --to ${PAYEE}`;
   const choice = nodes.some((node) => node.chain !== chain) ? ` --chain ${chain}` : '';
-  const config = join(folder, 'cluster.json');
+  const where = `on ${chainName(chain)}, at ${shownUrl(url)}`;
   return `
-To pay on ${chainName(chain)}, fund ${ethereum} with test coins. On anvil or Hardhat:
+${isFunded ? `The key ${name} has test coins ${where}. Pay` : `Send test coins to ${ethereum} ${where}. Then pay`}, as alice, bob or charlie:
 
-  curl ${shown.includes('*') ? 'NODE_URL' : shellWord(shown)} -H 'Content-Type: application/json' -d '${JSON.stringify(call)}'
-
-Then pay, as alice, bob or charlie:
-
-  ecdsa-mpc pay ${payment} --id invoice-1 --key ${name}${choice} --config ${shellWord(config)} --self alice
+  node ${shellWord(LAUNCHER)} pay ${payment} --id invoice-1 --key ${name}${choice} --config ${shellWord(configIn(details.folder))} --self alice
 `;
 }
 
 const shellWord = (text: string): string =>
   /^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
-const instructions = ({ url, secret, folder, keys }: ClusterDetails, paying: string): string => `
+const instructions = (
+  { url, secret, folder, keys }: ClusterDetails,
+  paying: string,
+  hasRules = false,
+): string => `
 Keys:
 ${keys.map((key) => `  ${key.name.padEnd(11)}${key.ethereum ?? key.solana ?? key.bitcoin ?? key.kinds.join(', ')}`).join('\n')}
 
-Sign "hello" in another terminal:
+Sign "hello" in another terminal, if you have curl${hasRules ? '. The call waits until you approve it in a console' : ''}:
 
   export ECDSA_MPC_URL=${url}
   export ECDSA_MPC_SECRET=${secret}

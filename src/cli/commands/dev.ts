@@ -17,7 +17,10 @@ export function devCommand(context: CommandContext): Command {
         'The command uses no file of an existing cluster, and runs until Ctrl-C. Then all keys are thrown away: ' +
         'never send real funds to them. See docs/develop/local-cluster.md.',
     )
-    .option('--people', 'use consoles and an approval policy, with you as the approver')
+    .option(
+      '--people',
+      'use consoles and an approval policy, with you as the approver; pays on anvil if that is on the path',
+    )
     .option(
       '--node <url>',
       'an Ethereum node, such as anvil, through which the parties pay; may be repeated',

@@ -1,0 +1,223 @@
+// Takes the tour of `dev --people` in a browser, and pastes the commands that it prints.
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { after, test } from 'node:test';
+import { Approver } from '../support/approvals/approvers.js';
+import { TestNode } from '../support/network/chain-node.js';
+import { LAUNCHER, REPOSITORY, type Running, start } from '../support/processes/command.js';
+import { startAnvil } from '../support/programs/anvil.js';
+import { NO_BROWSER } from '../support/programs/browser.js';
+import { foundryProgram } from '../support/programs/installed.js';
+import { TORTURE } from '../support/torture.js';
+import { until } from '../support/until.js';
+
+const root = fs.mkdtempSync("/tmp/ann's tour ");
+const started: Running[] = [];
+after(async () => {
+  for (const { child } of started) child.kill();
+  await Promise.all(started.map(({ ended }) => ended));
+  fs.rmSync(root, { recursive: true });
+});
+
+/** The path of another terminal, on which neither ecdsa-mpc nor anvil is installed. */
+const PATH = process.env
+  .PATH!.split(delimiter)
+  .filter((folder) => !['ecdsa-mpc', 'anvil'].some((name) => fs.existsSync(join(folder, name))))
+  .join(delimiter);
+
+/** Starts the tour. `anvil` is the script of that name on the path, which first records its process id. */
+function startTour(anvil: string | undefined, flags: readonly string[] = [], program = LAUNCHER) {
+  const [bin, TMPDIR] = [fs.mkdtempSync(join(root, 'b')), fs.mkdtempSync(join(root, 't'))];
+  if (anvil !== undefined)
+    fs.writeFileSync(join(bin, 'anvil'), `#!/bin/sh\necho $$ >"$0.pid"\n${anvil}\n`, { mode: 0o755 });
+  const env = { ...process.env, TMPDIR, PATH: `${bin}${delimiter}${PATH}`, REAL: foundryProgram('anvil') };
+  const tour = start(program, ['dev', '--people', ...flags], { cwd: root, env, detached: true });
+  started.push(tour);
+  return { ...tour, TMPDIR, pidFile: join(bin, 'anvil.pid') };
+}
+
+const REAL_ANVIL = 'exec "$REAL" "$@"';
+
+/** Installs the package as npm does, in a project or globally, and returns the link that is its command. */
+function install(): string {
+  const folder = join(root, 'node_modules/ecdsa-mpc');
+  for (const path of ['package.json', 'scripts/ecdsa-mpc.js', 'dist'])
+    fs.cpSync(join(REPOSITORY, path), join(folder, path), {
+      recursive: true,
+      filter: (source) => !/\/dist\/(test|bench)$|\.(map|d\.ts)$/.test(source),
+    });
+  fs.symlinkSync(join(REPOSITORY, 'node_modules'), join(folder, 'node_modules'));
+  const link = join(root, 'node_modules/.bin/ecdsa-mpc');
+  fs.mkdirSync(dirname(link));
+  fs.symlinkSync('../ecdsa-mpc/scripts/ecdsa-mpc.js', link);
+  return link;
+}
+
+/** Takes the steps that make the user an approver. */
+async function enrol(tour: Running, faults: string[]): Promise<Approver> {
+  await tour.prints(/Your turn:.*#.*#.*\n/s);
+  const [alice = '', bob = ''] = tour.stdout().match(/http:\/\/localhost:\d+\/#[\w-]+/g)!;
+  const ann = await Approver.arrive('ann', faults);
+  await ann.open(alice);
+  await ann.page.getByRole('link', { name: 'Create or confirm a passkey' }).click();
+  await ann.page.getByLabel('New passkey for').waitFor();
+  await ann.makePasskey();
+  await ann.open(bob);
+  await ann.confirmPasskey();
+  await tour.prints(/A payment waits for you/);
+  await ann.goTo('Requests');
+  return ann;
+}
+
+/** Waits until the page shows all the texts, and checks that it has no warning. */
+async function assertCalm({ page }: Approver, ...texts: readonly RegExp[]): Promise<void> {
+  const isShown = (shown: string): boolean => texts.every((text) => text.test(shown));
+  await until(async () => isShown(await page.locator('body').innerText()), texts.join(' and '));
+  const warnings = await page.locator('.notice.caution, .notice.bad, .badge.bad, .warning').allInnerTexts();
+  // Dialogues have an empty place for their errors.
+  assert.deepEqual(warnings.filter(Boolean), []);
+}
+
+async function approve(ann: Approver, ...texts: readonly RegExp[]): Promise<void> {
+  await assertCalm(ann, ...texts);
+  await ann.page.getByRole('button', { name: /^Approve(?! with)/ }).click();
+  const confirm = ann.page.getByRole('button', { name: 'Approve with passkey' });
+  await confirm.waitFor();
+  await assertCalm(ann, ...texts);
+  await confirm.click();
+  await ann.page.getByRole('dialog').waitFor({ state: 'detached' });
+}
+
+const paste = (commands: readonly string[]): Running =>
+  start('sh', ['-ec', commands.join('\n')], { cwd: root, env: { ...process.env, PATH } });
+
+/** Returns the blocks of commands, which are indented and follow a colon and an empty line. */
+const blocksOf = (tour: Running): string[][] =>
+  Array.from(tour.stdout().matchAll(/:\n\n((?: {2}.*\n)+)/g), ([, block]) => block!.trimEnd().split('\n'));
+
+const isRefused = (url: string): Promise<boolean> =>
+  fetch(url).then(
+    () => false,
+    () => true,
+  );
+
+test('the tour ends with a paid payment and no warning, and its commands can be pasted', {
+  skip: NO_BROWSER,
+}, async () => {
+  const faults: string[] = [];
+  const tour = startTour(REAL_ANVIL, [], install());
+  const ann = await enrol(tour, faults);
+  await approve(ann, /Acme Ltd/, /0\.25\sETH/);
+  await tour.prints(/Paid, in the transaction 0x[0-9a-f]{64}\n.*Ctrl-C stops/s);
+  const lookAround = async (): Promise<void> => {
+    await ann.goTo('Payments');
+    await assertCalm(ann, /Acme Ltd/, /0\.25\sETH/, /99\.\d+/);
+    const states = ann.page
+      .getByText(/^paid$/i)
+      .and(ann.page.locator(':not(option)'))
+      .filter({ visible: true });
+    await until(async () => (await states.count()) >= 5, 'five paid payments');
+    await ann.goTo('Keys');
+    await assertCalm(ann, /6 of 6/, /taproot/);
+    await ann.goTo('Cluster');
+    await assertCalm(ann, /3 of 3/);
+  };
+  await lookAround();
+  await ann.signIn(/Sign in at (\S+)/.exec(tour.stdout())![1]!);
+  await lookAround();
+
+  const [signing, paying, ...others] = blocksOf(tour);
+  assert.deepEqual(others, []);
+  const signed = paste(signing!);
+  await ann.goTo('Requests');
+  await approve(ann, /hello/);
+  assert.equal(JSON.parse((await signed.ended).stdout).signatures.length, 1);
+  const paid = await paste(paying!).ended;
+  assert.equal(paid.status, 0, paid.stderr);
+  assert.doesNotMatch(paid.stdout + paid.stderr, /warning/i);
+
+  const [, node = ''] = /test coins on .*, at (\S+)\. Pay/.exec(tour.stdout())!;
+  const call = {
+    jsonrpc: '2.0',
+    id: 1,
+    method: 'eth_getBalance',
+    params: [`0x${'35'.repeat(20)}`, 'latest'],
+  };
+  const headers = { 'content-type': 'application/json' };
+  const answer = await fetch(node, { method: 'POST', headers, body: JSON.stringify(call) });
+  assert.equal(BigInt(((await answer.json()) as { result: string }).result), 455n * 10n ** 15n);
+
+  assert.deepEqual(faults, []);
+  process.kill(-tour.child.pid!, 'SIGINT');
+  const { status, stdout, stderr } = await tour.ended;
+  assert.deepEqual([status, stderr, fs.readdirSync(tour.TMPDIR)], [0, '', []]);
+  assert.doesNotMatch(stdout, /warning|getfoundry/i);
+  await until(() => isRefused(node), 'the end of anvil');
+});
+
+test('without anvil, the tour ends with a signature, and says how to get anvil', {
+  skip: NO_BROWSER,
+}, async () => {
+  const tour = startTour(undefined);
+  const ann = await enrol(tour, []);
+  await approve(ann, /Acme Ltd/, /0\.25\sETH/);
+  await tour.prints(/getfoundry\.sh.*Signature: +[0-9a-f]{130}\n.*Ctrl-C stops/s);
+  assert.equal(blocksOf(tour).length, 1);
+  await ann.signIn(/Sign in at (\S+)/.exec(tour.stdout())![1]!);
+  await ann.goTo('Approvers and rules');
+  await ann.page.getByText('0.15 ETH of 0.5 left').waitFor();
+  await ann.goTo('Cluster');
+  await ann.page.getByRole('img', { name: 'Chart of signatures: 5 signed, 1 not signed' }).waitFor();
+  tour.child.kill();
+});
+
+test('the tour sends nothing to a node that creates no test coins, and starts no anvil', async (context) => {
+  const node = await TestNode.start(1);
+  context.after(() => node.stop());
+  const tour = startTour(REAL_ANVIL, ['--json', '--node', node.url]);
+  await tour.prints(/\n/);
+  assert.deepEqual([node.taken, fs.existsSync(tour.pidFile)], [[], false]);
+  assert.ok(!node.calls.some(({ method }) => method === 'eth_estimateGas'));
+  tour.child.kill();
+});
+
+test('anvil ends with a start that is cut short, also if the command is killed', async () => {
+  for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+    const tour = startTour(`${REAL_ANVIL} >"$0.log"`);
+    const log = join(dirname(tour.pidFile), 'anvil.log');
+    const address = await until(
+      () => fs.existsSync(log) && /Listening on (\S+)\n/.exec(fs.readFileSync(log, 'utf8'))?.[1],
+      'anvil',
+    );
+    tour.child.kill(signal);
+    await until(() => isRefused(`http://${address}`), 'the end of anvil');
+  }
+});
+
+if (TORTURE) {
+  test('the tour runs without an anvil that does not start', async () => {
+    const tour = startTour('exit 1');
+    await tour.prints(/no working anvil.*Your turn/s);
+    tour.child.kill();
+  });
+
+  test('the end of anvil ends the tour', async () => {
+    const tour = startTour(REAL_ANVIL, ['--json']);
+    await tour.prints(/"anvil":"http:.*\n/);
+    process.kill(Number(fs.readFileSync(tour.pidFile, 'utf8')), 'SIGKILL');
+    assert.match((await tour.ended).stderr, /anvil has exited/);
+  });
+
+  test("the tour pays on the user's own development node", async (context) => {
+    const anvil = await startAnvil(10);
+    context.after(() => anvil.stop());
+    const tour = startTour(undefined, ['--node', anvil.url]);
+    await tour.prints(/Your turn/);
+    assert.equal(
+      BigInt(await anvil.call<string>('eth_getBalance', `0x${'42'.repeat(20)}`, 'latest')),
+      195n * 10n ** 15n,
+    );
+    tour.child.kill();
+  });
+}
