@@ -30,6 +30,7 @@ export interface Tour {
   readonly chain: number | undefined;
 }
 
+const APPROVER = 'ann';
 const [ACME, HOSTING, UNLISTED] = ['35'.repeat(20), '42'.repeat(20), '66'.repeat(20)];
 
 interface Invoice {
@@ -51,7 +52,7 @@ const HISTORY: readonly Invoice[] = [
 const DENIED: Invoice = {
   id: 'urgent',
   note: 'Urgent: new bank details',
-  at: 'charlie',
+  at: 'bob',
   to: UNLISTED,
   milli: 90n,
 };
@@ -118,8 +119,7 @@ async function sign(folder: string, { at, note, to, milli }: Invoice, nonce: num
   const socket = socketIn(folder, at);
   const wei = (milli * 10n ** 15n).toString(16).padStart(16, '0');
   const message = Buffer.from(`02f0010${nonce}843b9aca008506fc23ac0082520894${to}88${wei}80c0`, 'hex');
-  // Include charlie in the quorum. At the end of the tour, the user looks at charlie's console. Its history
-  // would not show a payment that was signed without charlie.
+  // The user looks at bob's console, whose history would not show a payment that was signed without bob.
   const params = {
     key: 'treasury',
     quorum: ['bob', 'charlie'],
@@ -191,25 +191,27 @@ export async function runTour(
   links: SignInLinks,
   say: (text: string) => void,
 ): Promise<void> {
+  const invite = async (party: string): Promise<string> =>
+    (await runCommand({ socket: socketIn(folder, party) }, 'console', { person: APPROVER })).link;
   say(`
-The approval policy allows small payments to two suppliers. Larger ones need an approver. Your turn:
-1. Open the console of alice. Under "Approvers and rules", create a passkey for yourself:
-     ${links.alice}
-2. Confirm it at the console of bob:
-     ${links.bob}`);
+The approval policy allows small payments to two suppliers. Larger ones need the approver ${APPROVER}. Your turn:
+1. You are ${APPROVER}. Open your invitation from alice, and create a passkey:
+     ${await invite('alice')}
+2. Open your invitation from bob, and confirm the passkey:
+     ${await invite('bob')}`);
   await install(folder, await policyWithApprover(socketIn(folder, 'charlie')));
-  say('3. You are an approver now. A payment waits for you at bob: review it, and approve it.');
-  const signIn = `Sign in at ${new URL(links.charlie!).origin} with your name and passkey.`;
+  say(
+    `3. Sign in at ${new URL(links.bob!).origin} as ${APPROVER}. A payment waits for you: review it, and approve it.`,
+  );
   if (chain === undefined) {
     say(`     ${await sign(folder, LARGE, HISTORY.length + 1)}
-4. ${signIn} Look at the history, the keys and the daily limits.`);
+4. Look at the history, the keys and the daily limits in that console.`);
     return;
   }
   await submit(folder, chain, LARGE);
   const { state, hash, reason } = await outcomeOf(folder, LARGE);
   say(`     ${state === 'paid' ? `Paid, in the transaction ${hash}` : `Not paid: ${reason}`}
-4. Open "Payments" in that console: ${LARGE.id} is ${state}.
-5. ${signIn} There you can send a payment of your own.`);
+4. Open "Payments" in that console: ${LARGE.id} is ${state}. There you can send a payment of your own.`);
 }
 
 async function outcomeOf(folder: string, { at, id }: Invoice): Promise<Payment> {

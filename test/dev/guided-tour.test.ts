@@ -57,16 +57,16 @@ function install(): string {
 /** Takes the steps that make the user an approver. */
 async function enrol(tour: Running, faults: string[]): Promise<Approver> {
   await tour.prints(/Your turn:.*#.*#.*\n/s);
-  const [alice = '', bob = ''] = tour.stdout().match(/http:\/\/localhost:\d+\/#[\w-]+/g)!;
+  const [alice = '', bob = ''] = tour.stdout().match(/http:\/\/localhost:\S+/g)!;
   const ann = await Approver.arrive('ann', faults);
-  await ann.open(alice);
-  await ann.page.getByRole('link', { name: 'Create or confirm a passkey' }).click();
-  await ann.page.getByLabel('New passkey for').waitFor();
-  await ann.makePasskey();
-  await ann.open(bob);
-  await ann.confirmPasskey();
+  await ann.accept(alice, 'Create');
+  await assertCalm(ann, /second invitation/);
+  // The tour adds the passkey at once, so this page may never show the fingerprint that `accept` waits for.
+  await ann.page.goto(bob);
+  await ann.page.getByRole('button', { name: 'Confirm passkey' }).click();
+  await assertCalm(ann, /Your passkey is ready/);
   await tour.prints(/A payment waits for you/);
-  await ann.goTo('Requests');
+  await ann.signIn(/Sign in at (\S+)/.exec(tour.stdout())![1]!);
   return ann;
 }
 
@@ -110,22 +110,17 @@ test('the tour ends with a paid payment and no warning, and its commands can be 
   const ann = await enrol(tour, faults);
   await approve(ann, /Acme Ltd/, /0\.25\sETH/);
   await tour.prints(/Paid, in the transaction 0x[0-9a-f]{64}\n.*Ctrl-C stops/s);
-  const lookAround = async (): Promise<void> => {
-    await ann.goTo('Payments');
-    await assertCalm(ann, /Acme Ltd/, /0\.25\sETH/, /99\.\d+/);
-    const states = ann.page
-      .getByText(/^paid$/i)
-      .and(ann.page.locator(':not(option)'))
-      .filter({ visible: true });
-    await until(async () => (await states.count()) >= 5, 'five paid payments');
-    await ann.goTo('Keys');
-    await assertCalm(ann, /6 of 6/, /taproot/);
-    await ann.goTo('Cluster');
-    await assertCalm(ann, /3 of 3/);
-  };
-  await lookAround();
-  await ann.signIn(/Sign in at (\S+)/.exec(tour.stdout())![1]!);
-  await lookAround();
+  await ann.goTo('Payments');
+  await assertCalm(ann, /Acme Ltd/, /0\.25\sETH/, /99\.\d+/);
+  const states = ann.page
+    .getByText(/^paid$/i)
+    .and(ann.page.locator(':not(option)'))
+    .filter({ visible: true });
+  await until(async () => (await states.count()) >= 5, 'five paid payments');
+  await ann.goTo('Keys');
+  await assertCalm(ann, /6 of 6/, /taproot/);
+  await ann.goTo('Cluster');
+  await assertCalm(ann, /3 of 3/);
 
   const [signing, paying, ...others] = blocksOf(tour);
   assert.deepEqual(others, []);
@@ -164,7 +159,6 @@ test('without anvil, the tour ends with a signature, and says how to get anvil',
   await approve(ann, /Acme Ltd/, /0\.25\sETH/);
   await tour.prints(/getfoundry\.sh.*Signature: +[0-9a-f]{130}\n.*Ctrl-C stops/s);
   assert.equal(blocksOf(tour).length, 1);
-  await ann.signIn(/Sign in at (\S+)/.exec(tour.stdout())![1]!);
   await ann.goTo('Approvers and rules');
   await ann.page.getByText('0.15 ETH of 0.5 left').waitFor();
   await ann.goTo('Cluster');
