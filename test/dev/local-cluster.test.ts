@@ -161,7 +161,7 @@ describe('dev, in a folder with another cluster.json', () => {
       chain: foundry,
       transport: http(anvil.url),
     }).extend(publicActions);
-    const to = `0x${'35'.repeat(20)}` as const;
+    const to = `0x${'36'.repeat(20)}` as const;
     await wallet.sendTransaction({ to, value: 5n });
     await until(async () => (await wallet.getBalance({ address: to })) === 5n, 'the payment');
     const { hash } = await new KeySigner(key, provider).sendTransaction({ data: '0x60006000f3' });

@@ -24,7 +24,7 @@ anvil is a local Ethereum node. To get it, install Foundry from https://getfound
 
 const PAYEE = `0x${'35'.repeat(20)}`;
 
-/** The name `ecdsa-mpc` is on the path only after a global installation, whereas this file works after any. */
+/** The name `ecdsa-mpc` is on the path only after a global installation, but this file works after any. */
 const LAUNCHER = fileURLToPath(new URL('../../../scripts/ecdsa-mpc.js', import.meta.url));
 
 export async function dev(
@@ -62,7 +62,8 @@ export async function dev(
     await new Promise((resolve, reject) => {
       whenAborted(signal, resolve);
       ended.then(reject, reject);
-      showInstructions().catch(reject);
+      // The end of the cluster also makes the tour's calls fail, and `ended` has the better explanation.
+      showInstructions().catch((error: unknown) => setTimeout(reject, 1_000, error));
     });
   } finally {
     await stop();
