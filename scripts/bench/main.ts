@@ -8,7 +8,7 @@ import { benchEveryday } from './everyday.js';
 import { benchGrowth } from './growth.js';
 import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
-import { benchPayments } from './payments.js';
+import { benchLedger, benchPayments } from './payments.js';
 import { benchPeers } from './peers.js';
 import { benchScaling } from './scaling.js';
 import { benchSchemes } from './schemes.js';
@@ -22,6 +22,7 @@ const TABLES: Benches = {
   service: benchService,
   everyday: benchEveryday,
   payments: benchPayments,
+  ledger: benchLedger,
   scaling: benchScaling,
   schemes: benchSchemes,
   waiting: benchWaiting,

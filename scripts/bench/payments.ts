@@ -156,7 +156,7 @@ async function measureApproved(): Promise<void> {
   printTable(`An approved payment, with round trips of ${FAR} ms`, ['', 'median', 'slowest'], [row]);
 }
 
-async function measureMemory(): Promise<void> {
+export async function benchLedger(): Promise<void> {
   using node = await StandInNode.start();
   await using daemons = await Daemons.start({ ...LIMITED, nodes: [node.address] });
   await daemons.keygen(WALLET.curve, ['ethereum']);
@@ -167,5 +167,4 @@ async function measureMemory(): Promise<void> {
 export async function benchPayments(): Promise<void> {
   await measureApproved();
   await measureCpu();
-  await measureMemory();
 }

@@ -11,7 +11,7 @@ const MAX_UNPAID = 5;
 export class Files {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
-  /** The files whose rows cannot change any more, each with their number. A list would read them all again. */
+  /** The files whose rows are all final, with their number. Each list would otherwise read them again. */
   readonly #final = new WeakMap<readonly LedgerEntry[], readonly [number, FileProgress]>();
 
   constructor(parts: PaymentParts, jobs: Jobs) {

@@ -153,8 +153,10 @@ export function waitingEvent(source: NotificationSource, request: ApprovalReques
   const approvers = verdict.judgement.people;
   if (verdict.is !== 'wait' || verdict.until !== 'suspension lifted') return { ...details, approvers };
   // The approvals of the others are still needed, but they cannot complete the request.
-  const { suspended } = source.context.statements;
-  const warning = `the request cannot get enough approvals while ${joined([...suspended])} ${suspended.size === 1 ? 'is' : 'are'} suspended`;
+  const suspended = [...source.context.statements.suspended].filter((name) =>
+    policyApprovals.file.policy?.people.has(name),
+  );
+  const warning = `the request cannot get enough approvals while ${joined(suspended)} ${suspended.length === 1 ? 'is' : 'are'} suspended`;
   return { ...details, approvers, warnings: [warning, ...(details.warnings ?? [])] };
 }
 

@@ -21,7 +21,7 @@ export class ClaimScan {
     this.#done = this.#read(store, signal, visit);
   }
 
-  /** Resolves when all stored claims are read. A caller is waiting, so the reading does not pause any more. */
+  /** Resolves when all stored claims are read. With a caller waiting, the reading pauses no more. */
   async finish(): Promise<void> {
     this.#isAwaited = true;
     await this.#done;

@@ -63,7 +63,7 @@ async function start() {
     const response = await app.request(path, init, { incoming });
     const isJson = response.headers.get('content-type') === 'application/json';
     const text = await response.text();
-    return isJson ? JSON.parse(text) : {};
+    return isJson ? JSON.parse(text) : { text };
   };
   const proofOf = async (person: Name) => {
     const { ticket, challenge } = await call('/sign-in-challenge', '', { person });
@@ -95,17 +95,17 @@ const ALLOWED = {
   ],
   [ALL]: [
     ...['POST /sign-out', 'GET /state', 'GET /requests/:id', 'GET /payments', 'GET /balances/:key'],
-    ...[
-      'GET /history',
-      'GET /history/:id',
-      'GET /history-page',
-      'GET /history-story/:id',
-      'GET /history.csv',
-    ],
+    ...['GET /payments.csv', 'GET /history-page', 'GET /history-story/:id', 'GET /history.csv'],
     ...['GET /keys', 'GET /keys/:key', 'GET /people', 'GET /signatures'],
   ],
-  'clerk approver': ['POST /payments/review', 'POST /payments/challenge', 'POST /payments'],
+  'clerk approver': [
+    'POST /payments/review',
+    'POST /payments/file',
+    'POST /payments/challenge',
+    'POST /payments',
+  ],
   'link approver': [
+    ...['GET /history', 'GET /history/:id'],
     ...['POST /challenge', 'POST /enrol', 'POST /freeze-challenge', 'POST /:command'],
     ...['POST /people/:name/suspension-challenge', 'POST /people/:name/suspension'],
   ],

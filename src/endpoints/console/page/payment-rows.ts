@@ -123,7 +123,7 @@ function draw(list: string, rows: readonly PaymentRow[], { find, shown }: RowsVi
   );
 }
 
-/** `list` is the id of the element. `rows` must not be empty, and the caller keeps them while it shows them. */
+/** `list` is the id of the element. The caller must keep `rows` for as long as it shows them. */
 export function paymentRows(list: string, rows: readonly PaymentRow[]): HTMLElement {
   for (const [id, view] of views) if (view.rows.deref() === undefined) views.delete(id);
   const view = { find: '', shown: FIRST_ROWS, ...views.get(list), rows: new WeakRef(rows) };

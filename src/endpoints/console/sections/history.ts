@@ -3,9 +3,10 @@ import { z } from 'zod';
 import { MpcError } from '../../../core/errors.js';
 import { parse } from '../../../service/parse.js';
 import { CSV_HEAD, csvRows } from '../../../storage/history/csv.js';
+import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { entriesOf, searchSchema } from './history-search.js';
 import { type HistoryDetails, type HistoryRow, historyDetailsOf, rowOf } from './history-story.js';
-import { type ConsoleCall, type ConsoleSection, Download, EVERYBODY } from './section.js';
+import { type ConsoleCall, type ConsoleSection, DECIDERS, Download, EVERYBODY } from './section.js';
 
 const PAGE_SIZE = 25;
 /** The CSV is sent in chunks of about this many characters. */
@@ -36,27 +37,31 @@ async function page({ service: { context }, input, user }: ConsoleCall): Promise
   return { rows, more: false, warnings };
 }
 
-async function story({
-  service: { context },
-  params: { id = '' },
-  user,
-}: ConsoleCall): Promise<HistoryDetails> {
+/** With its signature, a viewer or clerk could use a token, or send a transaction that has been held back. */
+const shownTo = ({ service, person = '' }: ConsoleCall, entry: StoredHistoryEntry): StoredHistoryEntry =>
+  service.context.policyApprovals.file.policy?.viewers.has(person)
+    ? { ...entry, signatures: undefined }
+    : entry;
+
+async function story(call: ConsoleCall): Promise<HistoryDetails> {
+  const [{ context }, { id = '' }, { user }] = [call.service, call.params, call];
   for await (const entry of entriesOf(context, { id }, user.signal))
-    if (entry.id === id) return historyDetailsOf(context, entry);
+    if (entry.id === id) return historyDetailsOf(context, shownTo(call, entry));
   throw new MpcError('USAGE', 'the history of this party has no request with that id', {
     hint: 'a request appears in the history once it has finished',
   });
 }
 
 /** Streams all results of a search, in the format of `ecdsa-mpc history --csv`. */
-function csv({ service: { context }, input, check }: ConsoleCall): Download {
+function csv(call: ConsoleCall): Download {
+  const { service, input, check } = call;
   // The search needs no abort signal. Closing the window cancels the stream, which ends the search without an
   // error.
-  const entries = entriesOf(context, parse(searchSchema, input), undefined);
+  const entries = entriesOf(service.context, parse(searchSchema, input), undefined);
   async function* pieces(): AsyncGenerator<string> {
     let piece = CSV_HEAD;
     for await (const entry of entries) {
-      piece += csvRows(entry);
+      piece += csvRows(shownTo(call, entry));
       if (piece.length < CSV_CHUNK_CHARS) continue;
       check();
       yield piece;
@@ -70,12 +75,12 @@ function csv({ service: { context }, input, check }: ConsoleCall): Download {
 export const HISTORY: ConsoleSection = {
   routes: {
     'GET /history': [
-      EVERYBODY,
+      DECIDERS,
       ({ service, input: { limit, ...filter }, user }) =>
         service.run('history', { ...filter, limit: limit === undefined ? undefined : Number(limit) }, user),
     ],
     'GET /history/:id': [
-      EVERYBODY,
+      DECIDERS,
       ({ service, params: { id }, user }) => service.run('kept-request', { id }, user),
     ],
     'GET /history-page': [EVERYBODY, page],
