@@ -1,5 +1,6 @@
 /** Measures what the kept ids of paid payments add to a daemon's memory and to its start, and their export. */
 import { setTimeout as pause, setImmediate } from 'node:timers/promises';
+import { z } from 'zod';
 import { Secret } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { boundOf, type Claim, nameOf } from '#src/daemon/claims/claim.js';
@@ -59,6 +60,8 @@ async function addIds(folder: string): Promise<void> {
     store.setProgress(nameOf(claim.order), { ...progress, mined: { ...progress.mined!, final: true } });
     if (n % IDS_PER_SYNC === 0) journal.sync();
   }
+  // A daemon that has followed these payments knows that they are finished.
+  journal.table('finished claims', z.int()).put('', store.changeOf(store.names().at(-1)!));
   await journal.compact();
   journal.sync();
 }
@@ -128,6 +131,9 @@ export async function measureKeptIds(daemons: Daemons): Promise<void> {
   await daemons.stop();
   const rows = [await rowOf('1', daemons)];
   await addIds(daemons.stateFolderOf(PARTY));
+  // The first start copies these payments to the archive, as after an upgrade.
+  const { settled } = await measureStart(daemons);
+  rows.push([`${(IDS + 1).toLocaleString('en-US')}, first start`, '', '', '', '', duration(settled)]);
   rows.push(await rowOf((IDS + 1).toLocaleString('en-US'), daemons));
   printTable(
     'Kept ids',

@@ -155,7 +155,8 @@ type EndpointTable =
   | 'ethereum outcomes'
   | 'payment jobs'
   | 'payment replacements'
-  | 'finished claims';
+  | 'finished claims'
+  | 'ledger pages';
 
 /** Called when an operation that a peer asked for fails here. */
 export type FailureListener = (initiator: PartyName, error: MpcError) => void;

@@ -4,7 +4,15 @@ import { COIN_DECIMALS, tokenAt } from '../content/ethereum/assets.js';
 import { loadEthSigner } from '../content/packages.js';
 import { memoized } from '../core/memoized.js';
 import { hasEnded, type Payment } from '../core/payment.js';
-import { type Claim, chosenOf, type NonceBinding, nameOf, type Order } from '../daemon/claims/claim.js';
+import {
+  type Binding,
+  type Claim,
+  chosenOf,
+  type NonceBinding,
+  nameOf,
+  type Order,
+} from '../daemon/claims/claim.js';
+import { isCertain, type Progress as StoredProgress } from '../daemon/claims/progress.js';
 import { bindsOrder } from '../daemon/claims/votes.js';
 import { paymentRequestOf } from '../daemon/validate-request.js';
 import { storedName } from '../party/choose-key.js';
@@ -15,6 +23,7 @@ import {
   type TrackedTransaction,
   transactionsOf,
 } from '../service/ethereum/transaction-store.js';
+import type { Outcome } from '../service/ledger/archive.js';
 import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
 import { hashesOf } from './outcome.js';
@@ -95,19 +104,45 @@ export async function describeOrder(parts: PaymentParts, order: Order): Promise<
   return fieldsOf(parts, order, await checksumIn(order, order.from), await checksumIn(order, order.to));
 }
 
+export function describeArchived(parts: PaymentParts, name: string): Payment | undefined {
+  const final = parts.indexes.archive.get(name);
+  if (final === undefined) return undefined;
+  const { order, from, to, outcome } = final;
+  return Object.assign(
+    { id: order.id, state: outcome.state },
+    fieldsOf(parts, order, from, to),
+    inWords(parts, order, outcome),
+  );
+}
+
+/** Copies a payment to the archive, if its outcome is final. */
+export async function archive({ claims: { store }, indexes }: PaymentParts, name: string): Promise<void> {
+  await indexes.scan.done;
+  if (indexes.archive.get(name)) return;
+  const [claim, progress, version] = [store.get(name), store.progressOf(name), store.versionOf(name)];
+  const binding = chosenOf(claim);
+  if (binding === undefined || !('closed' in binding || isCertain(progress?.mined))) return;
+  const { order } = claim!;
+  const outcome = await endOf(binding, progress);
+  const [from, to] = [await checksumIn(order, order.from), await checksumIn(order, order.to)];
+  indexes.archive.add({ name, version, order, from, to, outcome });
+}
+
 /**
  * Describes a payment quickly, for a filter or a total. The addresses have no checksum, and an open payment
  * has neither a reason nor a hash. Returns undefined for an id that is free.
  */
 export function briefOf(parts: PaymentParts, name: string, job: Job | undefined): Payment | undefined {
   const { store } = parts.claims;
+  const archived = describeArchived(parts, name);
+  if (archived !== undefined) return archived;
   const claim = store.get(name);
   const binding = chosenOf(claim);
   const order = (binding ? undefined : job?.order) ?? (claim && bindsOrder(claim) ? claim.order : undefined);
   if (order === undefined) return undefined;
   const fields = fieldsOf(parts, order, order.from, order.to);
   if (binding === undefined) return { ...fields, state: 'waiting' };
-  if ('closed' in binding) return { ...fields, state: 'failed', reason: binding.closed, final: true };
+  if ('closed' in binding) return { ...fields, state: 'failed', reason: binding.closed };
   const { state = 'sent', reason, hash, time, final } = store.progressOf(name)?.mined ?? {};
   return { ...fields, state, reason, hash, minedAt: timeText(time), final, approvers: binding.approvers };
 }
@@ -128,12 +163,13 @@ export async function describePayment(parts: PaymentParts, known: Known): Promis
   const { claim, job } = known;
   const binding = chosenOf(claim);
   const order = binding === undefined ? (job?.order ?? claim!.order) : claim!.order;
+  const stored = binding && parts.claims.store.progressOf(nameOf(order));
   const progress: Progress =
     binding === undefined
       ? waiting(parts, order, known)
-      : 'closed' in binding
-        ? { state: 'failed', reason: binding.closed, request: binding.request }
-        : await sent(parts, order, binding, known.remark);
+      : 'closed' in binding || stored?.mined
+        ? inWords(parts, order, await endOf(binding, stored))
+        : { ...(await unmined(parts, order, binding, known.remark)), replacement: stored?.replacement };
   const isDown = !hasEnded(progress.state) && parts.answers.get(accountOf(order)) === 'down';
   return Object.assign(
     { id: order.id, state: progress.state },
@@ -200,7 +236,39 @@ function waiting(parts: PaymentParts, order: Order, { claim, job, remark, peerRe
 const UNLISTED_TEXT =
   'an equal transaction that is not on record for this payment has used its nonce: if that was meant as a second payment, the recipient has got the amount only once';
 
-async function sent(
+/** Returns the outcome of a payment that is closed or mined. */
+async function endOf(binding: Binding, { mined, replacement }: StoredProgress = {}): Promise<Outcome> {
+  if ('closed' in binding) return { state: 'failed', reason: binding.closed, request: binding.request };
+  const { nonce, approvers, firstRequest: request = binding.request } = binding;
+  const { state, hash, block, time, fee: wei, final } = mined!;
+  // A peer may tell of a replacement after it was mined.
+  const isListed = (await hashesOf(binding)).includes(hash);
+  const reason = state !== 'paid' ? mined!.reason : isListed ? undefined : UNLISTED_TEXT;
+  const fee = wei === undefined ? undefined : decimal(BigInt(wei), COIN_DECIMALS);
+  return {
+    state,
+    reason,
+    approvers,
+    request,
+    nonce,
+    hash,
+    block,
+    minedAt: timeText(time),
+    fee,
+    final,
+    replacement,
+  };
+}
+
+/** Adds to an outcome what depends on the approval policy. */
+function inWords(parts: PaymentParts, order: Order, outcome: Outcome): Progress {
+  const { state, reason, nonce, fee } = outcome;
+  const isCounted = state === 'failed' && nonce !== undefined && isLimited(parts, order);
+  const feeAsset = fee && coinOfChain(parts, order.chain).asset;
+  return Object.assign({}, outcome, { reason: isCounted ? `${reason}; ${COUNTED_TEXT}` : reason, feeAsset });
+}
+
+async function unmined(
   parts: PaymentParts,
   order: Order,
   binding: NonceBinding,
@@ -208,20 +276,7 @@ async function sent(
 ): Promise<Progress> {
   const { claims } = parts;
   const { nonce, approvers, firstRequest: request = binding.request } = binding;
-  const { mined, replacement } = claims.store.progressOf(nameOf(order)) ?? {};
   const hashes = await hashesOf(binding);
-  if (mined !== undefined) {
-    const { state, hash, block, time, fee, final } = mined;
-    // A peer may tell of a replacement after it was mined.
-    const why = state !== 'paid' ? mined.reason : hashes.includes(hash) ? undefined : UNLISTED_TEXT;
-    const reason = state === 'failed' && isLimited(parts, order) ? `${why}; ${COUNTED_TEXT}` : why;
-    const minedAt = timeText(time);
-    const paidFee =
-      fee === undefined
-        ? {}
-        : { fee: decimal(BigInt(fee), COIN_DECIMALS), feeAsset: coinOfChain(parts, order.chain).asset };
-    return { state, reason, approvers, request, nonce, hash, block, minedAt, ...paidFee, final, replacement };
-  }
   const tracked = trackedOf(parts, order, nonce);
   const next = parts.answers.get(accountOf(order));
   const lower = tracked ? tracked.behind?.nonce : typeof next === 'number' && next < nonce ? next : undefined;
@@ -238,7 +293,6 @@ async function sent(
     nonce,
     hash: hashes[0],
     behind,
-    replacement,
   };
 }
 

@@ -8,6 +8,10 @@ import type { PaymentParts } from './parts.js';
 
 const MAX_UNPAID = 5;
 
+/** A payment that has failed without a transaction has no block that could become final. */
+const isFinal = ({ state, hash, final }: Payment): boolean =>
+  final ?? (state === 'failed' && hash === undefined);
+
 export class Files {
   readonly #parts: PaymentParts;
   readonly #jobs: Jobs;
@@ -24,7 +28,7 @@ export class Files {
     const { claims, indexes } = this.#parts;
     await indexes.scan.finish();
     for (const { name, order } of this.#jobs.all)
-      if (claims.store.get(name) === undefined) indexes.ledger.add(name, { order });
+      if (claims.store.get(name) === undefined) indexes.ledger.add(name, order);
   }
 
   /** Returns the progress of a payment's file, if that has no open row any more. */
@@ -53,7 +57,7 @@ export class Files {
       .map(({ id, state, reason }) => ({ id, state, reason }));
     const paid = totalsOf(rows.filter(({ state }) => state === 'paid'));
     const progress = { id, name, totals: totalsOf(rows), paid, states, unpaid };
-    if (rows.every(({ final }) => final)) this.#final.set(entries, [entries.length, progress]);
+    if (rows.every(isFinal)) this.#final.set(entries, [entries.length, progress]);
     return progress;
   }
 

@@ -9,7 +9,14 @@ import { isWatched } from '../service/ethereum/transaction-store.js';
 import { paymentTestOf } from '../service/ledger/filter.js';
 import { cursorOf, type LedgerEntry } from '../service/ledger/ledger-index.js';
 import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../service/payment-schemas.js';
-import { briefOf, describePayment, ORPHAN_TEXT, peerRequests, trackedOf } from './describe.js';
+import {
+  briefOf,
+  describeArchived,
+  describePayment,
+  ORPHAN_TEXT,
+  peerRequests,
+  trackedOf,
+} from './describe.js';
 import type { Jobs } from './jobs.js';
 import { idText, type PaymentParts, waitsForText } from './parts.js';
 import type { Payer } from './payer.js';
@@ -189,6 +196,8 @@ export class Lookup {
   }
 
   #orderOf(name: string): Order | undefined {
+    const archived = this.#parts.indexes.archive.get(name);
+    if (archived !== undefined) return archived.order;
     const claim = this.#parts.claims.store.get(name);
     return this.#jobs.get(name)?.order ?? (claim && bindsOrder(claim) ? claim.order : undefined);
   }
@@ -202,10 +211,10 @@ export class Lookup {
 
   /** Asks the holders about the payments whose binding this party does not know. Returns remarks on them. */
   async #askHolders(names: readonly string[]): Promise<Map<string, string>> {
-    const { claims } = this.#parts;
+    const { claims, indexes } = this.#parts;
     const remarks = new Map<string, string>();
     const open = names
-      .filter((name) => this.#jobs.get(name) === undefined)
+      .filter((name) => this.#jobs.get(name) === undefined && !indexes.archive.get(name))
       .flatMap((name) => claims.store.get(name) ?? [])
       .filter(({ isChosen }) => !isChosen);
     for (const key of new Set(open.map(({ order }) => order.key))) {
@@ -236,6 +245,8 @@ export class Lookup {
     remark = this.#tracker.follower.remarkOn(name),
     peerRequestOf = peerRequests(this.#parts),
   ): Promise<Payment> {
+    const archived = describeArchived(this.#parts, name);
+    if (archived !== undefined) return archived;
     const [claim, job] = [this.#parts.claims.store.get(name), this.#jobs.get(name)];
     if (claim === undefined && job === undefined)
       throw new MpcError('USAGE', 'there is no payment with that id any more');

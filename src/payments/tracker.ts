@@ -4,6 +4,7 @@
  * transaction whose nonce stays unused.
  */
 import { transactionHash } from '../content/ethereum/unsigned.js';
+import { pause } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
 import { type FileProgress, hasEnded, type Payment } from '../core/payment.js';
 import {
@@ -24,7 +25,7 @@ import {
 } from '../service/ethereum/transaction-store.js';
 import { recordable } from '../storage/audit/fields.js';
 import { paymentRecord } from '../storage/audit/payment-record.js';
-import { describePayment, peerRequests, STOPPED_TEXT, trackedOf } from './describe.js';
+import { archive, describePayment, peerRequests, STOPPED_TEXT, trackedOf } from './describe.js';
 import { Files } from './files.js';
 import { Follower } from './follower.js';
 import type { Jobs } from './jobs.js';
@@ -33,6 +34,8 @@ import { type PaymentParts, waitsForText } from './parts.js';
 
 /** If an account's next nonce stays unused for this long, every holder sends its payment. */
 const STALLED_MILLIS = 90_000;
+
+const [ARCHIVED_AT_ONCE, PAUSE_MILLIS] = [256, 20];
 
 /** For this long after it was signed, a transaction is sent without asking the holders about a stop. */
 const NEW_MILLIS = 2_000;
@@ -83,6 +86,7 @@ export class Tracker {
       (receipt ? this.follower.saw(name, receipt) : this.follower.look([name])).catch(warn);
     };
     this.follower.resume();
+    this.#archiveRest().catch(warn);
     for (const tracked of store.all) {
       if (tracked.head.paymentId === undefined) continue;
       this.#stopIfClientRemoved(tracked.head);
@@ -99,6 +103,16 @@ export class Tracker {
       if (binding.stops) this.#stopInOutbox(claim);
       else this.send(claim, tracked.head.stopped ? '' : tracked.head.owner).catch(warn);
     });
+  }
+
+  /** Archives the payments that had ended before this start, and are not there, as after an upgrade. */
+  async #archiveRest(): Promise<void> {
+    const { indexes, service, warn } = this.#parts;
+    const { clock, signal } = service.context;
+    for (const [at, name] of (await indexes.scan.done).reverse().entries()) {
+      if (at % ARCHIVED_AT_ONCE === 0) await pause(clock, PAUSE_MILLIS, signal);
+      await archive(this.#parts, name).catch(warn);
+    }
   }
 
   /**
@@ -259,6 +273,7 @@ export class Tracker {
         });
       }
     await this.report(name).finally(() => this.#jobs.news.changed());
+    if (isOver) await archive(this.#parts, name);
   }
 
   /** Sends the payments from the account's next nonce on if it stays unused, and names a stopped one. */

@@ -207,11 +207,11 @@ test('the route and the SDK export the same CSV from all pages, with the same fi
     csv.split('\r\n').map((row) => row.split(',')[0]),
     ['id', 'a', 'b', ''],
   );
-  assert.deepEqual(ran.splice(0).at(-1), ['payments', { ...filter, after: 'b', limit: 1_000 }]);
+  assert.deepEqual(ran.splice(0).at(-1), ['payments', { ...filter, after: 'b', limit: 200 }]);
   const key = await (await connect({ url, secret })).key();
   let pieces = '';
   for await (const piece of key.paymentsCsv(filter)) pieces += piece;
-  assert.deepEqual([pieces, ran.at(-1)![1]], [csv, { ...filter, key: pair.key, after: 'b', limit: 1_000 }]);
+  assert.deepEqual([pieces, ran.at(-1)![1]], [csv, { ...filter, key: pair.key, after: 'b', limit: 200 }]);
   for (const query of [{ state: 'payed' }, { sinse: '2026-11' }])
     assert.equal((await get(query)).status, 400);
 });

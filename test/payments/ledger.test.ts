@@ -127,6 +127,45 @@ test('an export fails if a payment cannot be read, and does not leave it out', a
   await assert.rejects(csvAt(cluster, 'bob'), { code: 'FILE' });
 });
 
+/** Pays `count` rows, and waits until their blocks are final and their copies are stored. */
+async function withFinalRows(count: number): Promise<PayingDaemons> {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.run('alice', 'pay', { payments: rowsFor(count, '0.01') });
+  await cluster.reaches('alice', 'row-1', 'paid');
+  cluster.ledger.finalise();
+  await cluster.pass(180_000);
+  return cluster;
+}
+
+test('after a restart, final payments are exported as before, and their claims are not read', async (t) => {
+  const cluster = await withFinalRows(3);
+  await cluster.pay('alice', 'recent', '0.2');
+  await cluster.reaches('bob', 'recent', 'paid');
+  const csv = await csvAt(cluster, 'bob');
+  await cluster.kill('bob');
+  await cluster.up('bob');
+  await cluster.pass(1_000);
+  const reads = t.mock.method(ClaimStore.prototype, 'get');
+  assert.equal(await csvAt(cluster, 'bob'), csv);
+  assert.deepEqual(
+    [...new Set(reads.mock.calls.map((call) => call.arguments[0]))],
+    [nameOf({ key: cluster.key, path: '', id: 'recent' })],
+  );
+  assert.equal(rowsOf(csv).length, 4);
+});
+
+test('a copy of a final payment is not used once its claim has changed, also after a restart', async () => {
+  const cluster = await withFinalRows(1);
+  const replacement = { kind: 'cancel', state: 'failed', reason: 'too late' } as const;
+  const name = nameOf({ key: cluster.key, path: '', id: 'row-1' });
+  cluster.at('bob').context.service.daemon.claims.store.setProgress(name, { replacement });
+  assert.deepEqual((await cluster.get('bob', 'row-1')).replacement, replacement);
+  await cluster.pass(1_000);
+  await cluster.kill('bob');
+  await cluster.up('bob');
+  assert.deepEqual((await cluster.get('bob', 'row-1')).replacement, replacement);
+});
+
 test('a file is one entry with its total and progress, and its end is one message in the chat', async () => {
   const consoles = await PaymentConsoles.start(shared);
   const { cluster } = consoles;
@@ -136,6 +175,7 @@ test('a file is one entry with its total and progress, and its end is one messag
     { payments: rowsFor(4), file: 'payroll.csv' },
     { by: 'ann' },
   );
+  await cluster.pass(1_000);
   await cluster.pay('bob', 'single', '0.1');
   await cluster.run('alice', 'cancel-payment', { id: 'row-2' });
   await cluster.pass(10_000);

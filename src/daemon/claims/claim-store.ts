@@ -110,7 +110,19 @@ export class ClaimStore {
     if (stored === undefined) return;
     const { claim, changed } = stored;
     const progress = Object.assign({}, stored.progress, fields);
-    this.#claims.put(name, { claim, changed, progress }, this.keepUntil);
+    this.#claims.put(name, { claim, changed, progress }, this.#nextVersion(name));
+  }
+
+  /**
+   * Returns a number that grows with each change of a claim or its progress, or 0 if there is no claim. It is
+   * the time of expiry, which the journal knows without reading the claim.
+   */
+  versionOf(name: string): number {
+    return this.#claims.table.keptUntil(name);
+  }
+
+  #nextVersion(name: string): number {
+    return Math.max(this.keepUntil, this.versionOf(name) + 1);
   }
 
   /** The names of all claims, the least recently changed first. */
@@ -163,7 +175,7 @@ export class ClaimStore {
     this.#claims.put(
       name,
       { claim, changed: this.#lastChange, progress: this.progressOf(name) },
-      keepUntil,
+      this.#nextVersion(name),
       true,
     );
     if (before !== undefined) this.#index(before, claim, false);

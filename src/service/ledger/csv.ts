@@ -4,7 +4,9 @@
  */
 import { hasEnded, type Payment } from '../../core/payment.js';
 import { feeCell, numberCell, textCell } from '../../storage/history/csv.js';
-import { MAX_PAYMENTS } from '../payment-schemas.js';
+
+/** Larger pages are no faster, and their garbage stays in memory for longer. */
+const PAGE_ROWS = 200;
 
 const senderOf = ({ by, client }: Payment): string => by ?? (client ? `client ${client}` : 'operator');
 
@@ -47,7 +49,7 @@ export async function* ledgerCsv(
   most = Number.POSITIVE_INFINITY,
 ): AsyncGenerator<string> {
   let [head, left] = [`${Object.keys(COLUMNS).join(',')}\r\n`, most];
-  const load = (after?: string): Promise<LedgerPage> => list({ after, limit: Math.min(left, MAX_PAYMENTS) });
+  const load = (after?: string): Promise<LedgerPage> => list({ after, limit: Math.min(left, PAGE_ROWS) });
   for (let coming: Promise<LedgerPage> | undefined = load(); coming !== undefined; head = '') {
     const { payments, next }: LedgerPage = await coming;
     left -= payments.length;

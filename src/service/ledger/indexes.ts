@@ -4,12 +4,14 @@
  */
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
+import { Archive } from './archive.js';
 import { ClaimScan } from './claim-scan.js';
 import { Duplicates } from './duplicates.js';
 import { LedgerIndex } from './ledger-index.js';
 
 export interface PaymentIndexes {
   readonly scan: ClaimScan;
+  readonly archive: Archive;
   readonly ledger: LedgerIndex;
   readonly duplicates: Duplicates;
 }
@@ -19,15 +21,16 @@ const ALL = new WeakMap<Daemon, PaymentIndexes>();
 /** The first call begins to read the claims. */
 export function indexesOf(
   daemon: Daemon,
-  { clock, signal }: Pick<PublicContext, 'clock' | 'signal'>,
+  context: Pick<PublicContext, 'clock' | 'signal' | 'journal'>,
 ): PaymentIndexes {
   const known = ALL.get(daemon);
   if (known !== undefined) return known;
   const { store } = daemon.claims;
-  const [ledger, duplicates] = [new LedgerIndex(), new Duplicates(store, clock)];
-  const scan = new ClaimScan(store, signal, (name, claim) => {
-    ledger.add(name, claim);
-    if (claim !== undefined) duplicates.add(name, claim.order);
+  const [ledger, duplicates] = [new LedgerIndex(), new Duplicates(store, context.clock)];
+  const archive = new Archive(context, store);
+  const scan = new ClaimScan(store, archive, context.signal, (name, order, isSigned) => {
+    ledger.add(name, order, isSigned);
+    if (order !== undefined) duplicates.add(name, order);
   });
-  return ALL.set(daemon, { scan, ledger, duplicates }).get(daemon)!;
+  return ALL.set(daemon, { scan, archive, ledger, duplicates }).get(daemon)!;
 }

@@ -4,7 +4,7 @@
  * same order, and a list can be continued at another party.
  */
 import { MpcError } from '../../core/errors.js';
-import type { Claim, Order } from '../../daemon/claims/claim.js';
+import type { Order } from '../../daemon/claims/claim.js';
 
 interface Position {
   readonly since: number;
@@ -58,8 +58,8 @@ export class LedgerIndex {
   #isSorted = true;
 
   /** A claim that cannot be read comes last. A list fails when it gets there, and so omits nothing. */
-  add(name: string, claim: Pick<Claim, 'order' | 'accepted'> | undefined): void {
-    const { since = 0, file } = claim?.order ?? {};
+  add(name: string, order: Order | undefined, isSigned = false): void {
+    const { since = 0, file } = order ?? {};
     let entry = this.#byName.get(name);
     if (entry?.since !== since || entry.file !== (file && this.#files.get(file.id))) {
       const earlier = entry?.file as LedgerEntry[] | undefined;
@@ -72,8 +72,8 @@ export class LedgerIndex {
       this.#entries.push(entry);
       this.#isSorted = false;
     }
-    if (claim?.accepted === undefined || 'closed' in claim.accepted.binding) return;
-    const payee = nameOfPayee(claim.order);
+    if (order === undefined || !isSigned) return;
+    const payee = nameOfPayee(order);
     const others = this.#recent.get(payee)?.filter((each) => each.name !== name) ?? [];
     this.#recent.set(payee, [entry, ...others].sort(compare).slice(0, RECENT_PAYMENTS));
   }

@@ -3,7 +3,7 @@
  * message contains inner calls, such as the payments of a batch, each call gets a row instead. Cells are
  * escaped so that a spreadsheet neither runs them as formulas nor rounds them.
  */
-import { escapeKeepingLetters } from '../../core/untrusted.js';
+import { escapeKeepingLetters, isPrintable } from '../../core/untrusted.js';
 import { statesText } from './describe-message.js';
 import type { HistoryPayment, StoredHistoryEntry } from './entry.js';
 import type { PartyComparison } from './merged-entry.js';
@@ -50,10 +50,8 @@ const EXACT = /^(?=[\d.]{1,16}$)(?:0|[1-9]\d{0,10})(?:\.\d+)?$/;
  * unchanged.
  */
 export function textCell(value: unknown): string {
-  const text = (Array.isArray(value) ? value.join(' ') : String(value ?? '')).replace(
-    /[^\t\r\n]+/g,
-    escapeKeepingLetters,
-  );
+  const given = Array.isArray(value) ? value.join(' ') : String(value ?? '');
+  const text = isPrintable(given) ? given : given.replace(/[^\t\r\n]+/g, escapeKeepingLetters);
   const start = FORMULA.test(text) || VALUE.test(text) ? "'" : '';
   const marked = start + text.replace(INNER_FORMULA, "'");
   return /[",;\t\r\n]/.test(marked) ? `"${marked.replaceAll('"', '""')}"` : marked;

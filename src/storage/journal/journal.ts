@@ -12,8 +12,7 @@
  */
 
 import type { z } from 'zod';
-import type { Clock } from '../../core/clock.js';
-import { boundsOf } from '../../core/clock.js';
+import { boundsOf, type Clock } from '../../core/clock.js';
 import { compiled, decodeOwn, encodeAs, encodePlain, isPlain, type PlainData } from '../../core/codec.js';
 import { asMpcError, invariant, type MpcError } from '../../core/errors.js';
 import { isTransient } from '../files/files.js';
@@ -36,6 +35,8 @@ export interface JournalTable<T> {
    */
   getIfIntact(key: string): T | undefined;
   has(key: string): boolean;
+  /** Returns the time at which the value expires, or 0 if it is missing. This reads nothing from the disk. */
+  keptUntil(key: string): number;
   /**
    * Stores `value` until `keepUntil` (milliseconds since 1970), or forever if that is omitted. Throws `FILE`
    * if an earlier I/O error has made the journal unusable.
@@ -149,6 +150,7 @@ export class Journal implements Disposable {
     const table: JournalTable<z.output<S>> = {
       getIfIntact: (key) => this.#ifIntact(() => table.get(key)),
       has: (key) => find(key) !== undefined,
+      keptUntil: (key) => find(key)?.until ?? 0,
       get: (key) => {
         const entry = find(key);
         if (entry === undefined) return undefined;

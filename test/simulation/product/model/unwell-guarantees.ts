@@ -7,6 +7,8 @@ import type { Fact, Trace } from './trace.js';
 const PROMPT_MILLIS = 60_000;
 /** After this long, a request must have left a signer that is unwell. */
 const NOTICE_MILLIS = 15_000;
+/** A signer that exits is restarted after this long, and keeps its place once. */
+const RESTART_MILLIS = 10_000;
 
 const CALM = ['unwell', 'invoice', 'repeat-invoice', 'sign-text', 'refresh', 'change-policy', 'keygen'];
 
@@ -28,8 +30,11 @@ function* duePayments(trace: Trace, unwell: Fact<'unwell'>) {
     const calls = trace.all('invoiced', { id });
     // The party that is unwell may be slow with the payments that it leads.
     if (calls[0] !== invoiced || time > unwell.until || !trace.last('told', { id })) continue;
-    if (calls.some((each) => each.party === unwell.party || each.wei !== invoiced.wei)) continue;
+    if (calls.some((each) => each.party === unwell.party)) continue;
     const rows = trace.all('invoiced', { party, sum }).filter((each) => each.time === time);
+    // A file is refused as a whole if one of its ids is taken for another payment.
+    if (rows.some((row) => trace.all('invoiced', { id: row.id }).some(({ wei }) => wei !== row.wei)))
+      continue;
     const asked = trace
       .all('requested', { role: 'payment request' })
       .filter((each) => rows.some(({ payment }) => paymentsIn(each).includes(payment)));
@@ -55,7 +60,7 @@ function hasHealthyQuorum(trace: Trace, unwell: Fact<'unwell'>, called: Fact<'ca
   const { id = '' } = trace.last('accepted', { call }) ?? {};
   const bound = trace
     .all('signing', { id })
-    .filter((each) => each.time < time + NOTICE_MILLIS)
+    .filter((each) => each.time < time + NOTICE_MILLIS + (unwell.how === 'full' ? RESTART_MILLIS : 0))
     .flatMap((each) => (each.quorum.includes(unwell.party) ? each.party : []));
   const { policy } = sharingOf(trace, 'releases')!;
   const free = holdersOf(policy).filter((each) => each !== unwell.party && !bound.includes(each));
