@@ -1,4 +1,6 @@
 /** Describes a payment to callers, from what this party knows. It asks neither a node nor a peer. */
+
+import type { ClusterConfig } from '../config/cluster.js';
 import { decimal } from '../content/amount.js';
 import { COIN_DECIMALS, tokenAt } from '../content/ethereum/assets.js';
 import { loadEthSigner } from '../content/packages.js';
@@ -23,7 +25,7 @@ import {
   type TrackedTransaction,
   transactionsOf,
 } from '../service/ethereum/transaction-store.js';
-import type { Outcome } from '../service/ledger/archive.js';
+import type { FinalPayment, Outcome } from '../service/ledger/archive.js';
 import { coinOfChain } from './funds.js';
 import type { Job } from './jobs.js';
 import { hashesOf } from './outcome.js';
@@ -67,17 +69,35 @@ export const trackedOf = (
     .withNonce(accountOf(order), BigInt(nonce))
     .findLast(({ head }) => head.paymentId === order.id);
 
+/** The present names of what payments refer to. One list looks each up once, which saves it a fifth. */
+export interface Names {
+  readonly tokens: ClusterConfig['tokens'];
+  readonly addresses: ReadonlyMap<string, string> | undefined;
+  key(id: string): string | undefined;
+  coin(chain: number): string;
+}
+
+export function namesOf(parts: PaymentParts): Names {
+  const { store, cluster, policyApprovals } = parts.service.context;
+  const [keys, coins] = [new Map<string, string | undefined>(), new Map<number, string>()];
+  return {
+    tokens: cluster.tokens,
+    addresses: policyApprovals.file.policy?.names,
+    key: (id) => (keys.has(id) ? keys : keys.set(id, storedName(store, id))).get(id),
+    coin: (chain) => coins.get(chain) ?? coins.set(chain, coinOfChain(parts, chain).asset).get(chain)!,
+  };
+}
+
 /** The asset and the payee are looked up here, because the names in a peer's order are only its word. */
-function fieldsOf({ service }: PaymentParts, order: Order, from: string, to: string) {
-  const { store, cluster, policyApprovals } = service.context;
+function fieldsOf(names: Names, order: Order, from: string, to: string) {
   const { id, key, chain, note, party, client, by } = order;
-  const token = order.token === undefined ? undefined : tokenAt(cluster.tokens, chain, order.token);
-  const listed = policyApprovals.file.policy?.names.get(order.to);
+  const token = order.token === undefined ? undefined : tokenAt(names.tokens, chain, order.token);
+  const listed = names.addresses?.get(order.to);
   const decimals = order.token === undefined ? COIN_DECIMALS : (token?.decimals ?? order.decimals);
   return {
     id,
     key,
-    keyName: storedName(store, key),
+    keyName: names.key(key),
     path: order.path || undefined,
     from,
     chain,
@@ -101,17 +121,23 @@ export const checksummed = async (address: string): Promise<string> =>
 const checksumIn = memoized((_: Order, address: string) => checksummed(address));
 
 export async function describeOrder(parts: PaymentParts, order: Order): Promise<ReturnType<typeof fieldsOf>> {
-  return fieldsOf(parts, order, await checksumIn(order, order.from), await checksumIn(order, order.to));
+  return fieldsOf(
+    namesOf(parts),
+    order,
+    await checksumIn(order, order.from),
+    await checksumIn(order, order.to),
+  );
 }
 
-export function describeArchived(parts: PaymentParts, name: string): Payment | undefined {
-  const final = parts.indexes.archive.get(name);
-  if (final === undefined) return undefined;
-  const { order, from, to, outcome } = final;
+export function describeFinal(
+  parts: PaymentParts,
+  { order, from, to, outcome }: FinalPayment,
+  names = namesOf(parts),
+): Payment {
   return Object.assign(
     { id: order.id, state: outcome.state },
-    fieldsOf(parts, order, from, to),
-    inWords(parts, order, outcome),
+    fieldsOf(names, order, from, to),
+    inWords(parts, order, outcome, names),
   );
 }
 
@@ -134,13 +160,13 @@ export async function archive({ claims: { store }, indexes }: PaymentParts, name
  */
 export function briefOf(parts: PaymentParts, name: string, job: Job | undefined): Payment | undefined {
   const { store } = parts.claims;
-  const archived = describeArchived(parts, name);
-  if (archived !== undefined) return archived;
+  const copy = parts.indexes.archive.get(name);
+  if (copy !== undefined) return describeFinal(parts, copy);
   const claim = store.get(name);
   const binding = chosenOf(claim);
   const order = (binding ? undefined : job?.order) ?? (claim && bindsOrder(claim) ? claim.order : undefined);
   if (order === undefined) return undefined;
-  const fields = fieldsOf(parts, order, order.from, order.to);
+  const fields = fieldsOf(namesOf(parts), order, order.from, order.to);
   if (binding === undefined) return { ...fields, state: 'waiting' };
   if ('closed' in binding) return { ...fields, state: 'failed', reason: binding.closed };
   const { state = 'sent', reason, hash, time, final } = store.progressOf(name)?.mined ?? {};
@@ -261,10 +287,10 @@ async function endOf(binding: Binding, { mined, replacement }: StoredProgress = 
 }
 
 /** Adds to an outcome what depends on the approval policy. */
-function inWords(parts: PaymentParts, order: Order, outcome: Outcome): Progress {
+function inWords(parts: PaymentParts, order: Order, outcome: Outcome, names = namesOf(parts)): Progress {
   const { state, reason, nonce, fee } = outcome;
   const isCounted = state === 'failed' && nonce !== undefined && isLimited(parts, order);
-  const feeAsset = fee && coinOfChain(parts, order.chain).asset;
+  const feeAsset = fee && names.coin(order.chain);
   return Object.assign({}, outcome, { reason: isCounted ? `${reason}; ${COUNTED_TEXT}` : reason, feeAsset });
 }
 

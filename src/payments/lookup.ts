@@ -11,8 +11,9 @@ import { cursorOf, type LedgerEntry } from '../service/ledger/ledger-index.js';
 import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../service/payment-schemas.js';
 import {
   briefOf,
-  describeArchived,
+  describeFinal,
   describePayment,
+  namesOf,
   ORPHAN_TEXT,
   peerRequests,
   trackedOf,
@@ -163,23 +164,34 @@ export class Lookup {
     const { state, after, file, byFile, limit = MAX_LISTED_PAYMENTS } = params;
     const [isSelected, isWanted] = [payer.filter(params), paymentTestOf(params, service.context.clock.now())];
     await files.indexAll();
-    const matches = ({ name, file: rows }: LedgerEntry): boolean => {
-      const order = byFile && rows && rows[0]!.name !== name ? undefined : this.#orderOf(name);
-      if (order === undefined || !isSelected(order)) return false;
-      const brief = (state ?? isWanted) && briefOf(this.#parts, name, this.#jobs.get(name));
+    const known = namesOf(this.#parts);
+    /** Returns a wanted payment if it is final, and otherwise its name. */
+    const select = ({ name, file: rows }: LedgerEntry): Payment | string | undefined => {
+      if (byFile && rows && rows[0]!.name !== name) return undefined;
+      const final = indexes.archive.get(name);
+      const order = final?.order ?? this.#orderOf(name);
+      if (order === undefined || !isSelected(order)) return undefined;
+      const brief = final
+        ? describeFinal(this.#parts, final, known)
+        : (state ?? isWanted) && briefOf(this.#parts, name, this.#jobs.get(name));
+      if (!brief) return name;
       // The holders may know more about a payment that waits here.
-      return (
-        !brief || ([state ?? brief.state, 'waiting'].includes(brief.state) && isWanted?.(brief) !== false)
-      );
+      if (![state ?? brief.state, 'waiting'].includes(brief.state) || isWanted?.(brief) === false)
+        return undefined;
+      return final ? brief : name;
     };
     const entries = indexes.ledger.from(after, MAX_SCANNED + 1, file);
-    const names: string[] = [];
+    const selected: (Payment | string)[] = [];
     let at = 0;
-    for (; at < Math.min(entries.length, MAX_SCANNED) && names.length < limit; at += 1)
-      if (matches(entries[at]!)) names.push(entries[at]!.name);
-    const payments = (await this.#describeEach(names, await this.#askHolders(names))).filter(
-      (each) => state === undefined || each.state === state,
-    );
+    for (; at < Math.min(entries.length, MAX_SCANNED) && selected.length < limit; at += 1) {
+      const found = select(entries[at]!);
+      if (found !== undefined) selected.push(found);
+    }
+    const names = selected.filter((each) => typeof each === 'string');
+    const others = (await this.#describeEach(names, await this.#askHolders(names))).reverse();
+    const payments = selected
+      .map((each) => (typeof each === 'string' ? others.pop()! : each))
+      .filter((each) => state === undefined || each.state === state);
     return {
       payments,
       next: at < entries.length ? cursorOf(entries[at - 1]!) : undefined,
@@ -196,8 +208,6 @@ export class Lookup {
   }
 
   #orderOf(name: string): Order | undefined {
-    const archived = this.#parts.indexes.archive.get(name);
-    if (archived !== undefined) return archived.order;
     const claim = this.#parts.claims.store.get(name);
     return this.#jobs.get(name)?.order ?? (claim && bindsOrder(claim) ? claim.order : undefined);
   }
@@ -211,10 +221,10 @@ export class Lookup {
 
   /** Asks the holders about the payments whose binding this party does not know. Returns remarks on them. */
   async #askHolders(names: readonly string[]): Promise<Map<string, string>> {
-    const { claims, indexes } = this.#parts;
+    const { claims } = this.#parts;
     const remarks = new Map<string, string>();
     const open = names
-      .filter((name) => this.#jobs.get(name) === undefined && !indexes.archive.get(name))
+      .filter((name) => this.#jobs.get(name) === undefined)
       .flatMap((name) => claims.store.get(name) ?? [])
       .filter(({ isChosen }) => !isChosen);
     for (const key of new Set(open.map(({ order }) => order.key))) {
@@ -245,8 +255,6 @@ export class Lookup {
     remark = this.#tracker.follower.remarkOn(name),
     peerRequestOf = peerRequests(this.#parts),
   ): Promise<Payment> {
-    const archived = describeArchived(this.#parts, name);
-    if (archived !== undefined) return archived;
     const [claim, job] = [this.#parts.claims.store.get(name), this.#jobs.get(name)];
     if (claim === undefined && job === undefined)
       throw new MpcError('USAGE', 'there is no payment with that id any more');

@@ -159,11 +159,13 @@ test('a copy of a final payment is not used once its claim has changed, also aft
   const replacement = { kind: 'cancel', state: 'failed', reason: 'too late' } as const;
   const name = nameOf({ key: cluster.key, path: '', id: 'row-1' });
   cluster.at('bob').context.service.daemon.claims.store.setProgress(name, { replacement });
-  assert.deepEqual((await cluster.get('bob', 'row-1')).replacement, replacement);
+  const listed = async (): Promise<unknown> =>
+    (await cluster.run('bob', 'payments', {})).payments[0]!.replacement;
+  assert.deepEqual(await listed(), replacement);
   await cluster.pass(1_000);
   await cluster.kill('bob');
   await cluster.up('bob');
-  assert.deepEqual((await cluster.get('bob', 'row-1')).replacement, replacement);
+  assert.deepEqual(await listed(), replacement);
 });
 
 test('a file is one entry with its total and progress, and its end is one message in the chat', async () => {

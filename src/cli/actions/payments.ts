@@ -1,4 +1,5 @@
 /** `ecdsa-mpc payments`, its subcommands, and `ecdsa-mpc balances`. */
+import { setFlagsFromString } from 'node:v8';
 import { MpcError } from '../../core/errors.js';
 import { hasEnded, type Payment, type PaymentState } from '../../core/payment.js';
 import { quotedId, unpaidError } from '../../core/payment-error.js';
@@ -34,6 +35,8 @@ export const list = (
   withPayments(options, context, async (run) => {
     const filter = { state, since: options.since, until: options.until, to: options.to };
     if (options.csv) {
+      // Each page is garbage at once, yet V8 would let its young generation grow by more than 100 MB.
+      setFlagsFromString('--semi-space-growth-factor=1');
       for await (const piece of ledgerCsv(
         (page) => run.ask('payments', { ...filter, ...page }),
         options.limit,

@@ -2,6 +2,7 @@
  * Formats the ledger as CSV, with one row for each payment. The columns have only what all holders of the key
  * know alike, so every party exports the same file.
  */
+import { setTimeout } from 'node:timers/promises';
 import { hasEnded, type Payment } from '../../core/payment.js';
 import { feeCell, numberCell, textCell } from '../../storage/history/csv.js';
 
@@ -56,6 +57,8 @@ export async function* ledgerCsv(
     // The daemon reads the next page while this one is formatted. Its error is thrown when it is awaited.
     coming = next === undefined || left === 0 ? undefined : load(next);
     coming?.catch(() => {});
+    // Formatting blocks the event loop, so the call must have left before.
+    await setTimeout(1);
     yield head + payments.map((payment) => `${CELLS.map((cell) => cell(payment)).join(',')}\r\n`).join('');
   }
 }

@@ -53,8 +53,8 @@ export function textCell(value: unknown): string {
   const given = Array.isArray(value) ? value.join(' ') : String(value ?? '');
   const text = isPrintable(given) ? given : given.replace(/[^\t\r\n]+/g, escapeKeepingLetters);
   const start = FORMULA.test(text) || VALUE.test(text) ? "'" : '';
-  const marked = start + text.replace(INNER_FORMULA, "'");
-  return /[",;\t\r\n]/.test(marked) ? `"${marked.replaceAll('"', '""')}"` : marked;
+  if (!/[",;\t\r\n]/.test(text)) return start + text;
+  return `"${start}${text.replace(INNER_FORMULA, "'").replaceAll('"', '""')}"`;
 }
 
 /**
