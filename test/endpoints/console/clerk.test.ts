@@ -1,7 +1,8 @@
 // Follows a bookkeeper from the invitation to the removal, in a browser, with real daemons and a real node.
-// `PICTURES=FOLDER` saves a picture of each step.
+// `PICTURES=FOLDER` saves a picture of each step, of which the manual has `invitation.png`.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Address } from 'viem';
@@ -26,6 +27,7 @@ test('a bookkeeper joins as a viewer, sends as a clerk, and is shut out', { skip
   await team.install({
     rules: [
       { name: 'invoices', operation: 'sign', kind: 'ethereum', approvals: 1 },
+      { name: 'tokens', operation: 'sign', kind: 'text', approvals: 0 },
       { name: 'changes', operation: 'approvals', approvals: 1 },
     ],
   });
@@ -44,11 +46,14 @@ test('a bookkeeper joins as a viewer, sends as a clerk, and is shut out', { skip
     assert.deepEqual(await seriousViolations(page), []);
     if (process.env.PICTURES) await page.screenshot({ path: join(process.env.PICTURES, `${step}.png`) });
   };
-  for (const [party, step] of [
-    ['alice', 'Create'],
-    ['bob', 'Confirm'],
-  ] as const)
-    await vic.accept((await team.daemons.call(party, 'console', { person: 'vic' })).link, step);
+  const invite = async (party: string) => (await team.daemons.call(party, 'console', { person: 'vic' })).link;
+  await vic.page.setViewportSize({ width: 390, height: 844 });
+  const invitation = await invite('alice');
+  await vic.page.goto(invitation);
+  await vic.page.getByRole('button', { name: 'Create passkey' }).waitFor();
+  await look(vic, 'invitation');
+  await vic.accept(invitation, 'Create');
+  await vic.accept(await invite('bob'), 'Confirm');
   await ann.signIn(team.origins.alice);
   await ann.goTo('Approvers and rules');
   const propose = async (role: string, title: RegExp): Promise<void> => {
@@ -67,7 +72,6 @@ test('a bookkeeper joins as a viewer, sends as a clerk, and is shut out', { skip
   const { page } = vic;
   const offered = () =>
     page.getByRole('button', { name: /^(Approve|Reject|Freeze|Suspend|Add|Remove|Create|Send)/ });
-  await page.setViewportSize({ width: 390, height: 844 });
   await vic.signIn(team.origins.alice);
   await page.getByRole('banner').getByText('viewer').waitFor();
   for (const [title, text] of [
@@ -79,6 +83,19 @@ test('a bookkeeper joins as a viewer, sends as a clerk, and is shut out', { skip
     await page.getByText(text).first().waitFor();
     assert.equal(await offered().count(), 0, title);
   }
+
+  const signed = await run('alice', 'sign', '--key', 'treasury', '--kind', 'text', '--message', 'a token');
+  const [signature] = /\b30[0-9a-f]{130,}/.exec(signed)!;
+  const historyOf = async (person: Approver): Promise<string> => {
+    await person.goTo('History');
+    const [download] = await Promise.all([person.page.waitForEvent('download'), tap(person, 'Download CSV')]);
+    return readFileSync(await download.path(), 'utf8');
+  };
+  const history = await historyOf(ann);
+  assert.ok(history.includes(signature));
+  assert.equal(await historyOf(vic), history.replace(signature, ''));
+  await vic.goTo('Payments');
+  await ann.goTo('Approvers and rules');
 
   await ann.page.locator('#person-vic summary').click();
   await look(ann, 'people');
