@@ -36,10 +36,17 @@ export interface PaymentTotal {
   readonly payments: number;
 }
 
-/** The payments that one submission of a file has added. */
-export interface FileProgress {
+/** The file in which a payment was submitted. */
+interface PaymentFileRef {
+  /** The same for all its payments. */
   readonly id: string;
   readonly name: string;
+  /** How many further rows it had, which had been submitted before and are not among its payments. */
+  readonly earlier?: number | undefined;
+}
+
+/** The payments that one submission of a file has added. */
+export interface FileProgress extends PaymentFileRef {
   readonly totals: PaymentTotal[];
   readonly paid: PaymentTotal[];
   /** How many payments are in each state. */
@@ -75,8 +82,7 @@ export interface Payment {
   readonly by?: string | undefined;
   /** When the payment was first submitted, in ISO 8601. */
   readonly since: string;
-  /** The file in which it was submitted. All its rows have the same `id` here. */
-  readonly file?: { readonly id: string; readonly name: string } | undefined;
+  readonly file?: PaymentFileRef | undefined;
   /** Once it is signed: the people who have approved it, according to the party that has had it signed. */
   readonly approvers?: string[] | undefined;
   /** The id of the signing request. Approvers decide on it. */

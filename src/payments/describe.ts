@@ -110,7 +110,11 @@ function fieldsOf(names: Names, order: Order, from: string, to: string) {
     client,
     by,
     since: new Date(order.since).toISOString(),
-    file: order.file && { id: order.file.id, name: order.file.name },
+    file: order.file && {
+      id: order.file.id,
+      name: order.file.name,
+      earlier: order.file.earlier || undefined,
+    },
   };
 }
 

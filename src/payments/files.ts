@@ -44,8 +44,8 @@ export class Files {
   }
 
   /** Call {@link indexAll} first. */
-  progressOf({ id, name }: NonNullable<Payment['file']>): FileProgress {
-    const entries = this.#parts.indexes.ledger.rowsOf(id);
+  progressOf(file: NonNullable<Payment['file']>): FileProgress {
+    const entries = this.#parts.indexes.ledger.rowsOf(file.id);
     const [count, known] = this.#final.get(entries) ?? [];
     if (count === entries.length) return known!;
     const rows = entries.flatMap((entry) => this.#briefOf(entry.name) ?? []);
@@ -56,7 +56,7 @@ export class Files {
       .slice(0, MAX_UNPAID)
       .map(({ id, state, reason }) => ({ id, state, reason }));
     const paid = totalsOf(rows.filter(({ state }) => state === 'paid'));
-    const progress = { id, name, totals: totalsOf(rows), paid, states, unpaid };
+    const progress = { ...file, totals: totalsOf(rows), paid, states, unpaid };
     if (rows.every(isFinal)) this.#final.set(entries, [entries.length, progress]);
     return progress;
   }

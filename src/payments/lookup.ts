@@ -1,5 +1,6 @@
 /** Finds and lists payments for a caller, and lets it wait for them. A list asks no node. */
 import { anyOf } from '../core/abort-signal.js';
+import { pause } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
 import { boundOf, idSuffixOf, nameOf, type Order } from '../daemon/claims/claim.js';
@@ -34,6 +35,8 @@ const MAX_SCANNED = 2_000;
 
 /** How long a call waits for the first outcome of its work, such as the holders' promises. */
 export const ANSWER_MILLIS = 8_000;
+
+const COPY_POLL_MILLIS = 50;
 
 export class Lookup {
   readonly #parts: PaymentParts;
@@ -163,6 +166,7 @@ export class Lookup {
     const { files } = this.#tracker;
     const { state, after, file, byFile, limit = MAX_LISTED_PAYMENTS } = params;
     const [isSelected, isWanted] = [payer.filter(params), paymentTestOf(params, service.context.clock.now())];
+    if (params.whole) await this.#catchUp(payer.keys(params));
     await files.indexAll();
     const known = namesOf(this.#parts);
     /** Returns a wanted payment if it is final, and otherwise its name. */
@@ -197,6 +201,24 @@ export class Lookup {
       next: at < entries.length ? cursorOf(entries[at - 1]!) : undefined,
       files: byFile && payments.flatMap((each) => (each.file ? files.progressOf(each.file) : [])),
     };
+  }
+
+  /** A party that was down, or is cut off, would otherwise leave payments out without a word. */
+  async #catchUp(keys: readonly string[]): Promise<void> {
+    const { clock, signal, isUp } = this.#parts.service.context;
+    for (const since = clock.millis(); ; await pause(clock, COPY_POLL_MILLIS, signal)) {
+      const missing = [...new Set(keys.flatMap((key) => this.#parts.claims.copies.uncopied(key, since)))];
+      if (missing.length === 0) return;
+      if (missing.some(isUp) && clock.millis() < since + ANSWER_MILLIS) continue;
+      throw new MpcError(
+        'UNREACHABLE',
+        `the ledger may lack payments that only ${missing.join(', ')} can know`,
+        {
+          culprits: missing,
+          hint: "export it when more than half of the key's holders are connected, and have had time to catch up",
+        },
+      );
+    }
   }
 
   #names(): string[] {

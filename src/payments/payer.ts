@@ -81,10 +81,7 @@ export class Payer {
       if (client === undefined || allowsKind(client, stored.keyId, 'ethereum')) return stored;
       throw forbidden(client, 'have ethereum signed with this key');
     }
-    const own = client === undefined ? store.list() : keysOf(client, store);
-    const all = own.filter(
-      (each) => signsEthereum(each) && (!client || allowsKind(client, each.keyId, 'ethereum')),
-    );
+    const all = this.#keys;
     // The state of a key does not matter here. Else disabling one key would send a retry to another account.
     const [only, another] = all;
     if (only !== undefined && another === undefined) return store.key(only.keyId)!;
@@ -96,6 +93,19 @@ export class Payer {
     throw new MpcError('USAGE', 'no key signs Ethereum transactions', {
       hint: 'create one: ecdsa-mpc keygen --curve secp256k1 --kinds ethereum --name treasury',
     });
+  }
+
+  /** Returns the id of the named key, or else those of all this caller's keys for Ethereum. */
+  keys({ key }: AccountParams): string[] {
+    return (key === undefined ? this.#keys : [this.key(key)]).map(({ keyId }) => printId(keyId));
+  }
+
+  get #keys(): ListedKey[] {
+    const { client } = this;
+    const { store } = this.#service.context;
+    return (client === undefined ? store.list() : keysOf(client, store)).filter(
+      (each) => signsEthereum(each) && (!client || allowsKind(client, each.keyId, 'ethereum')),
+    );
   }
 
   /** Returns a test for the payments that this caller may see, and that `params` selects. */

@@ -173,7 +173,7 @@ export class Submission {
         use.left = decimal(larger(0n, unitsOf(use.left) - before), MAX_DECIMALS);
         charged.set(name, before + unitsOf(use.amount));
       }
-      // A client must not learn the rules, nor who approves.
+      // A client must not learn the rules, nor who can approve.
       const rules = verdict.rules
         .filter(({ state }) => state !== 'refuses')
         .map((rule) => ({ ...rule, description: '', reasons: [] }));
@@ -207,6 +207,11 @@ export class Submission {
   async #checkAgainst(known: readonly (Order | undefined)[], isDryRun: boolean): Promise<void> {
     const { store, self, clock } = this.#parts.service.context;
     const [fresh, since] = [[] as Order[], clock.now().getTime()];
+    const file = this.#file && {
+      ...this.#file,
+      rows: known.length,
+      earlier: known.filter((order) => order && order.file?.id !== this.#file!.id).length,
+    };
     for (const [at, params] of this.#params.entries())
       await this.#about(params, async () => {
         const earlier = known[at];
@@ -226,8 +231,7 @@ export class Submission {
           if (isRepeated) return earlier;
           throw earlier === undefined ? error : otherOrderError(earlier);
         });
-        if (earlier === undefined)
-          fresh.push(this.#file ? { ...order, since, file: { ...this.#file, row: at } } : order);
+        if (earlier === undefined) fresh.push(file ? { ...order, since, file: { ...file, row: at } } : order);
         else if (!isSameOrder(earlier, order)) throw otherOrderError(earlier);
       });
     this.known = known.filter((order) => order !== undefined);

@@ -262,6 +262,7 @@ export class Tracker {
     const [claim, mined] = [claims.store.get(name), claims.store.progressOf(name)?.mined];
     const store = transactionsOf(service.context);
     if (mined !== undefined) this.nonceUsed(name);
+    if (mined?.state === 'paid') this.#parts.indexes.ledger.add(name, claim!.order, true);
     if (isOver && mined !== undefined)
       for (const each of store.withNonce(accountOf(claim!.order), BigInt(boundOf(claim)!.nonce))) {
         if (each.head.paymentId !== claim!.order.id || !isWatched(each)) continue;

@@ -77,7 +77,7 @@ export const paymentSchema = z.strictObject({
   client: text,
   by: text,
   since: z.iso.datetime(),
-  file: z.strictObject({ id: z.string(), name: z.string() }).optional(),
+  file: z.strictObject({ id: z.string(), name: z.string(), earlier: z.int().optional() }).optional(),
   approvers: z.array(z.string()).optional(),
   request: text,
   nonce: z.int().optional(),
@@ -106,6 +106,7 @@ const totals = z.array(z.strictObject({ chain, asset: z.string(), amount: z.stri
 const fileProgressSchema = z.strictObject({
   id: z.string(),
   name: z.string(),
+  earlier: z.int().optional(),
   totals,
   paid: totals,
   states: z.partialRecord(z.enum(PAYMENT_STATES), z.int()),
@@ -187,13 +188,15 @@ export const PAYMENT_COMMANDS = {
   },
   /**
    * Lists payments, the latest first. `after` is the `next` of the previous page. With `byFile`, only its
-   * first row stands for a file, and `files` has the progress of those on the page.
+   * first row stands for a file, and `files` has the progress of those on the page. With `whole`, it first
+   * copies what a majority of each key's holders knows, and fails with `UNREACHABLE` if it cannot.
    */
   payments: {
     params: ledgerFilterSchema.extend({
       after: z.string().max(80).optional(),
       limit: z.int().min(1).max(MAX_PAYMENTS).optional(),
       byFile: z.literal(true).optional(),
+      whole: z.literal(true).optional(),
     }),
     result: many.extend({ next: text, files: z.array(fileProgressSchema).optional() }),
   },

@@ -113,7 +113,23 @@ test('a list has the rows of a file in their order, and another party can contin
   assert.equal(rowsOf(await csvAt(cluster, 'bob', {}, 3)).length, 3);
 });
 
-test('an export fails if a payment cannot be read, and does not leave it out', async ({ mock }) => {
+test('a party that was down exports only once it has caught up with a majority', async () => {
+  const cluster = await PayingDaemons.start(shared);
+  await cluster.kill('charlie');
+  await cluster.pay('alice', 'missed', '0.333333333333333333');
+  await cluster.reaches('bob', 'missed', 'paid');
+  for (const self of ['alice', 'bob']) await cluster.kill(self);
+  await cluster.up('charlie');
+  await assert.rejects(csvAt(cluster, 'charlie'), { code: 'UNREACHABLE', culprits: ['alice', 'bob'] });
+  assert.deepEqual((await cluster.run('charlie', 'payments', {})).payments, []);
+  await cluster.up('bob');
+  assert.deepEqual(
+    rowsOf(await csvAt(cluster, 'charlie')).map(({ id, amount }) => [id, amount]),
+    [['missed', '0.333333333333333333']],
+  );
+});
+
+test('a list fails if a payment cannot be read, and does not leave it out', async ({ mock }) => {
   const cluster = await PayingDaemons.start(shared);
   await cluster.run('alice', 'pay', { payments: rowsFor(2, '0.1') });
   await cluster.reaches('alice', 'row-1', 'paid');
@@ -124,7 +140,7 @@ test('an export fails if a payment cannot be read, and does not leave it out', a
     return get.call(this, name);
   });
   await cluster.up('bob');
-  await assert.rejects(csvAt(cluster, 'bob'), { code: 'FILE' });
+  await assert.rejects(cluster.run('bob', 'payments', {}), { code: 'FILE' });
 });
 
 /** Pays `count` rows, and waits until their blocks are final and their copies are stored. */
@@ -210,4 +226,41 @@ test('a file is one entry with its total and progress, and its end is one messag
     /^File not paid in full at `alice`\nFile: `payroll\[\.\]csv`\nPayments: `3 paid, 1 failed`\nTotal paid: `1\.57 ETH on Ethereum`\nFailed: `row-2: .*cancelled.*`ann`/s,
   );
   assert.equal(cluster.ends.filter((each) => each.startsWith('alice row-')).length, 4);
+});
+
+test('the chat hears at once of an undecided row, although its file goes on', async () => {
+  const consoles = await PaymentConsoles.start(shared);
+  const { cluster } = consoles;
+  cluster.ledger.token = 'silent';
+  const payments = [
+    ...['t1', 't2'].map((id) => ({ id, amount: '5', asset: 'USDC', to: ACME })),
+    ...['9', '8'].map((amount) => ({ id: `e${amount}`, amount, asset: 'ETH', to: ACME })),
+  ];
+  await cluster.run('alice', 'pay', { payments, file: 'a.csv' });
+  await cluster.pass(2_000);
+  cluster.approve((await cluster.get('alice', 't1')).request!);
+  await cluster.pass(20_000);
+  cluster.ledger.finalise();
+  await cluster.reaches('alice', 't2', 'undecided');
+  await cluster.pass(20_000);
+  assert.equal((await cluster.get('alice', 'e8')).state, 'waiting');
+  assert.deepEqual(
+    consoles.eventsAt('alice').filter((event) => event.startsWith('pa')),
+    ['payment-undecided'],
+  );
+});
+
+test('a file with rows from before is not announced as paid', async () => {
+  const consoles = await PaymentConsoles.start(shared);
+  const { cluster } = consoles;
+  await cluster.pay('alice', 'denied', '11');
+  await cluster.reaches('alice', 'denied', 'failed');
+  const payments = [{ id: 'denied', amount: '11', asset: 'ETH', to: ACME }, ...rowsFor(1)];
+  await cluster.run('alice', 'pay', { payments, file: 'a.csv' });
+  await cluster.reaches('alice', 'row-1', 'paid');
+  await cluster.pass(20_000);
+  assert.match(
+    consoles.posts.find(({ paymentFile }) => paymentFile)!.text,
+    /^New rows of a file paid .*1 paid.*submitted before, and are not counted here: `1`/s,
+  );
 });

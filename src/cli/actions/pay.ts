@@ -165,6 +165,7 @@ function wrongRows(
 function planLines({ known, requests }: DryRun): string[] {
   const planned = requests.flatMap(({ payments }) => payments);
   const waiting = requests.filter(({ verdict }) => verdict.decision === 'waiting').length;
+  const continued = known.filter(({ state }) => state === 'waiting');
   const approvals =
     waiting === 0 ? '' : `, for which approvers get ${waiting} request${waiting === 1 ? '' : 's'}`;
   return [
@@ -174,6 +175,8 @@ function planLines({ known, requests }: DryRun): string[] {
     ...skippedLines(known),
     planned.length === 0 ? 'Nothing is new' : `New: ${countOf(planned.length)}${approvals}`,
     ...totalLines(totalsOf(planned)),
+    ...(continued.length === 0 ? [] : [`Continued: ${countOf(continued.length)}, which still waited`]),
+    ...totalLines(totalsOf(continued)),
   ];
 }
 

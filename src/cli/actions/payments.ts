@@ -15,6 +15,7 @@ import {
   withPayments,
 } from '../payments/follow.js';
 import { contentOf, paymentLines, stateLines } from '../payments/text.js';
+import { printToStandardError } from '../standard-error.js';
 import { printJson, printLine, printPiece } from '../ui.js';
 
 export interface PaymentsOptions extends AccountOptions {
@@ -38,7 +39,13 @@ export const list = (
       // Each page is garbage at once, yet V8 would let its young generation grow by more than 100 MB.
       setFlagsFromString('--semi-space-growth-factor=1');
       for await (const piece of ledgerCsv(
-        (page) => run.ask('payments', { ...filter, ...page }),
+        ({ whole, ...page }) =>
+          run.ask('payments', { ...filter, ...page, whole }).catch((error: unknown) => {
+            // After a disaster, the operator must still get what the last party knows.
+            if (!whole || !(error instanceof MpcError) || error.culprits.length === 0) throw error;
+            printToStandardError('warn', `warning: ${error.message}; ${error.hint}`);
+            return run.ask('payments', { ...filter, ...page });
+          }),
         options.limit,
       ))
         await printPiece(piece);

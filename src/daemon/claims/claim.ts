@@ -19,6 +19,7 @@ export const MAX_EARLIER = 16;
 export const MAX_APPROVERS = 32;
 
 const address = z.string().regex(/^0x[0-9a-f]{40}$/);
+const rowField = z.int().min(0).max(MAX_ROWS);
 const nonce = z.int().min(0);
 
 /**
@@ -49,8 +50,9 @@ export const orderSchema = paymentRefSchema.extend({
   client: clientNameField.optional(),
   by: z.string().max(64).optional(),
   since: timeField,
+  /** Of its `rows`, the `earlier` ones had been submitted in another way, and do not have this file's id. */
   file: z
-    .strictObject({ id: keyHexField, name: fileNameField, row: z.int().min(0).max(MAX_ROWS) })
+    .strictObject({ id: keyHexField, name: fileNameField, row: rowField, rows: rowField, earlier: rowField })
     .optional(),
 });
 export type Order = Readonly<z.output<typeof orderSchema>>;

@@ -19,6 +19,7 @@ import { type Claim, KEY_PREFIX_LENGTH, keyPrefixOf } from './claim.js';
 import { type ClaimMessage, MAX_BATCH, MAX_KEYS, type Standing, standingSchema } from './claim-messages.js';
 import type { ClaimStore } from './claim-store.js';
 import { isBehind, needsOf } from './standing.js';
+import { majorityOf } from './votes.js';
 
 /** The first and the longest pause before a party asks its peers again. */
 const [FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS] = [1_000, 3_600_000];
@@ -62,6 +63,8 @@ export class Copies implements Disposable {
   readonly #copied = new Map<string, { readonly state: string; readonly peers: Map<PartyName, Standing> }>();
   /** The keys that a peer has been asked for, and has not answered yet. */
   readonly #asked = new Map<PartyName, ReadonlyMap<string, string>>();
+  /** The monotonic time at which the claims of a peer were last copied to their end, by `PEER KEY`. */
+  readonly #endedAt = new Map<string, number>();
   #timer: Disposable | undefined;
 
   constructor(
@@ -181,6 +184,22 @@ export class Copies implements Disposable {
     return isBehind(this.#standing(key));
   }
 
+  /**
+   * Returns no party once this one has copied a majority of a key's holders since the monotonic time `since`,
+   * and so knows every payment from before. Until then, it asks the other holders, and returns them.
+   */
+  uncopied(key: string, since: number): PartyName[] {
+    const { self, isUp } = this.#context;
+    if (this.isBehind(key) && this.awaited(key).length > 0) return this.awaited(key);
+    const holders = this.holdersOf(key);
+    const missing = holders.filter(
+      (peer) => peer !== self && (this.#endedAt.get(`${peer} ${key}`) ?? -Infinity) < since,
+    );
+    if (holders.length - missing.length >= majorityOf(holders)) return [];
+    for (const peer of missing.filter(isUp)) this.#ask(peer, [key]);
+    return missing;
+  }
+
   held(peer: PartyName, { keys }: ClaimMessage<'claims-held'>): void {
     this.#ask(
       peer,
@@ -222,6 +241,7 @@ export class Copies implements Disposable {
     for (const { key, upTo, standing } of current) {
       if (upTo > this.#cursorOf(peer, key)) this.#cursors.put(`${peer} ${key}`, { upTo, loss: this.#loss });
       if (standing === undefined) continue;
+      this.#endedAt.set(`${peer} ${key}`, this.#context.clock.millis());
       const lostBefore = Math.min(standing.lostBefore, this.#context.clock.now().getTime());
       if (lostBefore > this.#standing(key).lostBefore) this.#change(key, { lostBefore });
       if (!this.isBehind(key)) continue;

@@ -33,6 +33,9 @@ const HUMAN_TEXT: ReadonlySet<string> = new Set([
   'budget',
   'reason',
   'note',
+  'payee',
+  'by',
+  'approvers',
   'message',
 ]);
 

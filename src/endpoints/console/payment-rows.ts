@@ -27,7 +27,7 @@ export interface Transfer {
   readonly amount: string;
   readonly to: string;
   readonly note: string | undefined;
-  /** The most that it may pay in fees, in the chain's coin `feeAsset`. */
+  /** The most that it may pay in fees, in the chain's coin `feeAsset`, or '' if that is not known. */
   readonly maxFee: string;
   readonly feeAsset: string;
   /** What the decoder warns of. */
@@ -55,7 +55,8 @@ export interface PaymentHeading {
   readonly count: number;
   readonly first: Pick<PaymentRow, 'amount' | 'asset' | 'payee'>;
   readonly by: string | undefined;
-  readonly file: { readonly name: string } | undefined;
+  /** `others` counts the payments that were submitted with these, and are not in this request. */
+  readonly file: { readonly name: string; readonly others: number } | undefined;
 }
 
 /** An amount is unusual above this many times the payee's latest payments, or else the median of its file. */
@@ -123,7 +124,10 @@ export function headingOf(service: Service, valid: ValidRequest | undefined): Pa
     count: transfers.length,
     first: { amount, asset, payee: labelOf(service, to) },
     by: [...senders].filter(Boolean).join(', ') || undefined,
-    file: file && { name: legibleLines(file.name) },
+    file: file && {
+      name: legibleLines(file.name),
+      others: Math.max(0, file.rows - file.earlier - transfers.length),
+    },
   };
 }
 

@@ -111,7 +111,8 @@ const HEADINGS: Readonly<Record<Notification['event'], string>> = {
 
 function headingOf(notification: Notification): string {
   const { event, operation, voided, reason } = notification;
-  if (notification.paymentFile) return event === 'paid' ? 'File paid' : 'File not paid in full';
+  if (notification.paymentFile)
+    return `${notification.paymentFile.earlier ? 'New rows of a file' : 'File'} ${event === 'paid' ? 'paid' : 'not paid in full'}`;
   if (voided) return 'Approval needed again';
   if (event === 'held' && reason !== undefined) return 'Approved payments wait for a signer';
   if (event === 'done' && operation === 'sign') return 'Request signed';
@@ -153,11 +154,12 @@ const endLines = ({ id, amount, asset, to, payee, chain, hash, fee, feeAsset }: 
   line('Fee', fee && `${fee} ${feeAsset ?? ''}`.trim()),
 ];
 
-function fileLines({ name, states, paid, unpaid }: FileProgress): (string | undefined)[] {
+function fileLines({ name, earlier, states, paid, unpaid }: FileProgress): (string | undefined)[] {
   const tally = PAYMENT_STATES.flatMap((state) => (states[state] ? `${states[state]} ${state}` : []));
   return [
     line('File', name),
     line('Payments', tally.join(', ')),
+    line('Rows that were submitted before, and are not counted here', earlier?.toString()),
     ...paid.map(({ amount, asset, chain }) =>
       line('Total paid', `${amount} ${asset} on ${chainName(chain)}`),
     ),

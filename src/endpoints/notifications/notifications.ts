@@ -213,7 +213,8 @@ export class Notifications implements Disposable {
 
   /**
    * Reports the end of a payment. A restart can repeat that end, which is then not reported again. The script
-   * hears of each row of a file, and the chat gets one message when `file` says that all have ended.
+   * hears of each row of a file, and the chat gets one message when `file` says that all have ended. That
+   * can take days, so the chat also hears of a file's first row that goes wrong on the chain.
    */
   onPaymentEnd(payment: Payment, returns = 0, file?: FileProgress): void {
     const once = (mark: string, act: () => void): void => {
@@ -227,6 +228,9 @@ export class Notifications implements Disposable {
         once(endIdOf(payment, returns), () =>
           payment.file ? this.#runScript(details) : this.#announce(details),
         );
+      const isAlarming = payment.state !== 'paid' && payment.hash !== undefined;
+      if (payment.file && file === undefined && isAlarming && this.#isPosted(details.event))
+        once(`file ${payment.file.id} ${details.event}`, () => this.#enqueue(details));
       if (file === undefined) return;
       const whole = fileEvent(payment, file);
       if (this.#isPosted(whole.event))

@@ -1,6 +1,6 @@
 /** Shows every payment of this party to the indexes that it keeps in memory. One reading serves them all. */
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import { boundOf, type Claim, type Order } from '../../daemon/claims/claim.js';
+import type { Claim, Order } from '../../daemon/claims/claim.js';
 import type { ClaimStore } from '../../daemon/claims/claim-store.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { Archive } from './archive.js';
@@ -9,7 +9,7 @@ import type { Archive } from './archive.js';
 const [PAYMENTS_PER_TURN, PAUSE_MILLIS] = [500, 20];
 
 /** `order` is undefined if the claim cannot be read. */
-export type PaymentVisitor = (name: string, order: Order | undefined, isSigned: boolean) => void;
+export type PaymentVisitor = (name: string, order: Order | undefined, isPaid: boolean) => void;
 
 export class ClaimScan {
   isComplete = false;
@@ -21,13 +21,13 @@ export class ClaimScan {
   /** Calls `visit` with each stored payment, and with each claim that changes. */
   constructor(store: ClaimStore, archive: Archive, signal: AbortSignal, visit: PaymentVisitor) {
     const visitClaim = (name: string, claim: Claim | undefined): void =>
-      visit(name, claim?.order, boundOf(claim) !== undefined);
+      visit(name, claim?.order, claim !== undefined && store.progressOf(name)?.mined?.state === 'paid');
     store.watchers.add(visitClaim);
     const read = async (): Promise<string[]> => {
       const unseen = new Set(store.names().reverse());
       for (const page of archive.load()) {
         for (const { name, order, outcome } of page)
-          if (unseen.delete(name)) visit(name, order, outcome.nonce !== undefined);
+          if (unseen.delete(name)) visit(name, order, outcome.state === 'paid');
         if (this.#isPauseDue(page.length)) await this.#pause();
         if (signal.aborted) return [];
       }

@@ -4,7 +4,8 @@
  */
 import { setTimeout } from 'node:timers/promises';
 import { hasEnded, type Payment } from '../../core/payment.js';
-import { feeCell, numberCell, textCell } from '../../storage/history/csv.js';
+import { numberCell, summedCell, textCell } from '../../storage/history/csv.js';
+import type { PaymentParams } from '../payment-schemas.js';
 
 /** Larger pages are no faster, and their garbage stays in memory for longer. */
 const PAGE_ROWS = 200;
@@ -15,10 +16,10 @@ const COLUMNS: Readonly<Record<string, (payment: Payment) => string>> = {
   id: ({ id }) => textCell(id),
   payee: ({ payee }) => textCell(payee),
   address: ({ to }) => textCell(to),
-  amount: ({ amount }) => numberCell(amount),
+  amount: ({ amount }) => summedCell(amount),
   asset: ({ asset }) => textCell(asset),
   chain: ({ chain }) => numberCell(chain),
-  fee: ({ fee }) => feeCell(fee),
+  fee: ({ fee }) => summedCell(fee),
   feeAsset: ({ feeAsset }) => textCell(feeAsset),
   note: ({ note }) => textCell(note),
   sender: (payment) => textCell(senderOf(payment)),
@@ -46,11 +47,12 @@ export interface LedgerPage {
  * and comes only after `list` has worked once.
  */
 export async function* ledgerCsv(
-  list: (page: { readonly after: string | undefined; readonly limit: number }) => Promise<LedgerPage>,
+  list: (page: Pick<PaymentParams<'payments'>, 'after' | 'limit' | 'whole'>) => Promise<LedgerPage>,
   most = Number.POSITIVE_INFINITY,
 ): AsyncGenerator<string> {
   let [head, left] = [`${Object.keys(COLUMNS).join(',')}\r\n`, most];
-  const load = (after?: string): Promise<LedgerPage> => list({ after, limit: Math.min(left, PAGE_ROWS) });
+  const load = (after?: string): Promise<LedgerPage> =>
+    list({ after, limit: Math.min(left, PAGE_ROWS), whole: after === undefined || undefined });
   for (let coming: Promise<LedgerPage> | undefined = load(); coming !== undefined; head = '') {
     const { payments, next }: LedgerPage = await coming;
     left -= payments.length;

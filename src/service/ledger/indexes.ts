@@ -28,8 +28,8 @@ export function indexesOf(
   const { store } = daemon.claims;
   const [ledger, duplicates] = [new LedgerIndex(), new Duplicates(store, context.clock)];
   const archive = new Archive(context, store);
-  const scan = new ClaimScan(store, archive, context.signal, (name, order, isSigned) => {
-    ledger.add(name, order, isSigned);
+  const scan = new ClaimScan(store, archive, context.signal, (name, order, isPaid) => {
+    ledger.add(name, order, isPaid);
     if (order !== undefined) duplicates.add(name, order);
   });
   return ALL.set(daemon, { scan, archive, ledger, duplicates }).get(daemon)!;

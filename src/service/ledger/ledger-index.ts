@@ -58,7 +58,7 @@ export class LedgerIndex {
   #isSorted = true;
 
   /** A claim that cannot be read comes last. A list fails when it gets there, and so omits nothing. */
-  add(name: string, order: Order | undefined, isSigned = false): void {
+  add(name: string, order: Order | undefined, isPaid = false): void {
     const { since = 0, file } = order ?? {};
     let entry = this.#byName.get(name);
     if (entry?.since !== since || entry.file !== (file && this.#files.get(file.id))) {
@@ -72,7 +72,7 @@ export class LedgerIndex {
       this.#entries.push(entry);
       this.#isSorted = false;
     }
-    if (order === undefined || !isSigned) return;
+    if (order === undefined || !isPaid) return;
     const payee = nameOfPayee(order);
     const others = this.#recent.get(payee)?.filter((each) => each.name !== name) ?? [];
     this.#recent.set(payee, [entry, ...others].sort(compare).slice(0, RECENT_PAYMENTS));
@@ -92,7 +92,7 @@ export class LedgerIndex {
     return this.#files.get(file) ?? [];
   }
 
-  /** Returns the names of the latest signed payments of one asset to one address. */
+  /** Returns the names of the latest paid payments of one asset to one address. */
   recentTo(payee: Payee): string[] {
     return this.#recent.get(nameOfPayee(payee))?.map(({ name }) => name) ?? [];
   }

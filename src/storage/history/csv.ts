@@ -63,8 +63,8 @@ export function textCell(value: unknown): string {
 export const numberCell = (value: unknown): string =>
   EXACT.test(String(value)) ? String(value) : textCell(value);
 
-/** A paid fee has up to 18 decimals. A spreadsheet may round it, because a sum would leave out any text. */
-export const feeCell = (value: unknown): string =>
+/** For a number with up to 18 decimals. A spreadsheet may round it, because a sum would leave out text. */
+export const summedCell = (value: unknown): string =>
   /^\d+(\.\d+)?$/.test(String(value)) ? String(value) : textCell(value);
 
 const ofEntry =
@@ -184,7 +184,7 @@ const LAST_COLUMNS: Columns = {
   paymentId: ofPayment('id'),
   paymentState: ofPayment('state'),
   payeeName: ofPayment('payee'),
-  feePaid: ofPayment('fee', feeCell),
+  feePaid: ofPayment('fee', summedCell),
   feeAsset: ofPayment('feeAsset'),
   askedBy: ofPayment('by'),
   idempotencyKey: ofEntry('idempotencyKey'),

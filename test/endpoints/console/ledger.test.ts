@@ -208,4 +208,9 @@ test('a payroll is uploaded, approved on a phone, listed and exported', { skip: 
   await dialog.getByText('Bonus 119', { exact: true }).waitFor();
   assert.equal((await daemons.call('bob', 'payment', { id: 'jan-0' })).payment.reason, 'waits for approval');
   assert.deepEqual(faults, []);
+
+  await daemons.stop('alice');
+  const alone = await daemons.run('bob', 'payments', '--csv', '--state', 'paid');
+  assert.deepEqual([alone.status, alone.stdout], [0, csv]);
+  assert.match(alone.stderr, /warning: the ledger may lack payments that only alice/);
 });

@@ -4,12 +4,14 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { Payment } from '#src/core/payment.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { shownJson } from '#src/endpoints/console/escapes.js';
 import { headingOf, rowsOfRequest } from '#src/endpoints/console/payment-rows.js';
+import { preview } from '#src/endpoints/console/sections/uploads.js';
 import type { DecodedItem } from '#src/party/operation.js';
 import { termsOf } from '#src/party/payment-fields.js';
 import { findRequest } from '#src/service/open-requests.js';
 import { PaymentConsoles } from '../../support/approvals/payment-consoles.js';
-import { assertAgreement, DaemonsWithKey } from '../../support/daemons/daemons.js';
+import { assertAgreement, DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
 import { ACME } from '../../support/daemons/payments.js';
 import { ETHER } from '../../support/network/ledger.js';
 
@@ -175,7 +177,7 @@ test('the rows of a request begin with what is unlisted, repeated, unusually lar
     const { service } = cluster.at('bob').context;
     const { valid } = findRequest(service.daemon, 'bob', request!)!;
     const { count, by, file: named } = headingOf(service, valid)!;
-    assert.deepEqual([count, by, named], [rows.length, 'ann', { name: file }]);
+    assert.deepEqual([count, by, named], [rows.length, 'ann', { name: file, others: 0 }]);
     const shown = (await rowsOfRequest(service, valid))!;
     return shown.map(
       ({ id, remarks }) => `${id}: ${remarks.map(({ text }) => text.replace(/ of \d.*/, '')).join('; ')}`,
@@ -193,6 +195,10 @@ test('the rows of a request begin with what is unlisted, repeated, unusually lar
       'low: 3 payments to this address',
     ],
   );
+  cluster.ledger.isAutomatic = false;
+  for (const n of [1, 2, 3]) await cluster.pay('alice', `unmined-${n}`, `0.0${n}`);
+  await cluster.reaches('bob', 'unmined-3', 'sent');
+  assert.deepEqual(await rowsFor('d.csv', ['odd', '3', known]), ['odd: More than twice the usual 0.25']);
   const [large] = await rowsFor(
     'c.csv',
     ['s', '0.11', unlisted],
@@ -216,4 +222,37 @@ test('a payment whose transaction does more than its row says is shown as the de
   );
   const other = { ...valid, messages: [{ ...message, payment: { ...message.payment!, terms: withData } }] };
   assert.deepEqual([headingOf(service, valid)?.count, headingOf(service, other)], [1, undefined]);
+});
+
+test('a file that is sent again shows all that it can pay, and approvers see that it has more rows', async () => {
+  const { cluster } = await start();
+  const { service } = cluster.at('alice').context;
+  Object.assign(service.context.settings, { consoleSend: ['treasury'] });
+  const payments = Object.entries({ big: '9.9', small: '0.9', added: '0.01' }).map(([id, amount]) => ({
+    id,
+    to: ACME,
+    amount,
+    asset: 'ETH',
+  }));
+  const first = await cluster.run('alice', 'pay', { payments: payments.slice(0, 2), file: 'a.csv' });
+  await cluster.pass(5_000);
+  const { request = '' } = await cluster.get('alice', first.payments[0]!.id);
+  const { valid } = findRequest(service.daemon, 'alice', request)!;
+  assert.deepEqual(headingOf(service, valid)!.file, { name: 'a.csv', others: 1 });
+  cluster.reject(request);
+  await cluster.reaches('alice', 'big', 'failed');
+  const csv = ['id,to,amount,asset', ...payments.map((row) => Object.values(row).join())].join('\n');
+  const input = { key: cluster.key, name: 'a.csv', content: btoa(csv) };
+  const shown = await preview({ service, input, person: 'ann', user: nobody() } as never);
+  assert.ok('rows' in shown);
+  assert.deepEqual(
+    [shown.rows.map(({ id }) => id).sort(), shown.totals[0]!.amount, shown.known.map(({ id }) => id)],
+    [['added', 'small'], '0.91', ['big']],
+  );
+});
+
+test("the page gets a payee's name with its look-alike letters escaped", () => {
+  assert.deepEqual(JSON.parse(shownJson({ rows: [{ payee: '\u0410cme Ltd' }] })).rows, [
+    { payee: '\\u{410}cme Ltd' },
+  ]);
 });

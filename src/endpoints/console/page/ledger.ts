@@ -60,7 +60,9 @@ const fileEntry = (file: FileProgress, first: ShownPayment): HTMLElement =>
       { class: 'open', href: addressOf('payments', { key: first.key, file: file.id }) },
       readable(file.name),
     ),
-    count(rowsIn(file), 'payment'),
+    file.earlier
+      ? `${rowsIn(file)} new of ${rowsIn(file) + file.earlier} rows`
+      : count(rowsIn(file), 'payment'),
     totalText(file.totals),
     progressBadge(file),
   ]);

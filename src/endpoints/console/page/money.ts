@@ -17,7 +17,12 @@ export const feeCeiling = (number: string | number, asset: string): string =>
   `at most ${CEILING.format(Number(number))} ${asset}`;
 
 export const totalText = (totals: readonly PaymentTotal[]): string =>
-  list(totals.map((total) => money(total.amount, total.asset)));
+  list(
+    totals.map(({ amount, asset, chain }) => {
+      const isAmbiguous = totals.some((each) => each.asset === asset && each.chain !== chain);
+      return `${money(amount, asset)}${isAmbiguous ? ` on chain ${chain}` : ''}`;
+    }),
+  );
 
 export const recipient = ({ to, payee }: Pick<Payment, 'to' | 'payee'>): DomContent => [
   element(

@@ -41,7 +41,7 @@ const sourceFacts = ({ id, chainName, path, maxFee, feeAsset }: PaymentRow): Dom
   fact('id', id),
   fact('network', chainName),
   path === '' ? undefined : fact('from', `the derived key ${path}`),
-  fact('fee', feeCeiling(maxFee, feeAsset)),
+  maxFee === '' ? undefined : fact('fee', feeCeiling(maxFee, feeAsset)),
 ];
 
 function item(row: PaymentRow, list: string, common: Kinds, hasChains: boolean): HTMLElement {

@@ -101,10 +101,22 @@ export function content(
       `Ids, notes, and the names of the sender and the file are the word of ${request.from}.`,
     ),
   );
-  if (rows.length === 1) return [onePayment(row), notices, technical];
+  const { name = '', others = 0 } = request.payments?.file ?? {};
+  const rest =
+    others === 0
+      ? undefined
+      : element(
+          'p',
+          { class: 'small' },
+          '“',
+          readable(name),
+          `” has ${count(others, 'more payment')}. Any that need no approval are paid once the file is approved.`,
+        );
+  if (rows.length === 1) return [onePayment(row), rest, notices, technical];
   const list = isDialog ? dialogRows(rows) : paymentRows(`rows-${request.id}`, rows);
   return [
     totalLine(request),
+    rest,
     notices,
     list,
     element('p', { class: 'quiet small' }, `Fees: ${feesOf(rows)}.`),

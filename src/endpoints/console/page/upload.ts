@@ -70,15 +70,22 @@ function skipped({ known }: Checked): DomContent {
 }
 
 function confirmFile(key: string, preview: Checked, pageContext: PageContext): Promise<boolean> {
-  const { name, digest, rows, totals, retries, verdicts } = preview;
+  const { name, digest, rows, continued, totals, retries, verdicts } = preview;
   const waiting = verdicts.filter(({ decision }) => decision === 'waiting').length;
   return confirmWithPasskey(
     { kind: 'send-file', key, id: digest },
     {
-      title: rows.length === 0 ? 'Continue the waiting payments?' : `Send ${count(rows.length, 'payment')}?`,
+      title: `${continued === rows.length ? 'Continue' : 'Send'} ${count(rows.length, 'payment')}?`,
       content: [
         element('p', { class: 'quiet' }, readable(name)),
-        rows.length === 0 ? undefined : notice('plain', 'Total: ', element('strong', {}, totalText(totals))),
+        notice('plain', 'Total: ', element('strong', {}, totalText(totals))),
+        continued === 0
+          ? undefined
+          : element(
+              'p',
+              { class: 'small' },
+              `Submitted before, still waiting, and not paid twice: ${continued} of them.`,
+            ),
         skipped(preview),
         retries.length === 0
           ? undefined
@@ -88,14 +95,19 @@ function confirmFile(key: string, preview: Checked, pageContext: PageContext): P
               `Retries of failed payments: ${retries.map(([, id]) => id).join(', ')}`,
             ),
         ignoredLine(preview),
-        rows.length === 0 ? undefined : dialogRows(rows),
+        dialogRows(rows),
         verdicts.at(-1)?.budgets?.length ? element('dl', {}, budgetLines(verdicts.at(-1)!)) : undefined,
         waiting > 0
           ? notice('plain', `Approvers get ${count(waiting, 'request')}. Sending is no approval.`)
-          : notice(
-              'caution',
-              'These payments need no further approval. They are sent at once, and cannot be undone.',
-            ),
+          : undefined,
+        continued > 0
+          ? notice('caution', 'Payments that need no approval may be sent at once, and cannot be undone.')
+          : waiting > 0
+            ? undefined
+            : notice(
+                'caution',
+                'These payments need no further approval. They are sent at once, and cannot be undone.',
+              ),
       ],
       verb: 'Send with passkey',
       dismissal: 'Back',
@@ -155,7 +167,7 @@ export function askForFile(
           `the file has ${count(new Set(preview.problems.map(({ row }) => row)).size, 'wrong row')}, so nothing was sent`,
         );
       }
-      if (preview.rows.length === 0 && preview.known.every(({ state }) => state !== 'waiting')) {
+      if (preview.rows.length === 0) {
         show(skipped(preview));
         throw new Error('nothing in the file is new');
       }

@@ -46,7 +46,9 @@ export type UploadPreview = {
   | {
       /** What the sender confirms. */
       readonly digest: string;
+      /** All that sending can pay: the new rows, and the `continued` ones, which were waiting before. */
       readonly rows: readonly PaymentRow[];
+      readonly continued: number;
       readonly totals: readonly PaymentTotal[];
       readonly known: readonly Pick<Payment, 'id' | 'state' | 'since'>[];
       readonly retries: readonly Retry[];
@@ -93,16 +95,28 @@ export async function preview(call: ConsoleCall): Promise<UploadPreview> {
   });
   const submitted = { key, file: name, payments };
   checkedFilesOf(service).set(person, submitted);
-  const byId = new Map(planned.map((each) => [each.id, each]));
+  const skipped = dryRun.known.filter(({ state }) => state !== 'waiting');
+  for (const { id } of skipped) shown.delete(id);
   const transfers = payments.flatMap(({ id, note }) =>
-    byId.has(id) ? { ...byId.get(id)!, transaction: undefined, path: '', note, warnings: [] } : [],
+    shown.has(id)
+      ? {
+          maxFee: '',
+          note,
+          ...shown.get(id)!,
+          feeAsset: shown.get(id)!.feeAsset ?? '',
+          transaction: undefined,
+          path: '',
+          warnings: [],
+        }
+      : [],
   );
   return {
     ...head,
     digest: digestOf(submitted),
     rows: await rowsOf(service, transfers),
-    totals: totalsOf(planned),
-    known: dryRun.known.map(({ id, state, since }) => ({ id, state, since })),
+    continued: transfers.length - planned.length,
+    totals: totalsOf(transfers),
+    known: skipped.map(({ id, state, since }) => ({ id, state, since })),
     retries,
     verdicts: dryRun.requests.map(({ verdict }) => ({ ...verdict, messages: [] })),
   };

@@ -269,7 +269,10 @@ export class Invoices {
   async #list(site: Site): Promise<void> {
     const [cluster, party] = [this.#cluster, site.name];
     if (!this.#isOpen(site)) return;
-    const call = site.command('payments', {});
+    const whole = site.command('payments', { whole: true });
+    const isWhole = await succeeds(cluster, party, whole);
+    if (isWhole) cluster.note({ type: 'exported', party, ids: (await whole).payments.map(({ id }) => id) });
+    const call = isWhole ? whole : site.command('payments', {});
     if (!(await succeeds(cluster, party, call))) return;
     for (const payment of (await call).payments) {
       const { id, state, reason, hash, block, minedAt, fee, final, approvers, file, since } = payment;

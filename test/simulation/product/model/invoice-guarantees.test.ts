@@ -94,6 +94,10 @@ const EXAMPLES: Record<keyof typeof INVOICE_CHECKS, (wrong: boolean) => (Observa
     make('listed', { id: 'one', isFinal: true, outcome: 'paid' })(),
     make('listed', { id: 'one', isFinal: !wrong, outcome: wrong ? 'sent' : 'paid' })({ party: 'bob' }),
   ],
+  'G8 whole ledger': (wrong) => [
+    make('listed', { id: 'one', isFinal: true, outcome: 'paid' })(),
+    make('exported', { ids: wrong ? [] : ['one'] })({ party: 'bob' }),
+  ],
   'G8 payment beside JSON-RPC': (wrong) => [
     make('offered', { wei: '1', nonce: 0 })(),
     make('offered', { wei: '2', nonce: wrong ? 0 : 1 })(),

@@ -300,6 +300,13 @@ export const INVOICE_CHECKS = {
     }
   },
 
+  *'G8 whole ledger'(trace) {
+    for (const fact of trace.all('exported'))
+      for (const { id, party } of trace.all('listed', { isFinal: true }))
+        if (!fact.ids.includes(id))
+          yield [fact, `the ledger of ${fact.party} lacks ${id}, which ${party} lists`];
+  },
+
   *'G8 payment beside JSON-RPC'(trace) {
     // A tool may replace its own transaction, and a cancellation pays nothing.
     const offers = staysConnected(trace) ? trace.all('offered').filter(({ wei }) => wei !== '0') : [];

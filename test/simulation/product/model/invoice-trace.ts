@@ -37,6 +37,8 @@ export interface InvoiceObservations {
   undone: { hash: string };
   /** An entry of a holder's list, before anybody has asked that holder about the payment at the end. */
   listed: { id: string; isFinal: boolean; outcome: string };
+  /** The party has vouched that these are all payments. */
+  exported: { ids: readonly string[] };
   /** The state at a holder long after all failures have stopped, and callers have repeated their payments. */
   'closed books': { id: string; state: string | undefined; reason?: string | undefined };
 }
