@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a payment by an unlisted transaction has no warning',
     file: 'payments/describe',
-    edits: [['hashes.includes(hash)', 'true']],
+    edits: [['(await hashesOf(binding)).includes(hash)', 'true']],
     test: 'payments/payments',
     named: 'an equal transaction from elsewhere',
   },

@@ -13,10 +13,24 @@ const OUTCOMES = { file: 'payments/follower', test: 'payments/outcomes' };
 export const mutants: readonly Mutant[] = [
   {
     name: 'a client is told of duplicates in all accounts',
-    file: 'service/payment-duplicates',
+    file: 'service/ledger/duplicates',
     edits: [['isVisible(order) && ', '']],
     test: 'payments/ids',
     named: 'may not see',
+  },
+  {
+    name: 'the copy of a final payment outlives a change of its claim',
+    file: 'service/ledger/archive',
+    edits: [[' && copy.version === this.#claims.versionOf(name)', '']],
+    test: 'payments/ledger',
+    named: 'once its claim has changed',
+  },
+  {
+    name: 'a party exports without asking the other holders',
+    file: 'payments/lookup',
+    edits: [['if (params.whole)', 'if (false)']],
+    test: 'payments/ledger',
+    named: 'caught up with a majority',
   },
   {
     name: 'the payment ids of new requests are not remembered',

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { storedGroupSchema } from '#src/approvals/replacements.js';
+import { byteString } from '#src/core/codec.js';
 import { storedRowSchema } from '#src/daemon/approvals/payment-rows.js';
 import { nonceGroupSchema, storedClaimSchema } from '#src/daemon/claims/claim-store.js';
 import { basisSchema, cursorSchema } from '#src/daemon/claims/copies.js';
@@ -40,6 +41,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'key labels': labelsSchema,
   'lasting-ended': endedSchema,
   'lasting-open': openSchema,
+  'ledger pages': byteString,
   'payment jobs': jobSchema,
   'payment replacements': replacementSchema,
   prohibitions: prohibitionEntry,
