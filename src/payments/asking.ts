@@ -11,7 +11,15 @@ import { currentFees, estimateGas, type FeeWishes, ifFailing } from './fees.js';
 import { type Job, type Jobs, type Submitted, tagOf, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
 import { groupsOf, nodeOf, type PaymentParts, TAKEOVER_MILLIS } from './parts.js';
-import { assetKeyOf, type Piece, planPieces, type Row, refusingRules, requestsFor } from './plan.js';
+import {
+  assetKeyOf,
+  type Piece,
+  planPieces,
+  type Row,
+  refusingRules,
+  requestsFor,
+  UNUSED_NONCE,
+} from './plan.js';
 import { recentQuoteOf } from './ready.js';
 import { clientOf, failureOf, isAllowed, requestFor, submit } from './requests.js';
 import {
@@ -224,7 +232,7 @@ export class Asking {
       order,
       gas,
       fees,
-      nonce: (job.quote?.latest ?? 0) + at,
+      nonce: UNUSED_NONCE + at,
       tag: tagOf(job),
     }));
     const predecessors = rows.flatMap(([{ job }]) => job.stored.predecessors ?? []);

@@ -14,7 +14,16 @@ import type { JournalTable } from '../storage/journal/journal.js';
 import type { Funds } from './funds.js';
 import { type PaymentParts, TICK_MILLIS } from './parts.js';
 import { type Draft, withdraw } from './requests.js';
-import { type Change, grantOf, next, requestsOf, type Signing, type State, stateSchema } from './state.js';
+import {
+  type Change,
+  grantOf,
+  next,
+  requestOf,
+  requestsOf,
+  type Signing,
+  type State,
+  stateSchema,
+} from './state.js';
 
 const submittedSchema = z.strictObject({
   order: orderSchema,
@@ -34,7 +43,7 @@ const submittedSchema = z.strictObject({
   needsApprovers: z.literal(true).optional(),
   /** Set if such a payment of the same call has failed, and the call has not been repeated since. */
   isWithdrawn: z.literal(true).optional(),
-  /** The ids of its earlier payment requests, and the peers that have refused one. */
+  /** The ids of its earlier requests, and the peers that have refused one. */
   predecessors: z.array(z.string()).optional(),
   refusedBy: z.array(z.string()).optional(),
   /** Set if nobody has submitted the payment here: this party only closes it, and does not report its end. */
@@ -209,12 +218,14 @@ export class Jobs {
   ): void {
     const [before, state] = [job.state, next(job.state, change)];
     if (state === before || !this.has(job)) return;
-    const asked = grantOf(before)?.asked?.request;
+    // A caller may still cancel the payment by a request that the daemon has given up.
+    const left = grantOf(before) && (!grantOf(state) || requestOf(state) !== requestOf(before));
+    const request = left ? requestOf(before) : undefined;
     // A request that has ended by itself is no predecessor, because signers refuse the successors of those
     // that they have refused.
-    const isOpen = asked !== undefined && !grantOf(state) && this.#parts.service.daemon.durable.isOpen(asked);
+    const isOpen = request !== undefined && this.#parts.service.daemon.durable.isOpen(request);
     const { predecessors = [] } = job.stored;
-    const more = isOpen ? { predecessors: [...predecessors, asked].slice(-MAX_PREDECESSORS) } : {};
+    const more = isOpen ? { predecessors: [...predecessors, request].slice(-MAX_PREDECESSORS) } : {};
     this.change(job, { ...fields, ...more, state });
     [job.signed, job.behind, job.reason] = [undefined, undefined, undefined];
     for (const id of requestsOf(state)) this.#byRequest.add(id, job);

@@ -40,7 +40,7 @@ const DEFAULT_CEILING = 10n;
  * No account gets this far. With a nonce that has been used, the limits would take a row for a replacement
  * or a repeat of a counted transaction, and allow what its signing is then denied.
  */
-const TRIAL_NONCE = 2 ** 48;
+export const UNUSED_NONCE = 2 ** 48;
 
 /** A payment, with the present estimates of its gas and of the chain's fees. */
 export interface Row extends FeeWishes {
@@ -106,7 +106,7 @@ async function planWith<R extends Row>(
 ): Promise<Piece<R>[]> {
   const feesOfRow = ({ usual, tip, gas, maxFee }: R): Fees =>
     within(feesAt(usual, percent, tip), gas, maxFee);
-  const drafts = rows.map((row, at) => ({ ...row, nonce: TRIAL_NONCE + at, fees: feesOfRow(row), tag: {} }));
+  const drafts = rows.map((row, at) => ({ ...row, nonce: UNUSED_NONCE + at, fees: feesOfRow(row), tag: {} }));
   const { policyApprovals } = parts.service.context;
   const whole = await trialFor(parts, drafts, client, []);
   // Without their tags, the rules judge the messages like any others, with all limits.

@@ -100,3 +100,9 @@ test('a failed signing keeps its nonces for no longer than one reservation in al
 
 test('a party that follows a payment says that one of its signers has frozen the key', () =>
   assertNothingNew(3_002_822));
+
+test('a cancellation of a signing that the daemon has given up still ends the payment', () =>
+  assertNothingNew(3_001_004));
+
+test('a payment whose limit was used up during its interrupted signing fails, and is not asked for forever', () =>
+  assertNothingNew(3_000_965));
