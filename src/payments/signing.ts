@@ -337,8 +337,11 @@ export class Signer {
   }
 
   #failingIn(request: string): string | undefined {
-    const own = this.#parts.service.daemon.initiator.find(request);
-    return own?.peers.find((peer) => own.quorumTracker.keepsFailing(peer));
+    const { service, claims } = this.#parts;
+    const { peers = [], quorumTracker } = service.daemon.initiator.find(request) ?? {};
+    // A peer that has released its partial signature joins no other quorum, so trying one is no progress.
+    const suspects = quorumTracker?.released.length ? claims.copies.holdersOf(this.#account.key) : peers;
+    return suspects.find((peer) => quorumTracker!.keepsFailing(peer));
   }
 
   /**

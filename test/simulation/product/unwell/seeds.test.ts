@@ -106,3 +106,6 @@ test('a cancellation of a signing that the daemon has given up still ends the pa
 
 test('a payment whose limit was used up during its interrupted signing fails, and is not asked for forever', () =>
   assertNothingNew(3_000_965));
+
+test('a signing that only a signer with a full disk could finish is given up in time', () =>
+  assertNothingNew(3_004_665));
