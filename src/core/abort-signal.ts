@@ -1,5 +1,5 @@
 /** Helpers for abort signals. */
-import { setMaxListeners } from 'node:events';
+import { platform } from '#platform';
 import { asMpcError, type MpcError } from './errors.js';
 
 /**
@@ -16,7 +16,7 @@ export function whenAborted(signal: AbortSignal | undefined, act: (reason: MpcEr
     listener();
     return () => {};
   }
-  setMaxListeners(0, signal);
+  platform.allowManyListeners(signal);
   signal.addEventListener('abort', listener, { once: true });
   return () => signal.removeEventListener('abort', listener);
 }

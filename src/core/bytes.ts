@@ -2,8 +2,7 @@
  * Byte strings: hex, concatenation, big-endian integers, constant-time comparison, and secrets that are wiped
  * after use.
  */
-import { randomFillSync, timingSafeEqual } from 'node:crypto';
-import { inspect } from 'node:util';
+import { platform } from '#platform';
 import { invariant } from './errors.js';
 
 /**
@@ -16,33 +15,21 @@ export type Random = (length: number) => Uint8Array;
  * Returns random bytes from the system's secure generator. No second copy of the bytes is made, so the caller
  * can wipe them.
  */
-export const randomBytes: Random = (length) => randomFillSync(new Uint8Array(length));
+export const randomBytes: Random = (length) => platform.fillRandom(new Uint8Array(length));
 
 /** `bytes` in lower-case hex. */
-export const toHex = (bytes: Uint8Array): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('hex');
+export const toHex = (bytes: Uint8Array): string => platform.toHex(bytes);
 
 /**
  * Decodes UTF-8, and keeps a byte order mark at the start, which a default `TextDecoder` drops. Invalid bytes
  * become U+FFFD. Use it for the fields of binary formats. saved-text.ts reads the files that users save.
  */
-export const exactText = (bytes: Uint8Array): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('utf8');
+export const exactText = (bytes: Uint8Array): string => platform.textsIn(bytes)(0, bytes.length);
 
 /** Decodes hex in upper or lower case. Returns `undefined` if `text` is not hex or has an odd length. */
 export function fromHex(text: string): Uint8Array | undefined {
   if (text.length % 2 !== 0 || !/^[0-9a-fA-F]*$/.test(text)) return undefined;
-  return parseHex(text);
-}
-
-/**
- * Decodes hex that is known to be valid. `Buffer.from(hex, 'hex')` is avoided, because it would leave a copy
- * of the bytes in Node's shared buffer pool, where that copy cannot be wiped.
- */
-function parseHex(hex: string): Uint8Array {
-  const bytes = new Uint8Array(hex.length / 2);
-  Buffer.from(bytes.buffer).write(hex, 'hex');
-  return bytes;
+  return platform.parseHex(text);
 }
 
 /** Returns a `DataView` of `bytes`, for reading and writing integers. */
@@ -61,11 +48,11 @@ export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
 
 /** Whether `a` equals `b`, in time that depends only on their lengths. */
 export const equalBytes = (a: Uint8Array, b: Uint8Array): boolean =>
-  a.length === b.length && timingSafeEqual(a, b);
+  a.length === b.length && platform.areEqual(a, b);
 
 /** Returns `values` without duplicates, sorted bytewise. */
 export function sortedUnique(values: readonly Uint8Array[]): Uint8Array[] {
-  const sorted = [...values].sort(Buffer.compare);
+  const sorted = values.toSorted((a, b) => (toHex(a) < toHex(b) ? -1 : 1));
   return sorted.filter((value, k) => k === 0 || !equalBytes(value, sorted[k - 1]!));
 }
 
@@ -86,7 +73,7 @@ export function bigintToBytes(value: bigint, length?: number): Uint8Array {
     invariant(hex.length <= 2 * length, 'bigintToBytes: value too long');
     hex = hex.padStart(2 * length, '0');
   }
-  return parseHex(hex);
+  return platform.parseHex(hex);
 }
 
 /**
@@ -189,7 +176,7 @@ export class Secret implements Disposable {
     return '[Secret]';
   }
 
-  [inspect.custom](): string {
+  [Symbol.for('nodejs.util.inspect.custom')](): string {
     return '[Secret]';
   }
 }

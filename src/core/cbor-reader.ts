@@ -3,7 +3,8 @@
  * else. Each value is checked as it is read. A general decoder would have to encode its result again to see
  * whether the input was canonical, which takes three times as long.
  */
-import { isUtf8 } from 'node:buffer';
+import { platform } from '#platform';
+import { equalBytes } from './bytes.js';
 
 /**
  * Data that can be encoded. A number must be an integer whose absolute value is below 2^53. Larger integers
@@ -42,13 +43,15 @@ const [FALSE, TRUE, NULL] = [0xf4, 0xf5, 0xf6];
 const SMALLEST = [24, 2 ** 8, 2 ** 16, 2 ** 32];
 
 export class CborReader {
-  readonly #bytes: Buffer;
+  readonly #bytes: Uint8Array;
+  readonly #textBetween: (start: number, end: number) => string;
   #at = 0;
   #valuesLeft: number;
 
   /** Each list, map and map key counts towards `maxValues` too. */
   constructor({ buffer, byteOffset, length }: Uint8Array, maxValues: number) {
-    this.#bytes = Buffer.from(buffer, byteOffset, length);
+    this.#bytes = new Uint8Array(buffer, byteOffset, length);
+    this.#textBetween = platform.textsIn(this.#bytes);
     this.#valuesLeft = maxValues;
   }
 
@@ -69,7 +72,7 @@ export class CborReader {
     const argument = this.#argument(first & 31);
     if (major === UNSIGNED) return safe(argument);
     if (major === NEGATIVE) return safe(-1 - argument);
-    if (major === BYTES) return new Uint8Array(this.#bytes.subarray(this.#take(argument), this.#at));
+    if (major === BYTES) return this.#bytes.slice(this.#take(argument), this.#at);
     if (major === TEXT) return this.#text(argument);
     if (depth === MAX_DEPTH) throw new UndecodableError('nested too deeply');
     return major === ARRAY ? this.#array(argument, depth + 1) : this.#map(argument, depth + 1);
@@ -96,9 +99,9 @@ export class CborReader {
 
   #text(length: number): string {
     const start = this.#take(length);
-    const text = this.#bytes.toString('utf8', start, this.#at);
+    const text = this.#textBetween(start, this.#at);
     // Invalid bytes become U+FFFD, but a valid text may have that character too.
-    if (text.includes('\ufffd') && !isUtf8(this.#bytes.subarray(start, this.#at)))
+    if (text.includes('\ufffd') && !equalBytes(platform.toUtf8(text), this.#bytes.subarray(start, this.#at)))
       throw new UndecodableError('has a text that is not UTF-8');
     return text;
   }

@@ -6,9 +6,10 @@
  * `right_encode` of NIST SP 800-185. For a long output, `hashStream` uses the hash as the key of an
  * AES-256-CTR stream.
  */
-import { createCipheriv, createHash, type Hash } from 'node:crypto';
+import { platform } from '#platform';
 import { bigintToBytes, bytesToBigint, signedToBytes } from './bytes.js';
 import { invariant } from './errors.js';
+import type { Hasher } from './platform/platform.js';
 
 const DOMAIN = 'ecdsa-mpc/v1/';
 
@@ -29,22 +30,23 @@ export type HashField = Uint8Array | string | bigint | SignedField | readonly Ha
  * into OpenSSL costs more than the hashing itself. The fields may be secret, so the buffer is wiped after
  * use.
  */
-const collected = Buffer.alloc(4096);
+const collected = new Uint8Array(4096);
 
 /** The maximum number of bytes that the method `HashInput.length` writes. */
 const LENGTH_BYTES = 7;
 
 /** Writes the input of one hash. All instances share one buffer, so only one may be in use at a time. */
 class HashInput {
-  readonly #hash: Hash;
+  readonly #hash: Hasher;
   #end = 0;
 
-  constructor(hash: Hash) {
+  constructor(hash: Hasher) {
     this.#hash = hash;
   }
 
   field(field: HashField): void {
-    if (typeof field === 'string' || field instanceof Uint8Array) this.#string(field);
+    if (field instanceof Uint8Array) this.#string(field);
+    else if (typeof field === 'string') this.#string(platform.toUtf8(field));
     else if (typeof field === 'bigint') this.#string(bigintToBytes(field));
     else if ('signed' in field) this.#string(signedToBytes(field.signed));
     else {
@@ -62,7 +64,9 @@ class HashInput {
     let bytes = 1;
     for (let rest = value; rest >= 256; rest = Math.floor(rest / 256)) bytes += 1;
     if (side === 'left') collected[this.#end++] = bytes;
-    this.#end = collected.writeUIntBE(value, this.#end, bytes);
+    for (let k = bytes - 1, rest = value; k >= 0; k -= 1, rest = Math.floor(rest / 256))
+      collected[this.#end + k] = rest % 256;
+    this.#end += bytes;
     if (side === 'right') collected[this.#end++] = bytes;
   }
 
@@ -75,16 +79,15 @@ class HashInput {
   }
 
   /** encode_string of SP 800-185 §2.3.2. */
-  #string(value: Uint8Array | string): void {
-    const bytes = Buffer.byteLength(value);
+  #string(value: Uint8Array): void {
+    const bytes = value.length;
     this.length(bytes * 8, 'left');
     if (this.#end + bytes > collected.length) {
       this.flush();
       this.#hash.update(value);
       return;
     }
-    if (typeof value === 'string') collected.write(value, this.#end);
-    else collected.set(value, this.#end);
+    collected.set(value, this.#end);
     this.#end += bytes;
   }
 }
@@ -98,7 +101,7 @@ class HashInput {
  */
 export function hash(tag: string, fields: readonly HashField[], length = 32): Uint8Array {
   invariant(length > 0 && length <= 4096, 'hash: use hashStream for long outputs');
-  const shake = createHash('shake256', { outputLength: length });
+  const shake = platform.shake256(length);
   const input = new HashInput(shake);
   try {
     input.field(DOMAIN + tag);
@@ -119,10 +122,8 @@ export const hashToScalar = (tag: string, fields: readonly HashField[], q: bigin
   bytesToBigint(hash(tag, fields, 48)) % q;
 
 /** A stream of `length` bytes: AES-256-CTR with the key H(tag; fields) and the counter starting at 0. */
-export function hashStream(tag: string, fields: readonly HashField[], length: number): Uint8Array {
-  const cipher = createCipheriv('aes-256-ctr', hash(tag, fields), new Uint8Array(16));
-  return new Uint8Array(cipher.update(new Uint8Array(length)));
-}
+export const hashStream = (tag: string, fields: readonly HashField[], length: number): Uint8Array =>
+  platform.aesStream(hash(tag, fields), length);
 
 /** A Fiat–Shamir challenge of 128 bits: the first 16 bytes of H(tag; fields) as an integer. */
 export const challenge = (tag: string, fields: readonly HashField[]): bigint =>

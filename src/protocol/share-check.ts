@@ -2,7 +2,7 @@
  * Checks a share against its public share, and caches the result. Every Schnorr signature loads a share, and
  * a point multiplication for each check would take 5 % of the signature's CPU time.
  */
-import { createHash } from 'node:crypto';
+import { platform } from '#platform';
 import { equalBytes, type Secret } from '../core/bytes.js';
 import type { Point } from '../crypto/curve/curve.js';
 
@@ -15,7 +15,7 @@ const checked = new WeakMap<Point, Uint8Array>();
 /** Whether x·G = X. */
 export function isShareOf(X: Point, x: Secret): boolean {
   if (x.bytes.length !== 32) return false;
-  const digest = createHash('sha256').update(x.bytes).digest();
+  const digest = platform.sha256(x.bytes);
   const known = checked.get(X);
   if (known !== undefined && equalBytes(known, digest)) return true;
   if (!X.equals(X.curve.multiplyBase(x.toBigint()))) return false;

@@ -10,7 +10,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { MASK_BYTES, summandsOf } from '#src/crypto/curve/summands.js';
 import { arithmetic } from '#src/crypto/math/arithmetic.js';
 import { securityLevel } from '#src/crypto/math/params.js';
-import { sampleUnit } from '#src/crypto/math/sample.js';
+import { sampleUnit } from '#src/crypto/math/units.js';
 import { decrypt, encrypt, scale } from '#src/crypto/paillier/cipher.js';
 import { PublicKey, verifiedPublicKey } from '#src/crypto/paillier/keys.js';
 import { frostPartial, nonceOf } from '#src/crypto/schnorr/frost.js';

@@ -6,7 +6,7 @@
  * who knows X and the chain code can compute all derived public keys, and the holders of X can sign under
  * them. Hardened derivation hashes the private key instead, which no party has.
  */
-import { createHmac } from 'node:crypto';
+import { platform } from '#platform';
 import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
@@ -74,7 +74,7 @@ function childOf({ publicKey, chainCode, offset }: DerivedKey, index: number): D
   const indexBytes = bigintToBytes(BigInt(index), 4);
   let data = publicKey.toBytes();
   for (;;) {
-    const digest = createHmac('sha512', chainCode).update(data).update(indexBytes).digest();
+    const digest = platform.hmacSha512(chainCode, concatBytes(data, indexBytes));
     const [left, right] = [bytesToBigint(digest.subarray(0, 32)), Uint8Array.from(digest.subarray(32))];
     if (left < curve.q) {
       const child = publicKey.add(curve.multiplyBase(left));

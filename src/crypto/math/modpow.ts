@@ -21,7 +21,8 @@ import { createDiffieHellman, type DiffieHellman } from 'node:crypto';
 import { bigintToBytes, bitLength, bytesToBigint } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import bigintUtils from './bigint-crypto-utils.cjs';
-import { mod, modInverse } from './modular.js';
+import { mod } from './modular.js';
+import { modInverse } from './units.js';
 
 /** The longest power of 3 that fits 512 bits. */
 const MULTIPLIER = 3n ** 323n;

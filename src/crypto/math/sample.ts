@@ -1,7 +1,6 @@
 /** Uniform random integers, by rejection sampling. */
 import { bitLength, bytesToBigint, type Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
-import { gcd } from './modular.js';
 
 /**
  * Each draw is rejected with probability below 1/2. So many rejections in a row mean that the generator is
@@ -10,7 +9,7 @@ import { gcd } from './modular.js';
 const MAX_REJECTIONS = 256;
 
 /** Draws until `accept` returns true. Throws `BUG` when the random generator is broken. */
-function drawUntil(draw: () => bigint, accept: (value: bigint) => boolean): bigint {
+export function drawUntil(draw: () => bigint, accept: (value: bigint) => boolean): bigint {
   for (let i = 0; i < MAX_REJECTIONS; i += 1) {
     const value = draw();
     if (accept(value)) return value;
@@ -39,10 +38,3 @@ export function sampleBelow(n: bigint, random: Random): bigint {
 /** Uniform in ±bound = {−bound, …, bound}, for bound ≥ 0. */
 export const sampleSigned = (bound: bigint, random: Random): bigint =>
   sampleBelow(2n * bound + 1n, random) - bound;
-
-/** Uniform in Z*_N = {x : 0 < x < N, gcd(x, N) = 1}, for N > 1. */
-export const sampleUnit = (N: bigint, random: Random): bigint =>
-  drawUntil(
-    () => sampleBelow(N, random),
-    (x) => gcd(x, N) === 1n,
-  );

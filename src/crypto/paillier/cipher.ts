@@ -6,7 +6,8 @@
  * limit plaintexts by range proofs.
  */
 import { invariant } from '../../core/errors.js';
-import { gcd, mod } from '../math/modular.js';
+import { mod } from '../math/modular.js';
+import { gcd } from '../math/units.js';
 import type { PaillierKey, PrivateKey } from './keys.js';
 
 /** Whether |x| ≤ (N − 1)/2. */

@@ -4,8 +4,9 @@
  * A mask from ±2^ε·B hides a secret part of at most 2^128·B in a response: the statistical distance is 2^(128
  * − ε) = 2^−102. The response of an honest prover leaves the mask's range with at most that probability.
  */
-import { areUnits } from '../math/modular.js';
+
 import { ELL, ELL_PRIME, EPSILON } from '../math/params.js';
+import { areUnits } from '../math/units.js';
 
 /** 2^ℓ: bound of the inputs of a multiplication. */
 export const BOUND = 1n << BigInt(ELL);

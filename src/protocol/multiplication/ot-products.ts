@@ -16,7 +16,7 @@
  * The pads are words of 24 bits, which linear forms turn into scalars in the same time for all values. β_j
  * selects by masks.
  */
-import { type Cipher, createCipheriv } from 'node:crypto';
+import { platform } from '#platform';
 import { bigintToBytes, bytesToBigint, equalBytes, type Random, Secret, viewOf } from '../../core/bytes.js';
 import { memoized } from '../../core/memoized.js';
 import { hash, hashStream } from '../../core/transcript.js';
@@ -188,21 +188,23 @@ function checkOf(ctx: OtContext, { q }: Curve, exchanged: Uint8Array, a: Uint8Ar
 const muOf = (ctx: OtContext, exchanged: Uint8Array, checked: Uint8Array): Uint8Array =>
   hash('mu', [...otFields(ctx), exchanged, checked]);
 
+type Permutation = (blocks: Uint8Array) => Uint8Array;
+
 /** π: AES-128 with the key H("ot key"). */
-const permutationOf = (ctx: OtContext): Cipher =>
-  createCipheriv('aes-128-ecb', hash('ot key', otFields(ctx)).subarray(0, BLOCK_BYTES), null);
+const permutationOf = (ctx: OtContext): Permutation =>
+  platform.aesBlocks(hash('ot key', otFields(ctx)).subarray(0, BLOCK_BYTES));
 
 /**
  * Writes the words of E(j, row_j) of all rows: nine blocks π(π(row) ⊕ (9j + b)) ⊕ π(row), b = 0 … 8, the
  * number as a little-endian block. A tweakable hash of Guo, Katz, Wang and Yu (ePrint 2019/074). Its outputs
  * look random even for rows with a common secret difference.
  */
-function writePads(permutation: Cipher, rows: Uint8Array, pads: Int32Array): void {
+function writePads(permutation: Permutation, rows: Uint8Array, pads: Int32Array): void {
   const { blocks } = memory;
-  using once = Secret.own(permutation.update(rows));
+  using once = Secret.own(permutation(rows));
   using _ = wiped(blocks);
   writeNumbered(viewOf(once.bytes), viewOf(blocks));
-  using twice = Secret.own(permutation.update(blocks));
+  using twice = Secret.own(permutation(blocks));
   writeWords(viewOf(once.bytes), viewOf(twice.bytes), pads);
 }
 

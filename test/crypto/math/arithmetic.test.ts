@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { modPow } from 'bigint-crypto-utils';
 import * as fc from 'fast-check';
 import { arithmetic } from '#src/crypto/math/arithmetic.js';
-import { gcd } from '#src/crypto/math/modular.js';
+import { gcd } from '#src/crypto/math/units.js';
 import { PrivateKey } from '#src/crypto/paillier/keys.js';
 import { RingPedersenOwner } from '#src/crypto/paillier/ring-pedersen.js';
 import { assertBothGive, inBothArithmetics } from '../../support/protocol/arithmetics.js';

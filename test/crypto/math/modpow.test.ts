@@ -7,7 +7,8 @@ import * as fc from 'fast-check';
 import { bigintToBytes, bytesToBigint, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { Engine, engineName, FixedBase, FixedExponent, modPow } from '#src/crypto/math/modpow.js';
-import { mod, modInverse } from '#src/crypto/math/modular.js';
+import { mod } from '#src/crypto/math/modular.js';
+import { modInverse } from '#src/crypto/math/units.js';
 import { testSafePrimes } from '../../support/protocol/primes.js';
 
 /** base^exponent mod modulus for exponent ≥ 0, by squaring and multiplying: independent of the engine. */

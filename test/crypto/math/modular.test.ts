@@ -3,7 +3,8 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { MpcError } from '#src/core/errors.js';
 import { modPow } from '#src/crypto/math/modpow.js';
-import { areUnits, crt, gcd, isqrt, jacobi, mod, modInverse } from '#src/crypto/math/modular.js';
+import { crt, isqrt, jacobi, mod } from '#src/crypto/math/modular.js';
+import { areUnits, gcd, modInverse } from '#src/crypto/math/units.js';
 import { testSafePrimes } from '../../support/protocol/primes.js';
 
 const big = fc.bigInt({ min: -(1n << 300n), max: 1n << 300n });

@@ -3,7 +3,6 @@ import { checkPrimeSync } from 'node:crypto';
 import { test } from 'node:test';
 import { bigintToBytes, bitLength, type Random, randomBytes } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
-import { gcd } from '#src/crypto/math/modular.js';
 import {
   failsTrialDivision,
   hasSmallFactor,
@@ -12,6 +11,7 @@ import {
   type ToughPrime,
   toughPrime,
 } from '#src/crypto/math/prime.js';
+import { gcd } from '#src/crypto/math/units.js';
 import { assertBothGive, inBothArithmetics } from '../../support/protocol/arithmetics.js';
 import { testSafePrimes } from '../../support/protocol/primes.js';
 

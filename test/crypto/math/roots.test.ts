@@ -7,8 +7,9 @@ import { runInNewContext } from 'node:vm';
 import * as fc from 'fast-check';
 import { bigintToBytes, bytesToBigint } from '#src/core/bytes.js';
 import { modPow } from '#src/crypto/math/modpow.js';
-import { jacobi, modInverse } from '#src/crypto/math/modular.js';
+import { jacobi } from '#src/crypto/math/modular.js';
 import { EighthRoots, rootExponent } from '#src/crypto/math/roots.js';
+import { modInverse } from '#src/crypto/math/units.js';
 import { testSafePrimes } from '../../support/protocol/primes.js';
 
 const [p1, p2] = testSafePrimes[1024] as [bigint, bigint];

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { type Random, randomBytes } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { areUnits } from '#src/crypto/math/modular.js';
-import { sampleBelow, sampleBits, sampleSigned, sampleUnit } from '#src/crypto/math/sample.js';
+import { sampleBelow, sampleBits, sampleSigned } from '#src/crypto/math/sample.js';
+import { areUnits, sampleUnit } from '#src/crypto/math/units.js';
 import { testPrivateKey } from '../../support/protocol/primes.js';
 
 /** A generator that returns the chunks one after the other. */

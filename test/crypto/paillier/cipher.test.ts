@@ -4,7 +4,7 @@ import * as fc from 'fast-check';
 import { randomBytes } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { securityLevel } from '#src/crypto/math/params.js';
-import { sampleUnit } from '#src/crypto/math/sample.js';
+import { sampleUnit } from '#src/crypto/math/units.js';
 import { add, decrypt, encrypt, isCiphertext, isPlaintext, scale } from '#src/crypto/paillier/cipher.js';
 import { type PaillierKey, PublicKey } from '#src/crypto/paillier/keys.js';
 import { testPrivateKey } from '../../support/protocol/primes.js';

@@ -8,8 +8,8 @@ import { bigintToBytes } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { arithmetic } from '#src/crypto/math/arithmetic.js';
 import { modPow } from '#src/crypto/math/modpow.js';
-import { modInverse } from '#src/crypto/math/modular.js';
 import { securityLevel } from '#src/crypto/math/params.js';
+import { modInverse } from '#src/crypto/math/units.js';
 import { PrivateKey, PublicKey, verifiedPublicKey } from '#src/crypto/paillier/keys.js';
 import { testPrivateKey, testSafePrimes } from '../../support/protocol/primes.js';
 

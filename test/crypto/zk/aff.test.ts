@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { decodeAs, encodeAs } from '#src/core/codec.js';
-import { sampleUnit } from '#src/crypto/math/sample.js';
+import { sampleUnit } from '#src/crypto/math/units.js';
 import { add, decrypt, encrypt, scale } from '#src/crypto/paillier/cipher.js';
 import * as aff from '#src/crypto/zk/aff.js';
 import { affProof } from '#src/crypto/zk/schemas.js';

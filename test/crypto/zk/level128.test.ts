@@ -4,7 +4,7 @@ import type { z } from 'zod';
 import { randomBytes } from '#src/core/bytes.js';
 import { decodeAs, encodeAs } from '#src/core/codec.js';
 import { securityLevel } from '#src/crypto/math/params.js';
-import { sampleUnit } from '#src/crypto/math/sample.js';
+import { sampleUnit } from '#src/crypto/math/units.js';
 import { add, encrypt, scale } from '#src/crypto/paillier/cipher.js';
 import * as aff from '#src/crypto/zk/aff.js';
 import * as enc from '#src/crypto/zk/enc.js';

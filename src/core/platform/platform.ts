@@ -1,0 +1,36 @@
+/**
+ * The primitives that the protocols take from the JavaScript runtime.
+ *
+ * This folder implements them twice, with equal results: `node.ts` uses the modules of Node.js, and
+ * `portable.ts` runs in browsers. The import `#platform` of package.json chooses between them.
+ */
+
+export interface Hasher {
+  update(data: Uint8Array): unknown;
+  digest(): Uint8Array;
+}
+
+export interface Platform {
+  /** Fills `bytes` from the system's secure generator, and returns them. */
+  readonly fillRandom: (bytes: Uint8Array) => Uint8Array;
+  /** Compares two arrays of the same length, in time that does not depend on their content. */
+  readonly areEqual: (a: Uint8Array, b: Uint8Array) => boolean;
+  readonly toHex: (bytes: Uint8Array) => string;
+  /** Decodes hex that is known to be valid. No second copy of the bytes is made. */
+  readonly parseHex: (hex: string) => Uint8Array;
+  readonly toUtf8: (text: string) => Uint8Array;
+  /**
+   * Returns a function that decodes a part of `bytes` as UTF-8. It keeps a byte order mark, and turns invalid
+   * bytes into U+FFFD.
+   */
+  readonly textsIn: (bytes: Uint8Array) => (start: number, end: number) => string;
+  readonly sha256: (data: Uint8Array) => Uint8Array;
+  readonly hmacSha512: (key: Uint8Array, data: Uint8Array) => Uint8Array;
+  readonly shake256: (outputLength: number) => Hasher;
+  /** The first `length` bytes of the key stream of AES-256-CTR, with the counter starting at 0. */
+  readonly aesStream: (key: Uint8Array, length: number) => Uint8Array;
+  /** Returns a function that encrypts whole blocks with AES-128, each by itself. */
+  readonly aesBlocks: (key: Uint8Array) => (blocks: Uint8Array) => Uint8Array;
+  /** Turns off the warning about too many listeners on `signal`. */
+  readonly allowManyListeners: (signal: AbortSignal) => void;
+}

@@ -1,0 +1,39 @@
+/**
+ * The platform in browsers. Web Crypto has no SHAKE256, and only asynchronous AES, so both come from noble.
+ * Its AES reads tables at secret places, and is therefore not constant-time.
+ */
+import { ctr, ecb } from '@noble/ciphers/aes.js';
+import { equalBytes } from '@noble/ciphers/utils.js';
+import { hmac } from '@noble/hashes/hmac.js';
+import { sha256, sha512 } from '@noble/hashes/sha2.js';
+import { shake256 } from '@noble/hashes/sha3.js';
+import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js';
+import type { Platform } from './platform.js';
+
+// Some browsers lack this symbol, which the compiled form of `using` needs.
+(Symbol as { dispose?: symbol }).dispose ??= Symbol.for('Symbol.dispose');
+
+/** `getRandomValues` refuses longer arrays. */
+const MAX_RANDOM_BYTES = 65_536;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+
+export const platform: Platform = {
+  fillRandom(bytes) {
+    for (let at = 0; at < bytes.length; at += MAX_RANDOM_BYTES)
+      crypto.getRandomValues(bytes.subarray(at, at + MAX_RANDOM_BYTES));
+    return bytes;
+  },
+  areEqual: equalBytes,
+  toHex: bytesToHex,
+  parseHex: hexToBytes,
+  toUtf8: (text) => encoder.encode(text),
+  textsIn: (bytes) => (start, end) => decoder.decode(bytes.subarray(start, end)),
+  sha256,
+  hmacSha512: (key, data) => hmac(sha512, key, data),
+  shake256: (dkLen) => shake256.create({ dkLen }),
+  aesStream: (key, length) => ctr(key, new Uint8Array(16)).encrypt(new Uint8Array(length)),
+  aesBlocks: (key) => (blocks) => ecb(key, { disablePadding: true }).encrypt(blocks),
+  allowManyListeners: () => {},
+};
