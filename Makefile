@@ -23,11 +23,12 @@ OPTIONS = --config="$$CONFIG" $${MESSAGE:+--message="$$MESSAGE"} $(ARGS)
 ALONE := node scripts/alone.js
 
 .DEFAULT_GOAL := help
-.PHONY: help demo trial test test-slow fuzz simulate simulate-product forge mutate mutate-sample torture timing check bench bench-against reference package certs build clean
+.PHONY: help demo trial wallet test test-slow fuzz simulate simulate-product forge mutate mutate-sample torture timing check bench bench-against reference package certs build clean
 
 help:
 	@echo 'make demo          run all parties of CONFIG on this machine, in one terminal'
 	@echo 'make trial         run three daemons and a local chain, and approve a payment in your browser'
+	@echo 'make wallet        run the example of the library: one share in your browser, and one on a server'
 	@echo 'make run-alice     run one party; likewise run-bob, run-charlie, run-dave'
 	@echo 'make certs         make the certificates of CONFIG that are missing'
 	@echo 'make test          run the quick tests, which need only Node.js, npm and make'
@@ -68,6 +69,11 @@ demo: build
 trial: build
 	@command -v anvil >/dev/null || $(ALONE) sh scripts/anvil/install.sh || true
 	@PATH="$$PATH:$$PWD/scripts/anvil/node_modules/.bin" exec $(PROGRAM) dev --people
+
+wallet: build
+	@command -v anvil >/dev/null || $(ALONE) sh scripts/anvil/install.sh
+	@$(ALONE) sh scripts/wallet.sh
+	@PATH="$$PATH:$$PWD/scripts/anvil/node_modules/.bin" exec npm start --silent --prefix examples/wallet
 
 run-%: build
 	@$(ALONE) $(PROGRAM) certs --if-none --config="$$CONFIG" >&2

@@ -8,6 +8,7 @@ import { benchEveryday } from './everyday.js';
 import { benchGrowth } from './growth.js';
 import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
+import { benchLibrary } from './library.js';
 import { benchLedger, benchPayments } from './payments.js';
 import { benchPeers } from './peers.js';
 import { benchScaling } from './scaling.js';
@@ -23,6 +24,7 @@ const TABLES: Benches = {
   everyday: benchEveryday,
   payments: benchPayments,
   ledger: benchLedger,
+  library: benchLibrary,
   scaling: benchScaling,
   schemes: benchSchemes,
   waiting: benchWaiting,

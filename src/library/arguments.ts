@@ -2,7 +2,6 @@
  * Validates the arguments that applications pass to the SDK. The checks run at runtime, because JavaScript
  * callers have no type checker.
  */
-import { isAnyArrayBuffer, isUint8Array } from 'node:util/types';
 import { MpcError } from '../core/errors.js';
 import { optionMeantBy } from '../core/misspelling.js';
 import { quoted } from '../core/untrusted.js';
@@ -13,6 +12,15 @@ export function checkArgument(condition: boolean, message: string, hint: string)
 }
 
 export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
+
+/** The class of a value. `instanceof` fails for values from another realm, such as the sandbox of Jest. */
+const classOf = (value: unknown): string =>
+  Object.prototype.toString.call(value).slice('[object '.length, -1);
+
+export const isBytes = (value: unknown): value is Uint8Array => classOf(value) === 'Uint8Array';
+
+export const isArrayBuffer = (value: unknown): value is ArrayBufferLike =>
+  ['ArrayBuffer', 'SharedArrayBuffer'].includes(classOf(value));
 
 /**
  * Throws `USAGE` for an option that is not in `known`. If the option were ignored, the caller might rely on
@@ -98,8 +106,8 @@ const isByte = (value: unknown): boolean => typeof value === 'number' && value =
  */
 export function bytesOf(message: unknown): Uint8Array {
   if (typeof message === 'string') return new TextEncoder().encode(message);
-  if (isUint8Array(message)) return message;
-  if (isAnyArrayBuffer(message)) return new Uint8Array(message);
+  if (isBytes(message)) return message;
+  if (isArrayBuffer(message)) return new Uint8Array(message);
   checkArgument(
     Array.isArray(message) && message.every(isByte),
     'the message is neither a text nor bytes',

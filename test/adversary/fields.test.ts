@@ -12,6 +12,7 @@ import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { assertRefused, counts, Delivery, each, play, report, sample } from '../support/cheats/attacks.js';
 import { keyOf, type RoundAddress } from '../support/cheats/cheat.js';
+import { libraryScenarios } from '../support/cheats/library-scenarios.js';
 import { allScenarios, CHEAT, type Scenario } from '../support/cheats/scenarios.js';
 import {
   fieldsOfRound,
@@ -45,7 +46,7 @@ async function deliver(scenario: Scenario, place: RoundAddress, { deed, expect }
   expect(failed);
 }
 
-const scenarios = await allScenarios();
+const scenarios = [...(await allScenarios()), ...(await libraryScenarios())];
 
 for (const scenario of scenarios) {
   describe(scenario.name, async () => {
@@ -94,6 +95,8 @@ test('every file that declares rounds has its place in the table', () => {
     );
   const expected = [
     'cli/ceremony/ceremony.ts',
+    // Its round `held` has only a party's own word: test/adversary/library.test.ts falsifies it.
+    'library/protocol/setups.ts',
     // Its round has no secret and no proof: test/daemon/freezes/resharing.test.ts falsifies it.
     'party/freezes/carry.ts',
     // Its round has only a party's own word on its keys: test/daemon/batch-operations/processes.test.ts runs

@@ -16,6 +16,7 @@ import { Psbt } from 'bitcoinjs-lib';
 import { connect, type LastingRequest, MpcError, type Payment, PaymentError, type Signature, type SignOptions } from 'ecdsa-mpc';
 import { signPsbt } from 'ecdsa-mpc/bitcoinjs';
 import { KeySigner } from 'ecdsa-mpc/ethers';
+import { createParty, memoryTransports } from 'ecdsa-mpc/protocol';
 import { signerOf } from 'ecdsa-mpc/solana';
 import { startCluster } from 'ecdsa-mpc/testing';
 import { accountOf } from 'ecdsa-mpc/viem';
@@ -26,7 +27,7 @@ import { createWalletClient, http, nonceManager } from 'viem';
 // @ts-ignore This library has no types for CommonJS under node16.
 import { mainnet } from 'viem/chains';
 
-const entries = [connect, signPsbt, KeySigner, signerOf, startCluster, accountOf, certificateKeysOf];
+const entries = [connect, signPsbt, KeySigner, signerOf, startCluster, accountOf, certificateKeysOf, createParty];
 console.log(entries.every((each) => typeof each === 'function'));
 
 export async function neverCalled() {
@@ -59,6 +60,10 @@ await createWalletClient({ account, chain: mainnet, transport: http() }).sendTra
 new KeySigner(key, null, { blind: key.id });
 
 await signPsbt(new Psbt(), key);
+
+const party = createParty({ self: 'alice', transport: memoryTransports(['alice', 'bob']).alice });
+const { share } = await party.keygen({ session: '1', curve: 'P-256', parties: ['alice', 'bob'], save: () => {} });
+const r: bigint = (await party.sign({ session: '2', share, digest: Buffer.alloc(32) })).r;
 
 const { keys, crypto } = await certificateKeysOf(key);
 await x509.X509CertificateGenerator.createSelfSigned({ name: 'CN=Root', keys }, crypto);
@@ -93,3 +98,30 @@ for (const [compiler, args, output] of SETTINGS.slice(0, either(1, SETTINGS.leng
     const { stdout, stderr } = await start(process.execPath, [output], { cwd }).ended;
     assert.equal(stdout, 'true\n', stderr);
   });
+
+const IN_A_PAGE = `
+import { createParty, MpcError, type Transport } from 'ecdsa-mpc/protocol';
+declare const socket: WebSocket;
+const transport: Transport = {
+  send: (_to, message) => socket.send(message),
+  subscribe: (receive) => () => receive('server', new ArrayBuffer(0)),
+};
+const party = createParty({ self: 'browser', transport });
+const { compact } = await party.sign({ session: '1', share: new Uint8Array(), digest: new Uint8Array(32) });
+export const used = [new Blob([compact]), MpcError];
+`;
+
+test("a page's program compiles against the library, without the types of Node.js", async (context) => {
+  const cwd = application(context);
+  writeFileSync(join(cwd, 'page.mts'), IN_A_PAGE);
+  const compilerOptions = {
+    strict: true,
+    noEmit: true,
+    types: [],
+    lib: ['es2022', 'dom'],
+    module: 'preserve',
+  };
+  writeFileSync(join(cwd, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['page.mts'] }));
+  const { status, stdout } = await start(join(cwd, 'node_modules/.bin/tsc'), [], { cwd }).ended;
+  assert.equal(status, 0, stdout);
+});

@@ -8,10 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { NO_BROWSER } from '../support/programs/browser.js';
 import { NO_COPY, onCopy } from '../support/programs/machine.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
 import { TORTURE } from '../support/torture.js';
 import { assertAsInManual } from './demo-in-manual.js';
+import { tryWallet } from './wallet-example.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-package-test-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -90,6 +92,12 @@ test('the release tarball installs offline without scripts, and its demo leaves 
   assert.deepEqual([named.status, named.stdout], [2, '']);
   assert.match(named.stderr, /^ecdsa-mpc: cluster\.json does not exist/);
 });
+
+test(
+  'the wallet example creates a key, pays, refreshes, and keeps both shares over a restart',
+  { skip: NO_BROWSER },
+  (t) => tryWallet(t, join(folder, file)),
+);
 
 /**
  * Returns the block of commands in production.md that starts with `beginning`. It inserts the current

@@ -41,6 +41,8 @@ const REFUSED_OPERATIONS = 64;
 type Answering = Pick<Channel, 'operation' | 'hello' | 'answered'>;
 
 export interface SessionRouterOptions {
+  /** Limit for each peer on the operations that are not open yet, and whose frames are kept. Default: 64. */
+  readonly earlyOperations?: number;
   /** Called to log that a peer's frame was dropped, and that no honest peer sends such a frame. */
   readonly notice?: Notice;
   /** Called when a peer has aborted an operation that is not open here. Opening it shows the reason. */
@@ -99,6 +101,12 @@ export class SessionRouter {
       operations.delete(channel.operation);
       for (const bytes of waiting) this.#deliver(channel, from, decodeKept(bytes), bytes);
     }
+  }
+
+  /** Asks `refuse` again about the hellos that are kept for `operation`, which this party will not open. */
+  refuseEarly(operation: string): void {
+    for (const [from, operations] of this.#early)
+      for (const bytes of operations.get(operation) ?? []) this.#refuses(from, decodeKept(bytes));
   }
 
   /**
@@ -227,7 +235,8 @@ export class SessionRouter {
     if (kept.length >= EARLY_FRAMES || kept.some((other) => equalBytes(other, bytes))) return;
     // Copy the bytes, because the network's array may be a small part of a large buffer.
     operations.set(frame.operation, [...kept, Uint8Array.from(bytes)]);
-    while (operations.size > EARLY_OPERATIONS || sizeOf(operations) > EARLY_BYTES) {
+    const { earlyOperations = EARLY_OPERATIONS } = this.#options;
+    while (operations.size > earlyOperations || sizeOf(operations) > EARLY_BYTES) {
       const [oldest = ''] = operations.keys();
       // Dropping an aborted operation is not logged, because honest peers cause this too: a peer opens a
       // session early for a request, and aborts it when this party refuses the request.

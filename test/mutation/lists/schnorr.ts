@@ -20,7 +20,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a point outside the subgroup decodes in TypeScript',
-    ...group,
+    file: 'crypto/curve/typescript-groups',
     edits: [['P.isTorsionFree()', 'true']],
     test: 'crypto/curve/arithmetic',
     named: 'neither decodes a point outside',

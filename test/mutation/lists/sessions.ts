@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a text may be invalid UTF-8',
     file: 'core/cbor-reader',
-    edits: [['!isUtf8(', 'false && !isUtf8(']],
+    edits: [['!equalBytes(', 'false && !equalBytes(']],
     test: 'core/codec',
     named: 'every encoding that is not canonical is refused',
   },

@@ -91,7 +91,7 @@ export async function rehearse<T>(rehearsal: Rehearsal<T>): Promise<ReadonlyMap<
   const outcomes = all.map(async (party) => {
     const session: TestParty['session'] = (given, body) =>
       party.session({ signal: timeOut.signal, ...given }, body);
-    const outcome = await outcomeOf(act({ ...party, session }));
+    const outcome = await outcomeOf(act({ ...party, session, timeOut: timeOut.signal }));
     moves += 1;
     ended.add(party.self);
     return outcome;

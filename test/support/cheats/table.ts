@@ -58,6 +58,7 @@ export const fieldsOfRound = (round: AnyRound): readonly Field[] =>
 /** The fields whose change is detected by a check that cannot identify the cheater. */
 const NOBODY_NAMED = [
   /^agree\/confirm\./,
+  /^choose setup\/turn\./,
   /\/confirm\.direct\.digest$/,
   / echo\./,
   /^reshare\/(noted|confirmed)\./,

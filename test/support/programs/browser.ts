@@ -1,12 +1,8 @@
 /** A real browser, Debian's chromium, for tests of the console. */
-import { existsSync } from 'node:fs';
 import { after } from 'node:test';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import { WEB_DOMAIN, WEB_KEY_HASH } from '../network/web-certificate.js';
-
-const CHROMIUM = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'].find(
-  existsSync,
-);
+import { CHROMIUM } from './chromium.js';
 
 /** A value for a test's `skip` option: the reason why no browser is available, or `false`. */
 export const NO_BROWSER = CHROMIUM === undefined && 'chromium is not installed';

@@ -103,6 +103,8 @@ export interface TestParty {
   readonly compute: Compute;
   /** The notices that the party's session router would have logged. */
   readonly notices: string[];
+  /** Aborted when a rehearsed run has stalled. */
+  readonly timeOut?: AbortSignal;
   /**
    * Runs a session. By default it includes all parties, is named `test`, and has an empty descriptor and no
    * timeout. `options` overrides these defaults.

@@ -1,0 +1,175 @@
+/** Key generation, signing and refresh of one party object (docs/security/protocol.md §9, the library). */
+import { equalBytes, toHex } from '../../core/bytes.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { parsePolicy } from '../../crypto/access/policy.js';
+import { type Curve, curveByName } from '../../crypto/curve/curve.js';
+import { dkg, dkgRounds } from '../../protocol/dkg.js';
+import { type KeyShare, printId, type Sharing } from '../../protocol/key-share.js';
+import { otMultiplication } from '../../protocol/multiplication/ot.js';
+import { presign, presignRounds } from '../../protocol/presign.js';
+import { refreshRounds, refreshWithoutSetup } from '../../protocol/refresh.js';
+import { brokeProtocol } from '../../protocol/session/blame.js';
+import { MAX_SHARINGS } from '../../protocol/session/frames.js';
+import type { AnyRound, Run } from '../../protocol/session/run.js';
+import { setup, setupRounds } from '../../protocol/setup.js';
+import { confirmShare, shareProofRound } from '../../protocol/share-proof.js';
+import { reserveItems, sign, signRounds } from '../../protocol/sign.js';
+import { checkArgument } from '../arguments.js';
+import { type Call, messageOf } from './calls.js';
+import { KeyUse } from './key-users.js';
+import { chooseSetupRounds, Setups } from './setups.js';
+import { type HeldShares, publicKeyOf, readShare, writeShare } from './share.js';
+import type { Key, KeygenOptions, RefreshOptions, Save, Signature, SignOptions } from './types.js';
+
+export const oldShareRound = (curve: Curve): ReturnType<typeof shareProofRound> =>
+  shareProofRound(curve, 'old sharing');
+
+export const signingRounds = (curve: Curve, withSetup: boolean): readonly AnyRound[] => [
+  ...(withSetup ? setupRounds(otMultiplication(curve)) : []),
+  ...Object.values(presignRounds(otMultiplication(curve), 1)),
+  ...signRounds(curve, 1),
+];
+
+export class Operations {
+  readonly #self: PartyName;
+  readonly #setups = new Setups();
+  /** For each key, the newest epoch that a refresh has saved. */
+  readonly #savedEpochs = new Map<string, number>();
+
+  constructor(self: PartyName) {
+    this.#self = self;
+  }
+
+  async keygen(call: Call, options: KeygenOptions & { readonly threshold: number }): Promise<Key> {
+    const { parties, threshold, save } = options;
+    const params = {
+      curve: curveByName(options.curve),
+      policy: parsePolicy({ threshold, of: parties }, parties),
+    };
+    const descriptor = { call: 'keygen', curve: options.curve, threshold };
+    using share = await call.session({ parties, descriptor, rounds: dkgRounds(params) }, (run) =>
+      dkg(run, params, (made) => saveUnconfirmed(run, save, writeShare([made], true))),
+    );
+    return await saveConfirmed(save, share);
+  }
+
+  async sign(call: Call, options: SignOptions): Promise<Signature> {
+    const { digest } = options;
+    using held = readShare(options.share, this.#self);
+    const { curve, keyId, publicKey } = held.sharing;
+    const parties = signersOf(held.sharing, options.signers);
+    using key = new KeyUse(held.shares[0]!);
+    await key.toSign(call.signal);
+    using setups = this.#setups.use(held.sharing, parties);
+
+    const agreed = { call: 'sign', key: printId(keyId), digest: toHex(digest) };
+    const { share, found } = await call.session(
+      { parties, descriptor: agreed, sharings: sharingsOf(held), rounds: chooseSetupRounds },
+      async (run) => {
+        const share = chosenShare(run, held);
+        return { share, found: await setups.choose(run, share.sharing) };
+      },
+    );
+
+    const multiplication = otMultiplication(curve);
+    const descriptor = { ...agreed, setup: found ? toHex(found.sid) : 'new' };
+    const rounds = signingRounds(curve, !found);
+    const signatures = await call.session(
+      { parties, descriptor, sharings: [share.sharing], rounds },
+      async (run) => {
+        const pairwise = found ?? setups.keep(await setup(run, multiplication), share.sharing);
+        // This check can outlive its session, and nobody may learn its result before the peer is barred.
+        pairwise.multiplication.beforeVoid = (peer) =>
+          call.bar(brokeProtocol([peer], 'the check of its oblivious transfers fails'));
+        using presignature = (await presign(run, { share, setup: pairwise, multiplication }))[0]!;
+        setups.endTurn();
+        using reserved = reserveItems([{ presignature, digest, publicKey }]);
+        return await sign(run, { reserved, receivers: parties, gate: async () => {} });
+      },
+    );
+    const { der, compact, r, s, recovery } = signatures![0]!;
+    return { der: der.slice(), compact: compact.slice(), r, s, recovery };
+  }
+
+  async refresh(call: Call, { share, save }: RefreshOptions): Promise<Key> {
+    using held = readShare(share, this.#self);
+    const { curve, keyId, parties, epoch } = held.sharing;
+    const id = printId(keyId);
+    using key = new KeyUse(held.shares[0]!);
+    await key.toRefresh(call.signal);
+    checkArgument(
+      epoch >= (this.#savedEpochs.get(id) ?? 0),
+      'the share is out of date: a refresh has saved a newer one, which this call would overwrite',
+      'give the bytes that save has stored last, also after a refresh that has failed',
+    );
+    const descriptor = { call: 'refresh', key: id };
+    const rounds = [oldShareRound(curve), ...refreshRounds(held.sharing)];
+    using refreshed = await call.session(
+      { parties, descriptor, sharings: sharingsOf(held), rounds },
+      async (run) => {
+        key.refreshHasBegun();
+        const old = chosenShare(run, held);
+        // These proofs complete a key generation or a refresh that was cut off.
+        await confirmShare(run, oldShareRound(curve), 'holding', old);
+        return await refreshWithoutSetup(run, old, async (made) => {
+          // The unconfirmed shares stay too, in case a peer has completed their refresh.
+          const unconfirmed = [made, ...held.shares.slice(0, held.shares.indexOf(old))];
+          await saveUnconfirmed(run, save, writeShare([...unconfirmed.slice(0, MAX_SHARINGS - 1), old]));
+          this.#savedEpochs.set(id, made.sharing.epoch);
+        });
+      },
+    );
+    this.#setups.drop(keyId);
+    return await saveConfirmed(save, refreshed);
+  }
+
+  close(): void {
+    this.#setups.drop();
+  }
+}
+
+const sharingsOf = ({ shares }: HeldShares): Sharing[] => shares.map(({ sharing }) => sharing);
+
+/** The share of the newest sharing that all participants hold. */
+const chosenShare = (run: Run, { shares }: HeldShares): KeyShare =>
+  shares.find(({ sharing }) => equalBytes(sharing.shid, run.sharing!.shid))!;
+
+function signersOf(
+  { parties, policy }: Sharing,
+  signers: readonly PartyName[] = parties,
+): readonly PartyName[] {
+  checkArgument(
+    signers.length === policy.threshold && signers.every((signer) => parties.includes(signer)),
+    `signers does not name exactly ${policy.threshold} of the key's holders`,
+    `choose them from ${parties.join(', ')}`,
+  );
+  return signers;
+}
+
+async function store(save: Save, share: Key['share'], hint: string): Promise<void> {
+  try {
+    await save(share);
+  } catch (cause) {
+    throw new MpcError('FILE', `save has failed: ${messageOf(cause)}`, { cause, hint });
+  }
+}
+
+/** Saves a new share before this party confirms it. From then on the peers may depend on that share. */
+async function saveUnconfirmed(run: Run, save: Save, share: Key['share']): Promise<void> {
+  await store(save, share, 'repair the storage, and call again; nothing has changed');
+  run.onFailure(
+    (cause) =>
+      new MpcError('UNDECIDED', `the peers may already use the new shares: ${cause.message}`, {
+        cause,
+        culprits: cause.culprits,
+        hint: 'keep what save has stored: it signs whatever the peers have done, and refresh completes it',
+      }),
+  );
+}
+
+/** Saves a share that all parties have confirmed, without the older ones. */
+async function saveConfirmed(save: Save, share: KeyShare): Promise<Key> {
+  const hint = 'keep what save has stored before: it signs, and refresh completes it';
+  await store(save, writeShare([share]), hint);
+  return { share: writeShare([share]), publicKey: publicKeyOf({ sharing: share.sharing, pending: false }) };
+}

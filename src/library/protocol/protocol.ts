@@ -1,0 +1,23 @@
+/**
+ * The entry point `ecdsa-mpc/protocol`: threshold ECDSA over the application's own transport, in Node.js and
+ * browsers (docs/develop/library.md).
+ *
+ * This folder connects the protocols of src/protocol to that interface. It may use no module of Node.js.
+ */
+import { randomBytes } from '../../core/bytes.js';
+import type { Work } from './calls.js';
+import { partyWith } from './party.js';
+import type { Party, PartyOptions } from './types.js';
+
+export { MpcError } from '../../core/errors.js';
+export { memoryTransports } from './memory-transports.js';
+export type * from './types.js';
+
+/** Jobs run in the calling thread. A page moves the whole party into a Web Worker. */
+const IN_THIS_THREAD: Work = {
+  random: randomBytes,
+  compute: async (job, input) => job.run(input, { random: randomBytes, aborted: () => false }),
+};
+
+/** Creates one party. It listens to `transport` until it is closed. Throws `USAGE` for invalid options. */
+export const createParty = (options: PartyOptions): Party => partyWith(IN_THIS_THREAD, options);

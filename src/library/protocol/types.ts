@@ -1,0 +1,97 @@
+/** The public types of `ecdsa-mpc/protocol`. They import nothing, so they need no types of Node.js. */
+
+/** A `Uint8Array` that web APIs accept. Before TypeScript 5.7, `Uint8Array<ArrayBuffer>` does not compile. */
+type Bytes = ReturnType<Uint8Array['slice']>;
+
+/**
+ * Carries messages between parties. It must be authenticated and confidential, and must deliver the messages
+ * from one party to another in order and without loss.
+ */
+export interface Transport {
+  /** Sends a message. If it returns a promise, the next message to `to` waits for that. */
+  send(to: string, message: Bytes): unknown;
+  /**
+   * Passes every message to `receive`, with the name of its authenticated sender. Returns a function that
+   * stops this.
+   */
+  subscribe(receive: (from: string, message: Uint8Array | ArrayBuffer) => void): () => void;
+}
+
+export interface PartyOptions {
+  /** This party's name: up to 32 lower-case letters, digits and inner hyphens. */
+  readonly self: string;
+  readonly transport: Transport;
+}
+
+export interface CallOptions {
+  /**
+   * An id that all participants give to this call, and to no other: up to 100 printable ASCII characters. It
+   * only routes messages, and need not be secret or random.
+   */
+  readonly session: string;
+  /** Ends the call with `INTERRUPTED`, or with `TIMEOUT` if it comes from `AbortSignal.timeout`. */
+  readonly signal?: AbortSignal | undefined;
+  /** The milliseconds after which the call ends with `TIMEOUT`. Default: 60,000. */
+  readonly timeout?: number | undefined;
+}
+
+/**
+ * Stores `share` in place of the key's earlier share, atomically, and resolves when it would survive a crash.
+ * A call never ends while its `save` runs.
+ */
+export type Save = (share: Bytes) => unknown;
+
+export interface KeygenOptions extends CallOptions {
+  readonly curve: 'secp256k1' | 'P-256';
+  /** All holders of the key, this party included, in any order. */
+  readonly parties: readonly string[];
+  /** How many of them sign together, at least 2. Default: all. */
+  readonly threshold?: number | undefined;
+  readonly save: Save;
+}
+
+export interface SignOptions extends CallOptions {
+  readonly share: Uint8Array;
+  /** The 32 bytes to sign. Each party must compute them itself, from a message that it has checked. */
+  readonly digest: Uint8Array;
+  /** As many holders as the threshold, this party included. Default: all, if the key needs all. */
+  readonly signers?: readonly string[] | undefined;
+}
+
+export interface RefreshOptions extends CallOptions {
+  /** The bytes that were saved last. */
+  readonly share: Uint8Array;
+  readonly save: Save;
+}
+
+export interface Key {
+  /** This party's secret share: the bytes that were saved last. */
+  readonly share: Bytes;
+  /** The 65 bytes of SEC 1's uncompressed encoding. */
+  readonly publicKey: Bytes;
+}
+
+/** An ECDSA signature with the smaller of its two possible `s`. It has been verified. */
+export interface Signature {
+  readonly der: Bytes;
+  /** `r` and `s` in 32 bytes each, as Web Crypto and JWS take them. */
+  readonly compact: Bytes;
+  readonly r: bigint;
+  readonly s: bigint;
+  /** The recovery bit, which Ethereum calls `yParity`. */
+  readonly recovery: number;
+}
+
+/** Every failure is an `MpcError`. Its `culprits` are the peers that have cheated, left or stayed silent. */
+export interface Party {
+  /** Creates a key with all of `parties`. */
+  keygen(options: KeygenOptions): Promise<Key>;
+  /** Signs a digest with all of `signers`. Each of them gets the signature. */
+  sign(options: SignOptions): Promise<Signature>;
+  /** Replaces the shares of all holders. The public key stays the same. */
+  refresh(options: RefreshOptions): Promise<Key>;
+  /** The public key of a share, as in {@link Key}. Throws `UNDECIDED` if its `keygen` was cut off. */
+  publicKey(share: Uint8Array): Bytes;
+  /** Stops listening, ends all running calls with `INTERRUPTED`, and wipes the secrets in memory. */
+  close(): void;
+}

@@ -1,0 +1,363 @@
+// Attacks and accidents that `ecdsa-mpc/protocol` adds to those on single messages, which fields.test.ts runs
+// against it: reused session ids, concurrent calls, and calls that are cut off at each message.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { concatBytes, Secret } from '#src/core/bytes.js';
+import { decodeFrame } from '#src/protocol/session/frames.js';
+import { firstOf, flipBit, setField, tamper } from '../support/cheats/tamper.js';
+import { assertValid, digestOf, errorOf, idle, sharingsIn, Team } from '../support/protocol/library.js';
+import { count, either } from '../support/torture.js';
+
+const CHEAT = 'mallory';
+const pair = ['alice', CHEAT];
+
+const failingSign = (team: Team) => Promise.all(team.each((name, call) => errorOf(team.signAt(name, call))));
+
+/** Counts the pairwise setups that alice begins from now on. */
+function countSetups(team: Team): { readonly hits: number } {
+  const counter = tamper({ from: 'alice', to: team.names[1]!, round: 'choose' }, (bytes) => [bytes]);
+  team.intercept = counter.intercept;
+  return counter;
+}
+
+test('a session id is refused while its call runs, and after it has succeeded or failed', async () => {
+  using team = new Team(pair);
+  await Promise.all(pair.map((name) => team.keygenAt(name, { session: 'done' })));
+  await errorOf(team.signAt('alice', { session: 'failed', signal: AbortSignal.abort() }));
+  const running = team.refreshAt('alice', { session: 'running' });
+  for (const session of ['done', 'failed', 'running'])
+    for (const kind of ['keygenAt', 'signAt', 'refreshAt'] as const) {
+      const { code, message } = await errorOf(team[kind]('alice', { session }));
+      assert.deepEqual([code, message], ['USAGE', `the session id "${session}" has been used before`]);
+    }
+  await Promise.all([running, team.refreshAt(CHEAT, { session: 'running' })]);
+});
+
+test('a peer that has restarted and reuses an id is told so at once', async () => {
+  using team = new Team(pair);
+  await team.keygen();
+  await Promise.all(pair.map((name) => team.refreshAt(name, { session: 'one' })));
+  team.restart(CHEAT);
+  assert.match(
+    (await errorOf(team.refreshAt(CHEAT, { session: 'one' }))).message,
+    /no sharing|begun or ended/,
+  );
+});
+
+test('parties that have both forgotten an id sign with a new nonce, and a replay of the old call fails', async () => {
+  using team = new Team(pair);
+  const publicKey = await team.keygen();
+  const recorded: Uint8Array[] = [];
+  team.intercept = (from, _to, bytes) => void (from === CHEAT && recorded.push(bytes));
+  const sign = async () => (await Promise.all(pair.map((name) => team.signAt(name, { session: 'one' }))))[0]!;
+  const first = await sign();
+  const replay = recorded.splice(0);
+  for (const name of pair) team.restart(name);
+  const second = await sign();
+  assertValid('P-256', publicKey, second);
+  assert.notEqual(second.r, first.r);
+
+  for (const name of pair) team.restart(name);
+  const sent: string[] = [];
+  team.intercept = (from, _to, bytes) => {
+    const frame = decodeFrame(bytes);
+    if (from === CHEAT) return replay.splice(0);
+    if (frame.kind === 'round') sent.push(frame.step);
+    return undefined;
+  };
+  const [error] = await Promise.all(pair.map((name) => errorOf(team.signAt(name, { session: 'one' }))));
+  assert.deepEqual([error!.code, error!.culprits], ['PROTOCOL', [CHEAT]]);
+  assert.ok(!sent.includes('presign'));
+});
+
+test('concurrent first signatures, begun in opposite orders, share one setup', async () => {
+  using team = new Team(pair);
+  const publicKey = await team.keygen();
+  const setups = countSetups(team);
+  // More than the 64 operations whose hellos a daemon keeps.
+  const messages = Array.from({ length: either(70, 256) }, (_, k) => `message ${k}`);
+  const start = (name: string, list: readonly string[]) =>
+    list.map((session) => team.signAt(name, { session, digest: digestOf(session), timeout: 600_000 }));
+  const theirs = start(CHEAT, messages.toReversed());
+  await idle();
+  const own = await Promise.all(start('alice', messages));
+  assert.deepEqual((await Promise.all(theirs)).toReversed(), own);
+  for (const [k, signature] of own.entries()) assertValid('P-256', publicKey, signature, messages[k]);
+  assert.equal(new Set(own.map(({ r }) => r)).size, messages.length);
+  assert.equal(setups.hits, 1);
+});
+
+test('a signing that its peer has not joined holds up no other', async () => {
+  using team = new Team(pair);
+  const publicKey = await team.keygen();
+  const unanswered = team.signAt('alice', { session: 'late' });
+  assertValid('P-256', publicKey, await team.sign());
+  await Promise.all([unanswered, team.signAt(CHEAT, { session: 'late' })]);
+});
+
+test('the call after 256 running ones is refused', async () => {
+  using team = new Team(pair);
+  const running = Array.from({ length: 256 }, (_, k) => errorOf(team.keygenAt('alice', { session: `${k}` })));
+  assert.match((await errorOf(team.keygenAt('alice', { session: 'more' }))).message, /256 calls are running/);
+  team.at('alice').close();
+  assert.deepEqual([...new Set((await Promise.all(running)).map(({ code }) => code))], ['INTERRUPTED']);
+});
+
+test('a restart of one party and a refresh each lead to one new setup', async () => {
+  using team = new Team(pair);
+  await team.keygen();
+  await team.sign();
+  const setups = countSetups(team);
+  await team.sign();
+  assert.equal(setups.hits, 0);
+  team.restart(CHEAT);
+  await team.sign();
+  await team.sign();
+  assert.equal(setups.hits, 1);
+
+  // Other party objects refresh, so these two still have the setup of the old shares.
+  using others = new Team(pair);
+  for (const name of pair) others.disks.set(name, team.saved(name));
+  await others.refresh();
+  for (const name of pair) team.disks.set(name, others.saved(name));
+  await team.sign();
+  assert.equal(setups.hits, 2);
+});
+
+test('a second refresh is refused, also at another party object, and so is a signing before all have joined', async () => {
+  using team = new Team(pair);
+  using others = new Team(pair);
+  const publicKey = await team.keygen();
+  others.disks.set('alice', team.saved('alice'));
+  const first = team.refreshAt('alice', { session: 'first' });
+  for (const at of [team, others])
+    for (const kind of ['refreshAt', 'signAt'] as const)
+      assert.equal(
+        (await errorOf(at[kind]('alice', { session: at.newSession(), timeout: 1000 }))).code,
+        'NOT_ALONE',
+      );
+  await Promise.all([first, team.refreshAt(CHEAT, { session: 'first' })]);
+  assertValid('P-256', publicKey, await team.sign());
+});
+
+test('a refresh waits for running signings, and a signing for a refresh that is saving', async () => {
+  using team = new Team(pair);
+  const publicKey = await team.keygen();
+  const order: string[] = [];
+  const signing = team.signAt('alice', { session: 'sign' });
+  let release = (): void => {};
+  let saves = 0;
+  const save = async (share: Uint8Array): Promise<void> => {
+    order.push('saved');
+    saves += 1;
+    if (saves === 2) await new Promise<void>((resolve) => (release = resolve));
+    team.disks.set('alice', share);
+  };
+  const refreshing = team.refreshAt('alice', { session: 'refresh', save });
+  const hellos = tamper({ from: 'alice', kind: 'hello', operation: '1 refresh' }, (bytes) => {
+    order.push('began');
+    return [bytes];
+  });
+  team.intercept = hellos.intercept;
+  await idle();
+  order.push('joined');
+  await team.signAt(CHEAT, { session: 'sign' });
+  await team.refreshAt(CHEAT, { session: 'refresh' });
+  const next = team.sign().finally(() => order.push('signed again'));
+  await idle();
+  order.push('released');
+  release();
+  await Promise.all([signing, refreshing]);
+  assertValid('P-256', publicKey, await next);
+  assert.deepEqual(order, ['joined', 'began', 'saved', 'saved', 'released', 'signed again']);
+});
+
+test('an aborted refresh ends only after its save, and keeps the key to itself until then', async () => {
+  using team = new Team(pair);
+  await team.keygen();
+  const controller = new AbortController();
+  let release = (): void => {};
+  const save = () => new Promise<void>((resolve) => (release = resolve));
+  let hasEnded = false;
+  const own = errorOf(team.refreshAt('alice', { session: 'one', save, signal: controller.signal }));
+  void own.finally(() => (hasEnded = true));
+  const theirs = errorOf(team.refreshAt(CHEAT, { session: 'one' }));
+  await idle();
+  controller.abort();
+  await idle();
+  assert.equal(hasEnded, false);
+  assert.equal((await errorOf(team.refreshAt('alice', { session: 'two' }))).code, 'NOT_ALONE');
+  release();
+  await Promise.all([own, theirs]);
+});
+
+test('a refresh refuses a share that an earlier refresh has replaced', async () => {
+  using team = new Team(pair);
+  await team.keygen();
+  const share = team.saved('alice');
+  await team.refresh();
+  const error = await errorOf(team.refreshAt('alice', { session: 'stale', share, timeout: 1000 }));
+  assert.deepEqual([error.code, /out of date/.test(error.message)], ['USAGE', true]);
+});
+
+/**
+ * Runs a call at all parties, and delivers only the first `limit` messages. Then every party crashes. Returns
+ * whether the call was cut off.
+ */
+async function cutAfter(team: Team, kind: 'keygenAt' | 'refreshAt', limit: number, order = team.names) {
+  let sent = 0;
+  team.intercept = () => (sent++ < limit ? undefined : []);
+  const calls = Promise.allSettled(team.each((name, call) => team[kind](name, call), order));
+  await idle();
+  for (const name of team.names) team.restart(name);
+  await calls;
+  team.intercept = () => undefined;
+  return sent > limit;
+}
+
+const haveSharingInCommon = (team: Team): boolean => {
+  const [first, ...others] = team.names.map((name) =>
+    sharingsIn(team.saved(name), name).map(({ shid }) => `${shid}`),
+  );
+  return first!.some((shid) => others.every((list) => list.includes(shid)));
+};
+
+for (const names of [pair, [...pair, 'bob']])
+  test(`a refresh of ${names.length} parties that is cut off at each message loses no key`, async (t) => {
+    using team = new Team(names);
+    const publicKey = await team.keygen();
+    const states = new Set<string>();
+    let cuts = 0;
+    for (const order of [names, names.toReversed()])
+      for (let limit = 0; await cutAfter(team, 'refreshAt', limit, order); limit += 1) {
+        cuts += 1;
+        assert.ok(haveSharingInCommon(team), `after ${limit} messages`);
+        const state = `${names.map((name) => sharingsIn(team.saved(name), name).length)}`;
+        // A signature after a restart needs a setup, so the short form signs once for each kind of state.
+        if (either(names === pair && !states.has(state), true))
+          assertValid('P-256', publicKey, await team.sign());
+        states.add(state);
+      }
+    count(t, 'refreshes of the library cut off', cuts);
+    const hasFinishedAlone = (state: string): boolean => state.includes('1') && /[2-9]/.test(state);
+    assert.ok([...states].some(hasFinishedAlone));
+    assert.deepEqual(await team.refresh(), publicKey);
+  });
+
+test('a key generation that is cut off at each message gives no key that a party lacks', async () => {
+  let completed = 0;
+  for (let limit = 0, isCut = true; isCut; limit += 1) {
+    using team = new Team(pair);
+    isCut = await cutAfter(team, 'keygenAt', limit);
+    const shown = [...team.disks].flatMap(([name, share]) => {
+      try {
+        return [team.at(name).publicKey(share)];
+      } catch (error) {
+        assert.match((error as Error).message, /key generation was cut off/);
+        return [];
+      }
+    });
+    if (shown.length === 1) assertValid('P-256', shown[0]!, await team.sign());
+    if (team.disks.size < 2) assert.deepEqual(shown, []);
+    else {
+      const publicKey = await team.refresh();
+      for (const each of shown) assert.deepEqual(each, publicKey);
+      completed += Number(shown.length < 2);
+    }
+  }
+  assert.ok(completed >= 2);
+});
+
+test('a peer that withholds its proof again and again fills no share, and the key can still be refreshed', async () => {
+  using team = new Team(pair);
+  const publicKey = await team.keygen();
+  for (let k = 0; k < 66; k += 1) {
+    const session = team.newSession();
+    const save = (): never => assert.fail('the disk is full');
+    const [error] = await Promise.all([
+      errorOf(team.refreshAt('alice', { session })),
+      errorOf(team.refreshAt(CHEAT, { session, save: () => idle().then(save) })),
+    ]);
+    assert.equal(error.code, 'UNDECIDED');
+  }
+  const epochs = sharingsIn(team.saved('alice'), 'alice').map(({ epoch }) => epoch);
+  assert.deepEqual([epochs.length, epochs[0], epochs.at(-1)], [64, 66, 0]);
+  assert.deepEqual(await team.refresh(), publicKey);
+});
+
+test('a wrong oblivious transfer ends all running calls with its sender, and bars it from the party object', async () => {
+  const before = Secret.live;
+  {
+    using team = new Team([...pair, 'bob']);
+    const publicKey = await team.keygen('P-256', 2);
+    await team.sign(pair);
+    const start = (name: string, session: string) =>
+      errorOf(team.signAt(name, { session, signers: pair, timeout: 20_000 }));
+    const partials = tamper({ from: 'alice', step: 'sign' }, (bytes) => [bytes]);
+    team.intercept = firstOf(
+      tamper({ from: CHEAT, operation: '2 bad', round: 'commit' }, flipBit('direct.message1.t')),
+      tamper({ from: CHEAT, operation: '2 held', round: 'commit' }, () => []),
+      partials,
+    );
+    const running = [start('alice', 'held'), start('alice', 'not joined')];
+    const theirs = [start(CHEAT, 'held')];
+    await idle();
+    running.push(start('alice', 'bad'));
+    theirs.push(start(CHEAT, 'bad'));
+    const errors = await Promise.all(running);
+    team.intercept = () => undefined;
+    errors.push(
+      await start('alice', 'later'),
+      await errorOf(team.refreshAt('alice', { session: 'refresh', timeout: 1000 })),
+    );
+    for (const { code, culprits, message, hint } of errors) {
+      assert.deepEqual([code, culprits], ['PROTOCOL', [CHEAT]], message);
+      assert.match(message, /the check of its oblivious transfers fails/);
+      assert.match(hint!, /no further call with that peer/);
+    }
+    await Promise.all(theirs);
+    assert.equal(partials.hits, 0);
+    assertValid('P-256', publicKey, await team.sign(['alice', 'bob']));
+    team.restart('alice');
+    assertValid('P-256', publicKey, await team.sign(pair));
+  }
+  assert.equal(Secret.live, before);
+});
+
+const rotated = (points: unknown): Uint8Array =>
+  concatBytes((points as Uint8Array).subarray(33), (points as Uint8Array).subarray(0, 33));
+
+const CHEATS = [
+  ['base transfers with other points', 'transfer', setField('direct.A', rotated), 'PROTOCOL'],
+  ['another seed than the committed one', 'seed open', flipBit('direct.seed'), 'PROTOCOL'],
+  ['a wrong echo', 'open', flipBit('direct.echo'), 'PROTOCOL'],
+  ['a wrong partial signature', 'partial signature', flipBit('direct.items.0.w'), 'UNDECIDED'],
+] as const;
+
+for (const [what, round, action, code] of CHEATS)
+  test(`the only peer is named and barred for ${what}`, async () => {
+    using team = new Team(pair);
+    await team.keygen();
+    team.intercept = firstOf(
+      tamper({ from: CHEAT, round }, action),
+      tamper({ from: CHEAT, kind: 'abort' }, () => []),
+    );
+    const theirs = team.signAt(CHEAT, { session: 'one' }).catch(() => {});
+    const error = await errorOf(team.signAt('alice', { session: 'one' }));
+    await theirs;
+    assert.deepEqual([error.code, error.culprits], [code, [CHEAT]]);
+    assert.match(error.message, /mallory broke the protocol: /);
+    assert.doesNotMatch(error.message, /nobody/);
+    assert.equal((await errorOf(team.signAt('alice', { session: 'two', timeout: 1000 }))).code, 'PROTOCOL');
+  });
+
+test('a signer that claims its setup to one peer and denies it to another ends the call, and blames nobody', async () => {
+  using team = new Team([...pair, 'bob']);
+  const publicKey = await team.keygen();
+  await team.sign();
+  team.intercept = tamper({ from: CHEAT, to: 'alice', round: 'held' }, flipBit('direct')).intercept;
+  for (const { code, culprits } of await failingSign(team))
+    assert.deepEqual([code, culprits], ['DISAGREEMENT', []]);
+  team.intercept = () => undefined;
+  assertValid('P-256', publicKey, await team.sign());
+});

@@ -1,0 +1,65 @@
+// The portable platform gives the results of Node's, and the protocols run on it.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import fc from 'fast-check';
+import { platform as node } from '#src/core/platform/node.js';
+import type { Platform } from '#src/core/platform/platform.js';
+import { platform as portable } from '#src/core/platform/portable.js';
+
+test('both platforms give the same results, also for parts of a buffer', () => {
+  const part = (length: number) =>
+    fc.uint8Array({ minLength: length + 1, maxLength: length + 1 }).map((bytes) => bytes.subarray(1));
+  const anyPart = fc.nat(300).chain(part);
+  fc.assert(
+    fc.property(anyPart, part(32), part(48), fc.string({ unit: 'binary' }), (data, key, blocks, text) => {
+      const results = (platform: Platform) => {
+        const shake = platform.shake256(data.length + 1);
+        for (const each of [data, key]) shake.update(each);
+        const encrypt = platform.aesBlocks(key.subarray(16));
+        const withMark = platform.toUtf8(`\ufeff${text}\ud800`);
+        const bytes = [
+          ...[shake.digest(), platform.sha256(data), platform.hmacSha512(key, data)],
+          ...[platform.aesStream(key, data.length), encrypt(blocks), encrypt(key)],
+          ...[withMark, platform.parseHex(node.toHex(data).toUpperCase())],
+        ];
+        return [
+          bytes.map(platform.toHex),
+          [
+            platform.textsIn(data)(data.length >> 2, data.length),
+            platform.textsIn(withMark)(0, withMark.length),
+          ],
+          [platform.areEqual(data, data.slice()), platform.areEqual(key, key.with(31, key[31]! ^ 1))],
+        ];
+      };
+      assert.deepEqual(results(portable), results(node));
+    }),
+  );
+});
+
+test('the portable generator fills more than Web Crypto does in one call', () => {
+  const bytes = portable.fillRandom(new Uint8Array(70_000));
+  for (const at of [0, 65_520, 69_968]) assert.ok(bytes.subarray(at, at + 32).some((byte) => byte !== 0));
+});
+
+test('with the condition `browser`, the shares of 0.6.0 sign and refresh on both curves', () => {
+  const inBrowser = (...args: string[]): string =>
+    execFileSync(process.execPath, ['--conditions=browser', ...args], {
+      cwd: fileURLToPath(new URL('.', import.meta.url)),
+      env: { ...process.env, NODE_TEST_CONTEXT: undefined },
+      encoding: 'utf8',
+    });
+  const resolved = inBrowser(
+    '--input-type=module',
+    '--eval',
+    "console.log(import.meta.resolve('#platform'))",
+  );
+  assert.match(resolved, /portable\.js$/m);
+  const tests = [
+    '--test-reporter=tap',
+    '--test-name-pattern=sign and refresh: 2 of',
+    '../library/protocol/shares.test.js',
+  ];
+  assert.match(inBrowser(...tests), /^# pass 2$/m);
+});

@@ -1,0 +1,156 @@
+/** Parties of `ecdsa-mpc/protocol` with a disk each, on transports whose messages a test can change. */
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { toHex } from '#src/core/bytes.js';
+import {
+  type CallOptions,
+  createParty,
+  type Key,
+  type KeygenOptions,
+  MpcError,
+  memoryTransports,
+  type Party,
+  type Save,
+  type Signature,
+  type SignOptions,
+  type Transport,
+} from '#src/library/protocol/protocol.js';
+import { readShare } from '#src/library/protocol/share.js';
+import type { HeldSharing } from '#src/protocol/session/run.js';
+import type { Intercept } from './memory-network.js';
+import { decodeDer, isSigned, recoveredKey } from './signatures.js';
+
+export const MESSAGE = 'pay one';
+export const digestOf = (message: string): Uint8Array => createHash('sha256').update(message).digest();
+export const DIGEST = digestOf(MESSAGE);
+
+/** Checks every form of a signature with OpenSSL and noble. */
+export function assertValid(
+  curve: string,
+  publicKey: Uint8Array,
+  signature: Signature,
+  message = MESSAGE,
+): void {
+  const key = { curve, publicKey: toHex(publicKey) };
+  assert.ok(isSigned(key, message, toHex(signature.der)));
+  assert.ok(isSigned(key, message, toHex(signature.compact), 'ieee-p1363'));
+  const { r, s } = decodeDer(signature.der);
+  assert.deepEqual([signature.r, signature.s], [r, s]);
+  assert.equal(recoveredKey(curve, message, toHex(signature.compact), signature.recovery), key.publicKey);
+}
+
+export function sharingsIn(share: Uint8Array, self: string): HeldSharing[] {
+  using held = readShare(share, self);
+  return held.shares.map(({ sharing: { epoch, shid } }) => ({ epoch, shid }));
+}
+
+/** Returns the error of a call that must fail. */
+export async function errorOf(call: Promise<unknown>): Promise<MpcError> {
+  const error: unknown = await call.then(
+    () => assert.fail('the call has succeeded'),
+    (reason: unknown) => reason,
+  );
+  assert.ok(error instanceof MpcError, String(error));
+  return error;
+}
+
+/** Resolves when the parties have nothing left to do: they use no timer and no file. */
+export const idle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+export class Team implements Disposable {
+  readonly names: readonly string[];
+  intercept: Intercept = () => undefined;
+  readonly disks = new Map<string, Uint8Array>();
+  readonly #transports: Record<string, Transport>;
+  readonly #parties = new Map<string, Party>();
+  #sessions = 0;
+
+  constructor(names: readonly string[] = ['alice', 'bob']) {
+    this.names = names;
+    this.#transports = memoryTransports(names);
+    for (const name of names) this.restart(name);
+  }
+
+  /** Replaces a party object. The old one sends nothing more. */
+  restart(self: string): void {
+    const { send, subscribe } = this.#transports[self]!;
+    const old = this.#parties.get(self);
+    const party: Party = createParty({
+      self,
+      transport: {
+        subscribe,
+        send: (to, bytes) => {
+          if (this.#parties.get(self) !== party) return;
+          for (const each of this.intercept(self, to, bytes) ?? [bytes]) send(to, each.slice());
+        },
+      },
+    });
+    this.#parties.set(self, party);
+    old?.close();
+  }
+
+  at(name: string): Party {
+    return this.#parties.get(name)!;
+  }
+
+  saved(name: string): Uint8Array {
+    return this.disks.get(name)!;
+  }
+
+  saveAt(name: string): Save {
+    return (share) => this.disks.set(name, share);
+  }
+
+  newSession(): string {
+    this.#sessions += 1;
+    return `session ${this.#sessions}`;
+  }
+
+  keygenAt(name: string, options: Partial<KeygenOptions> & CallOptions): Promise<Key> {
+    return this.at(name).keygen({ curve: 'P-256', parties: this.names, save: this.saveAt(name), ...options });
+  }
+
+  signAt(name: string, options: Partial<SignOptions> & CallOptions): Promise<Signature> {
+    return this.at(name).sign({ share: this.saved(name), digest: DIGEST, ...options });
+  }
+
+  refreshAt(name: string, options: CallOptions & { share?: Uint8Array; save?: Save }): Promise<Key> {
+    return this.at(name).refresh({ share: this.saved(name), save: this.saveAt(name), ...options });
+  }
+
+  /** Starts one call at each of `names`, under a new session id. */
+  each<T>(act: (name: string, options: CallOptions) => Promise<T>, names = this.names): Promise<T>[] {
+    const session = this.newSession();
+    return names.map((name) => act(name, { session }));
+  }
+
+  /** Returns the public key. */
+  async keygen(curve: KeygenOptions['curve'] = 'P-256', threshold?: number): Promise<Uint8Array> {
+    const keys = await Promise.all(
+      this.each((name, call) => this.keygenAt(name, { ...call, curve, threshold })),
+    );
+    return same(keys.map(({ publicKey }) => publicKey));
+  }
+
+  async sign(signers = this.names, message = MESSAGE): Promise<Signature> {
+    const digest = digestOf(message);
+    return same(
+      await Promise.all(this.each((name, call) => this.signAt(name, { ...call, signers, digest }), signers)),
+    );
+  }
+
+  /** Returns the public key. */
+  async refresh(): Promise<Uint8Array> {
+    const keys = await Promise.all(this.each((name, call) => this.refreshAt(name, call)));
+    return same(keys.map(({ publicKey }) => publicKey));
+  }
+
+  [Symbol.dispose](): void {
+    for (const party of this.#parties.values()) party.close();
+  }
+}
+
+function same<T>([first, ...others]: readonly T[]): T {
+  for (const other of others) assert.deepEqual(other, first);
+  return first!;
+}
