@@ -50,7 +50,6 @@ function assertNoKeyIsLost(ended: ReadonlyMap<PartyName, Key>, kept: Kept): void
 export async function libraryScenarios(): Promise<readonly Scenario[]> {
   using team = new Team(parties);
   const publicKey = await team.keygen('P-256');
-  const shareOf = ({ self }: TestParty): Uint8Array => team.saved(self);
   using held = readShare(team.saved('alice'), 'alice');
   const keygen: Scenario<Key> = {
     name: 'keygen of the library',
@@ -68,13 +67,16 @@ export async function libraryScenarios(): Promise<readonly Scenario[]> {
     rounds: [oldShareRound(curve), ...refreshRounds(held.sharing)],
     act: (party, kept) =>
       call(party, (own, options) =>
-        own.refresh({ ...options, share: shareOf(party), save: saveTo(kept, party.self) }),
+        own.refresh({ ...options, share: team.saved(party.self), save: saveTo(kept, party.self) }),
       ),
     settle(ended, kept) {
       assertNoKeyIsLost(ended, kept);
       for (const key of ended.values()) assert.deepEqual(key.publicKey, publicKey);
     },
   };
+  // The scenarios are recorded at the same time, and a refresh runs alone on its key.
+  using signers = new Team(parties);
+  const signingKey = await signers.keygen('P-256');
   const sign: Scenario<Signature> = {
     name: 'sign of the library',
     parties,
@@ -84,9 +86,11 @@ export async function libraryScenarios(): Promise<readonly Scenario[]> {
       ({ step, name }) => !['setup', 'ot'].includes(step) && name !== 'held' && name !== 'answer',
     ),
     act: (party) =>
-      call(party, (own, options) => own.sign({ ...options, share: shareOf(party), digest: DIGEST })),
+      call(party, (own, options) =>
+        own.sign({ ...options, share: signers.saved(party.self), digest: DIGEST }),
+      ),
     settle(ended) {
-      for (const signature of ended.values()) assertValid('P-256', publicKey, signature);
+      for (const signature of ended.values()) assertValid('P-256', signingKey, signature);
     },
   };
   return [keygen, refresh, sign] as unknown as readonly Scenario[];
