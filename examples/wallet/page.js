@@ -3,6 +3,7 @@ import {
   bytesToHex,
   createTestClient,
   formatEther,
+  getAddress,
   http,
   numberToHex,
   parseEther,
@@ -58,7 +59,9 @@ async function show(publicKey) {
 async function run(act) {
   element('controls').disabled = true;
   element('status').textContent = 'Working…';
-  element('status').textContent = await act().catch((error) => `Failed: ${error.details ?? error.message}`);
+  element('status').textContent = await act().catch(
+    (error) => `Failed: ${error.details ?? error.shortMessage ?? error.message}`,
+  );
   element('controls').disabled = false;
 }
 
@@ -78,12 +81,17 @@ element('wallet').onsubmit = (event) => {
   event.preventDefault();
   const { to, amount } = Object.fromEntries(new FormData(event.target));
   run(async () => {
-    const hash = await chain.sendTransaction({ account, to: to.trim(), value: parseEther(amount.trim()) });
+    // A restarted anvil has forgotten the test ether.
+    await show();
+    const payment = { to: getAddress(to.trim()), value: parseEther(amount.trim()) };
+    const hash = await chain.sendTransaction({ account, ...payment });
     const { blockNumber } = await chain.waitForTransactionReceipt({ hash, pollingInterval: 200 });
     await show();
     return `Paid in block ${blockNumber}: ${hash}`;
   });
 };
+
+window.onhashchange = () => location.reload();
 
 run(async () => {
   await show(await ask('open'));

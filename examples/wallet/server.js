@@ -15,7 +15,8 @@ const fileOf = (wallet) => {
 };
 
 function load(wallet) {
-  if (!existsSync(fileOf(wallet))) throw new Error('it has no share of this wallet');
+  if (!existsSync(fileOf(wallet)))
+    throw new Error('it has no share of this wallet; clear this site’s data to start again');
   return readFileSync(fileOf(wallet));
 }
 
@@ -42,9 +43,18 @@ const calls = {
 
   // The second share protects something only if the server reads what it signs, and hashes it itself.
   sign(party, { session, wallet, transaction }) {
-    const { chainId, value = 0n, data } = parseTransaction(transaction);
-    if (chainId !== 31337 || data || value > parseEther('1'))
-      throw new Error('it signs only plain payments of up to 1 ETH on the local chain');
+    const {
+      type,
+      chainId,
+      to,
+      data,
+      value = 0n,
+      gas = 0n,
+      maxFeePerGas = 0n,
+    } = parseTransaction(transaction);
+    const isPayment = type === 'eip1559' && chainId === 31337 && to && !data;
+    if (!isPayment || value + gas * maxFeePerGas > parseEther('1'))
+      throw new Error('it signs only plain payments on the local chain, of at most 1 ETH with their fee');
     return party.sign({ session, share: load(wallet), digest: keccak256(transaction, 'bytes') });
   },
 
@@ -115,6 +125,9 @@ const { httpServer } = await preview({
     headers: { 'content-security-policy': "script-src 'self'" },
     proxy: { '/rpc': { target: await startAnvil(), rewrite: () => '/' } },
   },
+}).catch((error) => {
+  console.error(`${error.message}; the variable PORT chooses another`);
+  process.exit(1);
 });
 new WebSocketServer({ server: httpServer, verifyClient, maxPayload: 2 ** 20 }).on('connection', serve);
 console.log(`Open http://127.0.0.1:${httpServer.address().port}/#${token}`);

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { concatBytes, Secret } from '#src/core/bytes.js';
+import { MpcError } from '#src/core/errors.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { firstOf, flipBit, setField, tamper } from '../support/cheats/tamper.js';
 import { assertValid, digestOf, errorOf, idle, sharingsIn, Team } from '../support/protocol/library.js';
@@ -124,52 +125,66 @@ test('a restart of one party and a refresh each lead to one new setup', async ()
   assert.equal(setups.hits, 2);
 });
 
-test('a second refresh is refused, also at another party object, and so is a signing before all have joined', async () => {
+test('a second refresh is refused, also at another party object, while signing goes on', async () => {
   using team = new Team(pair);
   using others = new Team(pair);
   const publicKey = await team.keygen();
   others.disks.set('alice', team.saved('alice'));
   const first = team.refreshAt('alice', { session: 'first' });
   for (const at of [team, others])
-    for (const kind of ['refreshAt', 'signAt'] as const)
-      assert.equal(
-        (await errorOf(at[kind]('alice', { session: at.newSession(), timeout: 1000 }))).code,
-        'NOT_ALONE',
-      );
+    assert.equal(
+      (await errorOf(at.refreshAt('alice', { session: 'second', timeout: 1000 }))).code,
+      'NOT_ALONE',
+    );
+  const signing = team.sign();
   await Promise.all([first, team.refreshAt(CHEAT, { session: 'first' })]);
+  assertValid('P-256', publicKey, await signing);
   assertValid('P-256', publicKey, await team.sign());
 });
 
-test('a refresh waits for running signings, and a signing for a refresh that is saving', async () => {
+test('a key signs while its key generation is still saving, but is not refreshed', async () => {
   using team = new Team(pair);
-  const publicKey = await team.keygen();
-  const order: string[] = [];
-  const signing = team.signAt('alice', { session: 'sign' });
   let release = (): void => {};
-  let saves = 0;
   const save = async (share: Uint8Array): Promise<void> => {
-    order.push('saved');
-    saves += 1;
-    if (saves === 2) await new Promise<void>((resolve) => (release = resolve));
+    if (team.disks.has('alice')) await new Promise<void>((resolve) => (release = resolve));
     team.disks.set('alice', share);
   };
-  const refreshing = team.refreshAt('alice', { session: 'refresh', save });
-  const hellos = tamper({ from: 'alice', kind: 'hello', operation: '1 refresh' }, (bytes) => {
-    order.push('began');
-    return [bytes];
-  });
-  team.intercept = hellos.intercept;
-  await idle();
-  order.push('joined');
-  await team.signAt(CHEAT, { session: 'sign' });
-  await team.refreshAt(CHEAT, { session: 'refresh' });
-  const next = team.sign().finally(() => order.push('signed again'));
-  await idle();
-  order.push('released');
+  const slow = team.keygenAt('alice', { session: 'key', save });
+  const { publicKey } = await team.keygenAt(CHEAT, { session: 'key' });
+  assertValid('P-256', publicKey, await team.sign());
+  const [error] = await Promise.all(team.each((name, call) => errorOf(team.refreshAt(name, call))));
+  assert.equal(error!.code, 'NOT_ALONE');
   release();
-  await Promise.all([signing, refreshing]);
-  assertValid('P-256', publicKey, await next);
-  assert.deepEqual(order, ['joined', 'began', 'saved', 'saved', 'released', 'signed again']);
+  await slow;
+  assert.deepEqual(await team.refresh(), publicKey);
+});
+
+test('a peer whose hello has gone to an earlier party object is not named', async () => {
+  using team = new Team(pair);
+  const publicKey = await team.keygen();
+  const early = errorOf(team.signAt('alice', { session: 'one' }));
+  await idle();
+  team.restart(CHEAT);
+  const [error] = await Promise.all([errorOf(team.signAt(CHEAT, { session: 'one' })), early]);
+  assert.deepEqual([error.code, error.culprits], ['PEER_LEFT', []]);
+  assertValid('P-256', publicKey, await team.sign());
+});
+
+test('a failed send, at each message of a signing, makes nobody a cheater', async () => {
+  using team = new Team(pair);
+  await team.keygen();
+  await team.sign();
+  for (let failing = 0, sent = 1; failing < sent; failing += 1) {
+    sent = 0;
+    team.intercept = (from) =>
+      from === 'alice' && sent++ === failing ? assert.fail('no signal') : undefined;
+    const calls = team.each((name, call) => team.signAt(name, call).catch((error: MpcError) => error));
+    await idle();
+    for (const error of await Promise.all(calls.map((call) => Promise.race([call, idle()]))))
+      assert.ok(!(error instanceof MpcError && /broke the protocol/.test(error.message)));
+  }
+  team.intercept = () => undefined;
+  await team.sign();
 });
 
 test('an aborted refresh ends only after its save, and keeps the key to itself until then', async () => {
@@ -310,11 +325,11 @@ test('a wrong oblivious transfer ends all running calls with its sender, and bar
       await start('alice', 'later'),
       await errorOf(team.refreshAt('alice', { session: 'refresh', timeout: 1000 })),
     );
-    for (const { code, culprits, message, hint } of errors) {
+    for (const { code, culprits, message } of errors) {
       assert.deepEqual([code, culprits], ['PROTOCOL', [CHEAT]], message);
       assert.match(message, /the check of its oblivious transfers fails/);
-      assert.match(hint!, /no further call with that peer/);
     }
+    assert.match(errors.at(-1)!.hint!, /no further call with that peer/);
     await Promise.all(theirs);
     assert.equal(partials.hits, 0);
     assertValid('P-256', publicKey, await team.sign(['alice', 'bob']));

@@ -110,11 +110,11 @@ export async function tryWallet(t: TestContext, tarball: string): Promise<void> 
   assert.match(await press(page, 'Refresh the shares'), /^Both shares are new/);
   assert.notDeepEqual(share(), old);
 
-  await page.getByLabel('Amount in ETH').fill('2');
-  assert.match(
-    await press(page, 'Pay'),
-    /^Failed: the server refuses: it signs only plain payments of up to 1 ETH/,
-  );
+  // The fee counts towards the limit.
+  await page.getByLabel('Amount in ETH').fill('1');
+  assert.match(await press(page, 'Pay'), /^Failed: the server refuses: it signs only .* at most 1 ETH/);
+  await page.getByLabel('To', { exact: true }).fill(' ');
+  assert.match(await press(page, 'Pay'), /^Failed: Address "" is invalid/);
 
   await server.stop();
   server = await startExample(example, port);

@@ -1,20 +1,15 @@
 // Random histories of `ecdsa-mpc/protocol`. Parties start, abort and overlap their calls, messages and saves
-// take any time, saves fail, and parties crash. The saved shares must always have a sharing in common, no
-// honest party may be blamed, and every call must end. The seed determines the order of all events.
+// take any time, saves fail, and parties crash. Once any party shows the public key, the saved shares must have
+// a sharing in common. No party may be blamed, and every call must end. The seed determines all events.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret, toHex } from '#src/core/bytes.js';
-import {
-  createParty,
-  type Key,
-  type MpcError,
-  type Party,
-  type Signature,
-} from '#src/library/protocol/protocol.js';
+import { createParty, type MpcError, type Party, type Signature } from '#src/library/protocol/protocol.js';
+import { publicKeyOf, readShare } from '#src/library/protocol/share.js';
 import { assertValid, DIGEST, idle, sharingsIn, Team } from '../support/protocol/library.js';
 import { Chance, count, either } from '../support/torture.js';
 
-const HISTORIES = Number(process.env.LIBRARY_HISTORIES ?? either(12, 300));
+const HISTORIES = Number(process.env.LIBRARY_HISTORIES ?? either(24, 400));
 const STEPS = 250;
 const EXPECTED = [
   'INTERRUPTED',
@@ -26,6 +21,8 @@ const EXPECTED = [
   'DISAGREEMENT',
   'USAGE',
 ];
+
+type Kind = 'keygen' | 'sign' | 'refresh';
 
 interface Machine {
   readonly name: string;
@@ -39,7 +36,8 @@ class History {
   readonly seen = { refreshed: 0, signed: 0, unconfirmed: 0, crashes: 0 };
   readonly #chance: Chance;
   readonly #team: Team;
-  readonly #publicKey: Uint8Array;
+  /** Set when the first party has saved a confirmed share. */
+  publicKey: Uint8Array | undefined;
   readonly #machines: readonly Machine[];
   /** The messages on their way, for each sender and receiver. */
   readonly #links = new Map<string, (() => void)[]>();
@@ -47,21 +45,26 @@ class History {
   readonly #due: (() => void)[] = [];
   readonly #running = new Map<AbortController, Promise<void>>();
   readonly #faults: unknown[] = [];
+  /** The saves that end only when nothing else happens, so that whole calls can overtake them. */
+  readonly #stalled = new Set<unknown>();
+  #lastChecked = '';
 
-  constructor(chance: Chance, team: Team, publicKey: Uint8Array) {
+  constructor(chance: Chance, team: Team) {
     this.#chance = chance;
     this.#team = team;
-    this.#publicKey = publicKey;
     this.#machines = team.names.map((name) => this.#boot({ name, saves: [] } as unknown as Machine));
   }
 
   async run(): Promise<void> {
-    for (let step = 0; step < STEPS; step += 1) {
-      this.#step();
-      await idle();
-      this.#check();
+    try {
+      for (let step = 0; step < STEPS; step += 1) {
+        this.#step();
+        await idle();
+        this.#check();
+      }
+    } finally {
+      for (const machine of this.#machines) this.#stop(machine);
     }
-    for (const machine of this.#machines) this.#stop(machine);
     await Promise.all(this.#running.values());
     this.#check();
   }
@@ -70,53 +73,64 @@ class History {
     const chance = this.#chance;
     const machine = chance.pick(this.#machines);
     const links = [...this.#links.values()].filter((link) => link.length > 0);
-    const saving = this.#machines.filter(({ saves }) => saves.length > 0);
+    const saving = this.#machines.filter(({ saves }) => saves.some((end) => !this.#stalled.has(end)));
     const isStill = links.length + saving.length + this.#due.length === 0;
     const roll = chance.between(0, 200);
+    if (isStill && roll % 3 === 0) this.#stalled.clear();
     // Crashes matter most while a share is being saved.
     if (roll < (saving.length > 0 ? 12 : 1)) this.#crash(machine);
     else if (roll === 199 || (isStill && roll % 2 === 0 && this.#running.size > 0))
       chance.pick([...this.#running.keys()])?.abort();
-    else if (roll > 194 || isStill) this.#ask(chance.between(0, 5) === 0 ? 'sign' : 'refresh');
+    else if (roll > 194 || isStill) this.#ask();
     else if (this.#due.length > 0 && (roll > 130 || links.length === 0))
       this.#due.splice(chance.between(0, this.#due.length), 1)[0]!();
     else if (saving.length > 0 && (roll < 50 || links.length === 0))
-      chance.pick(saving).saves.shift()!(
+      chance.pick(saving).saves.pop()!(
         roll % 8 > 0 ? 'written' : chance.pick(['lost', 'written, but failed'] as const),
       );
     else for (const deliver of chance.pick(links)?.splice(0, chance.between(1, 4)) ?? []) deliver();
   }
 
-  #ask(kind: 'sign' | 'refresh'): void {
+  #ask(): void {
+    const hasShares = this.#team.disks.size === this.#machines.length;
+    if (!hasShares && this.#running.size + this.#due.length > 0) return;
+    // A key of which a party has no share is given up.
+    if (!hasShares) this.#team.disks.clear();
+    // A signing after a refresh needs a setup, which takes as long as 50 refreshes.
+    const later = this.#chance.between(0, 16) === 0 ? 'sign' : 'refresh';
+    const kind: Kind = hasShares ? later : 'keygen';
     const session = this.#team.newSession();
     for (const machine of kind === 'sign' ? this.#machines.slice(0, 2) : this.#machines)
       this.#due.push(() => this.#call(machine, kind, session));
   }
 
-  #call({ name, party, saves }: Machine, kind: 'sign' | 'refresh', session: string): void {
+  #call({ name, party, saves }: Machine, kind: Kind, session: string): void {
     const controller = new AbortController();
-    const options = { session, signal: controller.signal, share: this.#team.saved(name), timeout: 600_000 };
-    const save = (share: Uint8Array) =>
-      new Promise<void>((resolve, reject) =>
+    const options = { session, signal: controller.signal, timeout: 600_000 };
+    const [share, parties] = [this.#team.saved(name), this.#team.names];
+    const save = (bytes: Uint8Array) =>
+      new Promise<void>((resolve, reject) => {
         saves.push((outcome) => {
-          if (outcome !== 'lost') this.#team.disks.set(name, share);
+          if (outcome !== 'lost') this.#team.disks.set(name, bytes);
           if (outcome === 'written') resolve();
           else reject(new Error('the disk has failed'));
-        }),
-      );
+        });
+        if (this.#chance.between(0, 4) === 0) this.#stalled.add(saves.at(-1));
+      });
     const signed = (signature: Signature): void => {
-      assertValid('P-256', this.#publicKey, signature);
+      if (this.publicKey) assertValid('P-256', this.publicKey, signature);
       this.seen.signed += 1;
     };
-    const refreshed = ({ publicKey }: Key): void => {
-      assert.deepEqual(publicKey, this.#publicKey);
+    const refreshed = (): void => {
       this.seen.refreshed += 1;
     };
-    const call =
-      kind === 'sign'
-        ? party.sign({ ...options, digest: DIGEST, signers: this.#team.names.slice(0, 2) }).then(signed)
-        : party.refresh({ ...options, save }).then(refreshed);
-    const ended = call
+    const calls = {
+      keygen: () => party.keygen({ ...options, curve: 'P-256', parties, threshold: 2, save }).then(() => {}),
+      sign: () =>
+        party.sign({ ...options, share, digest: DIGEST, signers: parties.slice(0, 2) }).then(signed),
+      refresh: () => party.refresh({ ...options, share, save }).then(refreshed),
+    };
+    const ended = calls[kind]()
       .catch((error: MpcError) => {
         const cause = error.code === 'UNDECIDED' ? (error.cause as MpcError) : error;
         if (!EXPECTED.includes(cause.code)) this.#faults.push(error);
@@ -160,14 +174,17 @@ class History {
     this.seen.crashes += 1;
   }
 
-  #lastChecked = '';
-
   #check(): void {
     assert.deepEqual(this.#faults, []);
     const team = this.#team;
-    const disks = team.names.map((name) => toHex(team.saved(name).subarray(-16))).join();
+    const disks = Array.from(team.disks.values(), (share) => toHex(share.subarray(-16))).join();
     if (disks === this.#lastChecked) return;
     this.#lastChecked = disks;
+    for (const [name, share] of team.disks) {
+      using held = readShare(share, name);
+      if (!held.pending) this.publicKey ??= publicKeyOf(held);
+    }
+    if (!this.publicKey) return;
     const [first, ...others] = team.names.map((name) =>
       sharingsIn(team.saved(name), name).map(({ shid }) => toHex(shid)),
     );
@@ -185,11 +202,10 @@ test('no history of calls, delays, failed saves and crashes loses the key', asyn
   const totals = { refreshed: 0, signed: 0, unconfirmed: 0, crashes: 0 };
   for (let k = 0; k < HISTORIES; k += 1) {
     using team = new Team(['alice', 'bob', 'carol'].slice(0, 2 + (k % 2)));
-    const publicKey = await team.keygen('P-256', 2);
-    const history = new History(chance, team, publicKey);
+    const history = new History(chance, team);
     await history.run();
     for (const what of Object.keys(totals) as (keyof typeof totals)[]) totals[what] += history.seen[what];
-    assert.deepEqual(await team.refresh(), publicKey);
+    if (history.publicKey) assert.deepEqual(await team.refresh(), history.publicKey);
   }
   assert.equal(Secret.live, before);
   for (const [what, number] of Object.entries(totals)) {

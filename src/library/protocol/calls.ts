@@ -4,12 +4,13 @@
  */
 import { whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
-import { printable, quoted } from '../../core/untrusted.js';
+import { quoted } from '../../core/untrusted.js';
 import type { Network } from '../../protocol/session/network.js';
 import type { Run } from '../../protocol/session/run.js';
 import { type SessionOptions, withSession } from '../../protocol/session/session.js';
 import { SessionRouter } from '../../protocol/session/session-router.js';
 import { checkArgument, isArrayBuffer, isBytes } from '../arguments.js';
+import { abortedBy, explained, messageOf, notBytes, timedOut } from './errors.js';
 import type { CheckedCall } from './options.js';
 import type { Transport } from './types.js';
 
@@ -35,6 +36,8 @@ export interface Call {
   bar(error: MpcError): void;
 }
 
+type Failure = Pick<MpcError, 'code' | 'message' | 'culprits'>;
+
 interface Running {
   readonly controller: AbortController;
   parties: readonly PartyName[];
@@ -48,7 +51,7 @@ export class Calls {
   readonly #router: SessionRouter;
   readonly #running = new Map<string, Running>();
   /** The latest ended calls, oldest first, with the errors of those that have failed. */
-  readonly #ended = new Map<string, MpcError | undefined>();
+  readonly #ended = new Map<string, Failure | undefined>();
   readonly #barred = new Map<PartyName, MpcError>();
   /** The last message to each peer that the transport has not taken yet. */
   readonly #sending = new Map<PartyName, Promise<unknown>>();
@@ -77,7 +80,10 @@ export class Calls {
     };
     this.#router = new SessionRouter(network, {
       earlyOperations: PREFIXES.length * MAX_RUNNING,
-      refuse: (operation) => this.#ended.get(operation.slice(PREFIXES[0].length)),
+      refuse: (operation) => {
+        const failure = this.#ended.get(operation.slice(PREFIXES[0].length));
+        return failure && new MpcError(failure.code, failure.message, failure);
+      },
     });
   }
 
@@ -128,7 +134,7 @@ export class Calls {
     const operations = PREFIXES.map((prefix) => prefix + session);
     return {
       signal,
-      bar: (error) => this.#blame(error, running.parties),
+      bar: (error) => this.#barCulprits(error),
       session: async (options, body) => {
         running.parties = options.parties;
         for (const party of options.parties) if (this.#barred.has(party)) throw this.#barred.get(party);
@@ -136,32 +142,19 @@ export class Calls {
         try {
           return await withSession(this.#router, { ...options, ...own }, body);
         } catch (error) {
-          throw this.#blame(asMpcError(error), options.parties);
+          const peers = options.parties.filter((party) => party !== this.#router.network.self);
+          throw explained(asMpcError(error), peers);
         }
       },
     };
   }
 
-  /** Bars the peers that `error` proves to have cheated, and returns the error that the caller gets. */
-  #blame(error: MpcError, parties: readonly PartyName[]): MpcError {
-    const failure = error.code === 'UNDECIDED' ? asMpcError(error.cause) : error;
-    const peers = parties.filter((party) => party !== this.#router.network.self);
-    // Some checks show only that somebody has cheated. With one peer, that is enough to name it.
-    const named = failure.code === 'EQUIVOCATION' && peers.length === 1;
-    if (failure.code !== 'PROTOCOL' && !named) return error;
-    const culprits = named ? peers : failure.culprits;
-    const message = named
-      ? `${peers} broke the protocol: ${failure.message.replace(/: someone .*/, '')}`
-      : failure.message;
-    const cheated = new MpcError('PROTOCOL', message, { culprits, hint: BARRED_HINT });
-    for (const peer of culprits) this.#bar(peer, cheated);
-    if (failure === error) return cheated;
-    const details = { culprits, hint: error.hint, cause: cheated };
-    return new MpcError(
-      'UNDECIDED',
-      error.message.replace(failure.message, () => message),
-      details,
-    );
+  #barCulprits(error: MpcError): void {
+    const { code, message, culprits } = error.code === 'UNDECIDED' ? asMpcError(error.cause) : error;
+    const hint =
+      'this party object makes no further call with that peer; find the cause, then create another';
+    if (code === 'PROTOCOL')
+      for (const peer of culprits) this.#bar(peer, new MpcError(code, message, { culprits, hint }));
   }
 
   #bar(peer: PartyName, error: MpcError): void {
@@ -172,13 +165,20 @@ export class Calls {
 
   #end(session: string, failure: MpcError | undefined): void {
     this.#running.delete(session);
-    this.#ended.set(session, failure);
+    // The error itself would keep the memory of its session alive, through its stack and its cause.
+    this.#ended.set(
+      session,
+      failure && { code: failure.code, message: failure.message, culprits: failure.culprits },
+    );
     const [oldest = session] = this.#ended.keys();
     if (this.#ended.size > REMEMBERED_CALLS) this.#ended.delete(oldest);
     if (failure) for (const prefix of PREFIXES) this.#router.refuseEarly(prefix + session);
   }
 
-  /** Hands over one message at a time, so that an asynchronous transport keeps their order. */
+  /**
+   * Hands over one message at a time, so that an asynchronous transport keeps their order. A failure also
+   * fails the messages that wait behind it: the peer would take a gap for cheating.
+   */
   #send(to: PartyName, bytes: Uint8Array): Promise<void> {
     const sent = Promise.resolve(this.#sending.get(to)).then(async () => {
       try {
@@ -190,40 +190,15 @@ export class Calls {
         throw new MpcError('PEER_LEFT', `sending to ${to} has failed`, { cause, hint });
       }
     });
-    const settled: Promise<unknown> = sent
-      .catch(() => {})
-      .then(() => this.#sending.get(to) === settled && this.#sending.delete(to));
-    this.#sending.set(to, settled);
-    return sent;
+    this.#sending.set(to, sent);
+    return sent.finally(() => this.#sending.get(to) === sent && this.#sending.delete(to));
   }
 
   /** Waits until the transport has the call's last messages, because the caller may close it next. */
   #flush({ parties, controller }: Running): Promise<unknown> {
     return Promise.race([
-      Promise.all(parties.map((party) => this.#sending.get(party))),
+      Promise.allSettled(parties.map((party) => this.#sending.get(party))),
       new Promise((resolve) => whenAborted(controller.signal, resolve)),
     ]);
   }
 }
-
-export const messageOf = (cause: unknown): string => printable(asMpcError(cause).message);
-
-const BARRED_HINT =
-  'this party object makes no further call with that peer; before you create a new one, check the peer, ' +
-  'and that the transport loses, changes and reorders nothing';
-
-const notBytes = (from: PartyName): MpcError =>
-  new MpcError('USAGE', `the transport has delivered a message from ${from} that is not bytes`, {
-    hint: "pass on a Uint8Array or an ArrayBuffer; give a WebSocket the binaryType 'arraybuffer'",
-  });
-
-const timedOut = (message: string, cause?: unknown): MpcError =>
-  new MpcError('TIMEOUT', message, {
-    cause,
-    hint: 'check that every participant makes this call with the same session id, and gets its messages',
-  });
-
-const abortedBy = (reason: unknown): MpcError =>
-  (reason as Error | undefined)?.name === 'TimeoutError'
-    ? timedOut('the signal has timed out', reason)
-    : new MpcError('INTERRUPTED', 'the call was aborted', { cause: reason });

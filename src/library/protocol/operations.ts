@@ -1,6 +1,6 @@
 /** Key generation, signing and refresh of one party object (docs/security/protocol.md §9, the library). */
 import { equalBytes, toHex } from '../../core/bytes.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
+import type { MpcError, PartyName } from '../../core/errors.js';
 import { parsePolicy } from '../../crypto/access/policy.js';
 import { type Curve, curveByName } from '../../crypto/curve/curve.js';
 import { dkg, dkgRounds } from '../../protocol/dkg.js';
@@ -15,11 +15,11 @@ import { setup, setupRounds } from '../../protocol/setup.js';
 import { confirmShare, shareProofRound } from '../../protocol/share-proof.js';
 import { reserveItems, sign, signRounds } from '../../protocol/sign.js';
 import { checkArgument } from '../arguments.js';
-import { type Call, messageOf } from './calls.js';
-import { KeyUse } from './key-users.js';
+import type { Call } from './calls.js';
+import { Saving } from './saving.js';
 import { chooseSetupRounds, Setups } from './setups.js';
-import { type HeldShares, publicKeyOf, readShare, writeShare } from './share.js';
-import type { Key, KeygenOptions, RefreshOptions, Save, Signature, SignOptions } from './types.js';
+import { type HeldShares, readShare, writeShare } from './share.js';
+import type { Key, KeygenOptions, RefreshOptions, Signature, SignOptions } from './types.js';
 
 export const oldShareRound = (curve: Curve): ReturnType<typeof shareProofRound> =>
   shareProofRound(curve, 'old sharing');
@@ -47,10 +47,14 @@ export class Operations {
       policy: parsePolicy({ threshold, of: parties }, parties),
     };
     const descriptor = { call: 'keygen', curve: options.curve, threshold };
+    using saving = new Saving(save);
     using share = await call.session({ parties, descriptor, rounds: dkgRounds(params) }, (run) =>
-      dkg(run, params, (made) => saveUnconfirmed(run, save, writeShare([made], true))),
+      dkg(run, params, (made) => {
+        saving.lock(made);
+        return saving.unconfirmed(run, writeShare([made], true));
+      }),
     );
-    return await saveConfirmed(save, share);
+    return await saving.confirmed(share);
   }
 
   async sign(call: Call, options: SignOptions): Promise<Signature> {
@@ -58,8 +62,6 @@ export class Operations {
     using held = readShare(options.share, this.#self);
     const { curve, keyId, publicKey } = held.sharing;
     const parties = signersOf(held.sharing, options.signers);
-    using key = new KeyUse(held.shares[0]!);
-    await key.toSign(call.signal);
     using setups = this.#setups.use(held.sharing, parties);
 
     const agreed = { call: 'sign', key: printId(keyId), digest: toHex(digest) };
@@ -74,20 +76,19 @@ export class Operations {
     const multiplication = otMultiplication(curve);
     const descriptor = { ...agreed, setup: found ? toHex(found.sid) : 'new' };
     const rounds = signingRounds(curve, !found);
-    const signatures = await call.session(
-      { parties, descriptor, sharings: [share.sharing], rounds },
-      async (run) => {
-        const pairwise = found ?? setups.keep(await setup(run, multiplication), share.sharing);
-        // This check can outlive its session, and nobody may learn its result before the peer is barred.
-        pairwise.multiplication.beforeVoid = (peer) =>
-          call.bar(brokeProtocol([peer], 'the check of its oblivious transfers fails'));
-        using presignature = (await presign(run, { share, setup: pairwise, multiplication }))[0]!;
-        setups.endTurn();
-        using reserved = reserveItems([{ presignature, digest, publicKey }]);
-        return await sign(run, { reserved, receivers: parties, gate: async () => {} });
-      },
-    );
-    const { der, compact, r, s, recovery } = signatures![0]!;
+    const signing = call.session({ parties, descriptor, sharings: [share.sharing], rounds }, async (run) => {
+      const pairwise = found ?? setups.keep(await setup(run, multiplication), share.sharing);
+      // This check can outlive its session, and nobody may learn its result before the peer is barred.
+      pairwise.multiplication.beforeVoid = (peer) =>
+        call.bar(brokeProtocol([peer], 'the check of its oblivious transfers fails'));
+      using presignature = (await presign(run, { share, setup: pairwise, multiplication }))[0]!;
+      setups.endTurn();
+      using reserved = reserveItems([{ presignature, digest, publicKey }]);
+      return await sign(run, { reserved, receivers: parties, gate: async () => {} });
+    });
+    // Only this session uses secrets that a cheater could learn by trying again: those of the setup.
+    signing.catch((error: MpcError) => call.bar(error));
+    const { der, compact, r, s, recovery } = (await signing)![0]!;
     return { der: der.slice(), compact: compact.slice(), r, s, recovery };
   }
 
@@ -95,8 +96,8 @@ export class Operations {
     using held = readShare(share, this.#self);
     const { curve, keyId, parties, epoch } = held.sharing;
     const id = printId(keyId);
-    using key = new KeyUse(held.shares[0]!);
-    await key.toRefresh(call.signal);
+    using saving = new Saving(save);
+    saving.lock(held.shares[0]!);
     checkArgument(
       epoch >= (this.#savedEpochs.get(id) ?? 0),
       'the share is out of date: a refresh has saved a newer one, which this call would overwrite',
@@ -107,20 +108,19 @@ export class Operations {
     using refreshed = await call.session(
       { parties, descriptor, sharings: sharingsOf(held), rounds },
       async (run) => {
-        key.refreshHasBegun();
         const old = chosenShare(run, held);
         // These proofs complete a key generation or a refresh that was cut off.
         await confirmShare(run, oldShareRound(curve), 'holding', old);
         return await refreshWithoutSetup(run, old, async (made) => {
           // The unconfirmed shares stay too, in case a peer has completed their refresh.
           const unconfirmed = [made, ...held.shares.slice(0, held.shares.indexOf(old))];
-          await saveUnconfirmed(run, save, writeShare([...unconfirmed.slice(0, MAX_SHARINGS - 1), old]));
+          await saving.unconfirmed(run, writeShare([...unconfirmed.slice(0, MAX_SHARINGS - 1), old]));
           this.#savedEpochs.set(id, made.sharing.epoch);
         });
       },
     );
     this.#setups.drop(keyId);
-    return await saveConfirmed(save, refreshed);
+    return await saving.confirmed(refreshed);
   }
 
   close(): void {
@@ -144,32 +144,4 @@ function signersOf(
     `choose them from ${parties.join(', ')}`,
   );
   return signers;
-}
-
-async function store(save: Save, share: Key['share'], hint: string): Promise<void> {
-  try {
-    await save(share);
-  } catch (cause) {
-    throw new MpcError('FILE', `save has failed: ${messageOf(cause)}`, { cause, hint });
-  }
-}
-
-/** Saves a new share before this party confirms it. From then on the peers may depend on that share. */
-async function saveUnconfirmed(run: Run, save: Save, share: Key['share']): Promise<void> {
-  await store(save, share, 'repair the storage, and call again; nothing has changed');
-  run.onFailure(
-    (cause) =>
-      new MpcError('UNDECIDED', `the peers may already use the new shares: ${cause.message}`, {
-        cause,
-        culprits: cause.culprits,
-        hint: 'keep what save has stored: it signs whatever the peers have done, and refresh completes it',
-      }),
-  );
-}
-
-/** Saves a share that all parties have confirmed, without the older ones. */
-async function saveConfirmed(save: Save, share: KeyShare): Promise<Key> {
-  const hint = 'keep what save has stored before: it signs, and refresh completes it';
-  await store(save, writeShare([share]), hint);
-  return { share: writeShare([share]), publicKey: publicKeyOf({ sharing: share.sharing, pending: false }) };
 }

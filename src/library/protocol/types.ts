@@ -26,7 +26,7 @@ export interface PartyOptions {
 export interface CallOptions {
   /**
    * An id that all participants give to this call, and to no other: up to 100 printable ASCII characters. It
-   * only routes messages, and need not be secret or random.
+   * only routes messages.
    */
   readonly session: string;
   /** Ends the call with `INTERRUPTED`, or with `TIMEOUT` if it comes from `AbortSignal.timeout`. */
@@ -82,7 +82,7 @@ export interface Signature {
   readonly recovery: number;
 }
 
-/** Every failure is an `MpcError`. Its `culprits` are the peers that have cheated, left or stayed silent. */
+/** Every failure is an `MpcError`. Its `culprits` are the peers known to have cheated or stayed away. */
 export interface Party {
   /** Creates a key with all of `parties`. */
   keygen(options: KeygenOptions): Promise<Key>;

@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { Secret } from '#src/core/bytes.js';
 import * as library from '#src/library/protocol/protocol.js';
@@ -28,6 +29,7 @@ for (const curve of ['secp256k1', 'P-256'] as const)
     const before = Secret.live;
     {
       using team = new Team();
+      team.intercept = (_from, _to, bytes) => void assert.ok(bytes.length < 64_000);
       const publicKey = await team.keygen(curve);
       assert.deepEqual(team.at('bob').publicKey(team.saved('bob')), publicKey);
       const signature = await team.sign();
@@ -39,8 +41,9 @@ for (const curve of ['secp256k1', 'P-256'] as const)
 
       team.disks.set('alice', old);
       for (const error of await Promise.all(team.each((name, call) => errorOf(team.signAt(name, call))))) {
-        assert.equal(error.code, 'DISAGREEMENT');
+        assert.deepEqual([error.code, error.culprits], ['DISAGREEMENT', []]);
         assert.match(error.message, /no sharing is held by every party/);
+        assert.match(error.hint!, /the share that was saved last/);
       }
     }
     assert.equal(Secret.live, before);
@@ -191,6 +194,20 @@ test('closing a party ends its calls at once, and refuses later ones', async () 
   assert.equal((await errorOf(team.keygenAt('alice', { session: 'two' }))).message, 'this party is closed');
 });
 
+test('a failed call is remembered without the memory of its session', async () => {
+  setFlagsFromString('--expose-gc');
+  using team = new Team();
+  const abort = async (): Promise<WeakRef<object>> => {
+    const reason = {};
+    await errorOf(team.keygenAt('alice', { session: 'one', signal: AbortSignal.abort(reason) }));
+    return new WeakRef(reason);
+  };
+  const reason = await abort();
+  await idle();
+  runInNewContext('gc')();
+  assert.equal(reason.deref(), undefined);
+});
+
 test('a failed save names its cause only to its own party, and no share is lost', async () => {
   using team = new Team();
   const publicKey = await team.keygen();
@@ -210,10 +227,10 @@ test('a failed save names its cause only to its own party, and no share is lost'
         (error: Error) => error.message,
       ),
     ]);
-    assert.deepEqual(
-      [own.code, own.message, own.cause],
-      ['FILE', `save has failed: ${cause.message}`, cause],
-    );
+    // After the second save, the peers have finished.
+    assert.equal(own.code, failsAt === 1 ? 'FILE' : 'UNDECIDED');
+    const failure = failsAt === 1 ? own : (own.cause as Error);
+    assert.deepEqual([failure.message, failure.cause], [`save has failed: ${cause.message}`, cause]);
     assert.match(theirs, failsAt === 1 ? /alice aborted; it reports FILE: "a file cannot be/ : /^done$/);
     assertValid('P-256', publicKey, await team.sign());
   }

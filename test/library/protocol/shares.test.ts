@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { concatBytes, fromHex } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
 import { REPOSITORY } from '../../support/processes/command.js';
-import { assertValid, errorOf, Team } from '../../support/protocol/library.js';
+import { assertValid, errorOf, idle, Team } from '../../support/protocol/library.js';
 
 interface Fixture {
   readonly what: string;
@@ -77,10 +77,9 @@ test('a call with a damaged share saves nothing, and its peer does not wait for 
   const damaged = team.saved('alice').subarray(0, -1);
   for (const kind of ['signAt', 'refreshAt'] as const) {
     const session = team.newSession();
-    const errors = await Promise.all([
-      errorOf(team[kind]('bob', { session })),
-      errorOf(team[kind]('alice', { session, share: damaged })),
-    ]);
+    const waiting = errorOf(team[kind]('bob', { session, timeout: 5000 }));
+    await idle();
+    const errors = await Promise.all([waiting, errorOf(team[kind]('alice', { session, share: damaged }))]);
     assert.deepEqual(
       errors.map(({ code }) => code),
       ['PEER_ABORTED', 'FILE'],
