@@ -44,6 +44,9 @@ async function addIds(folder: string): Promise<void> {
   const newest = store.names().at(-1)!;
   const [paid, progress] = [store.get(newest)!, store.progressOf(newest)!];
   const binding = boundOf(paid)!;
+  const final = { ...progress, mined: { ...progress.mined!, final: true as const } };
+  // A start reads all claims that have changed since the oldest one that is not final.
+  store.setProgress(newest, final);
   for (let n = 1; n <= IDS; n += 1) {
     const claim: Claim = {
       ...paid,
@@ -57,7 +60,7 @@ async function addIds(folder: string): Promise<void> {
       accepted: { ballot: paid.promised, binding: { ...binding, nonce: binding.nonce + n } },
     };
     store.put(claim, PARTY);
-    store.setProgress(nameOf(claim.order), { ...progress, mined: { ...progress.mined!, final: true } });
+    store.setProgress(nameOf(claim.order), final);
     if (n % IDS_PER_SYNC === 0) journal.sync();
   }
   // A daemon that has followed these payments knows that they are finished.
