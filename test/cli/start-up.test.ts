@@ -33,6 +33,7 @@ test('help loads only the command-line code', async () => {
     'core/errors',
     'core/json',
     'core/payment',
+    'core/platform/node',
     'core/request-states',
     'core/saved-text',
     'core/similar',

@@ -18,7 +18,7 @@ async function packagesOf(path: string): Promise<string[]> {
   return packagesIn(stdout);
 }
 
-const CURVES = ['@noble/curves', '@noble/hashes', 'bigint-crypto-utils'];
+const CURVES = ['@noble/curves', '@noble/hashes'];
 
 test('a thread reads no messages or files, and loads nothing for that', async () => {
   assert.deepEqual(await packagesOf('protocol/compute/worker.js'), []);
