@@ -374,7 +374,9 @@ export class Claims implements Disposable {
     // The leader has accepted before it has called, so among three holders this vote completes a majority.
     const isChosen = step === 'accept' && from !== this.#context.self && majorityOf(holders) <= 2;
     this.store.put(isChosen && !next.isChosen ? { ...next, isChosen } : next, from);
-    return { agrees: true, claim: step === 'promise' && next.accepted ? next : undefined, isLeading };
+    // A leader that comes second takes over the chosen claim, so that all holders describe the payment alike.
+    const isNews = step === 'promise' ? next.accepted : stored?.isChosen;
+    return { agrees: true, claim: isNews ? next : undefined, isLeading };
   }
 
   /** Returns the claim of another payment that stands in the way. Only a binding keeps a binding away. */

@@ -109,3 +109,6 @@ test('a payment whose limit was used up during its interrupted signing fails, an
 
 test('a signing that only a signer with a full disk could finish is given up in time', () =>
   assertNothingNew(3_004_665));
+
+test('two leaders that bind one payment to the same nonce describe it alike', () =>
+  assertNothingNew(3_006_266));
