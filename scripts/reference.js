@@ -6,6 +6,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Help } from 'commander';
 import { z } from 'zod';
+import { operationResult, resultSchemaOf } from '../dist/api/operation-result.js';
+import { COMMANDS } from '../dist/api/schemas.js';
 import {
   approvalPolicySchema,
   approverSchema,
@@ -22,8 +24,6 @@ import { RISK_FLAGS } from '../dist/content/risk-flags.js';
 import { ERROR_CODES, UNDECIDED_PAYMENT } from '../dist/core/errors.js';
 import { STEPS } from '../dist/party/events.js';
 import { operationOf } from '../dist/party/operations/table.js';
-import { operationResult, resultSchemaOf } from '../dist/service/operation-result.js';
-import { COMMANDS } from '../dist/service/schemas.js';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 

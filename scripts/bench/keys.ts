@@ -6,7 +6,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { toHex } from '#src/core/bytes.js';
-import { describeKeys } from '#src/service/describe.js';
+import { describeKeys } from '#src/service/describe/describe.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { newHeader } from '#src/storage/keystore/header.js';

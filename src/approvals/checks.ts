@@ -11,13 +11,13 @@ import { normalizedAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { memoized } from '../core/memoized.js';
-import { ANY, BASIC_FUNCTIONS } from './call-conditions.js';
-import { expand, itemsOf, meansOwn } from './comparisons.js';
-import { CONTENT_ROWS, type ConditionName } from './conditions.js';
-import { hasLimit } from './limits.js';
 import { seenAs } from './lists.js';
+import { fieldOfRole, usersOf } from './people/users.js';
 import type { ApprovalPolicy, Budget, Passkey, PasskeySite, Rule } from './policy.js';
-import { fieldOfRole, usersOf } from './users.js';
+import { ANY, BASIC_FUNCTIONS } from './rules/call-conditions.js';
+import { expand, itemsOf, meansOwn } from './rules/comparisons.js';
+import { CONTENT_ROWS, type ConditionName } from './rules/conditions.js';
+import { hasLimit } from './spending/limits.js';
 
 /**
  * Returns the approvers whose approvals count for a rule, without duplicates. If `including` reserves all of

@@ -12,8 +12,8 @@ import { type ConfigProblem, rule, show } from '../config/json-file.js';
 import { normalizedAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { hasPairedBrackets, isDisplayName, skeleton } from '../core/display-name.js';
-import type { NamedLists } from './comparisons.js';
 import { text, textField } from './fields.js';
+import type { NamedLists } from './rules/comparisons.js';
 
 const MAX_NAME = 60;
 /** Matches the start of an address, even if the address is shortened. */

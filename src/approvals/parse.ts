@@ -18,10 +18,9 @@ import { toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
-import { rangeSchema } from './call-conditions.js';
+import { withoutNames } from './authoring/json-edits.js';
 import { checksumProblems, problemsOf } from './checks.js';
 import { hoursSchema } from './fields.js';
-import { withoutNames } from './json-edits.js';
 import { listProblems, namedItemSchema, namesIn, textsIn } from './lists.js';
 import {
   type ApprovalPolicy,
@@ -37,8 +36,9 @@ import {
   testSchema,
   viewerSchema,
 } from './policy.js';
-import { withSolanaChain } from './solana-chain.js';
-import { hintForSshWord } from './ssh-conditions.js';
+import { rangeSchema } from './rules/call-conditions.js';
+import { withSolanaChain } from './rules/solana-chain.js';
+import { hintForSshWord } from './rules/ssh-conditions.js';
 
 const words: FileErrorTexts = {
   fieldsAt: (path) => {

@@ -4,18 +4,7 @@
  * anything that no rule allows is denied. Its budgets restrict what the rules allow. The order of the rules
  * does not matter. docs/approvals/approvers.md describes the file.
  *
- * This folder parses, checks, edits and evaluates the approval policy. Its main files are:
- *
- * - Parsing and validation: parse.ts, checks.ts, flaws.ts and warnings.ts.
- * - Evaluation of a request: rules.ts, with the table of conditions in conditions.ts. parts.ts and
- *   call-assignment.ts handle contract calls inside a message. including.ts handles required approvers.
- * - Budgets and spend totals: budgets.ts, spending.ts, spend-entries.ts and replacements.ts.
- * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and enrolments.ts tracks new
- *   passkeys.
- * - Policy changes: draft.ts, edits.ts and move.ts create them. changes.ts and sentences.ts describe them in
- *   words.
- * - Offline verification of audit logs: recorded-approvals.ts, recorded-conditions.ts and
- *   recorded-freezes.ts.
+ * This folder parses, checks, edits and evaluates the approval policy.
  */
 import { z } from 'zod';
 import { catalogShape } from '../config/catalog.js';
@@ -25,15 +14,6 @@ import { chainId } from '../config/token-list.js';
 import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
 import { isKeyName } from '../storage/keystore/attributes.js';
-import { riskFlagList } from './call-conditions.js';
-import type { NamedLists } from './comparisons.js';
-import {
-  CONTENT_CONDITIONS,
-  type ConditionName,
-  EXAMPLE_FACTS,
-  REQUEST_CONDITIONS,
-  ruleShapeOf,
-} from './conditions.js';
 import {
   amount,
   approverName,
@@ -49,7 +29,16 @@ import {
   title,
 } from './fields.js';
 import { listItem } from './lists.js';
-import { pathPattern } from './paths.js';
+import { riskFlagList } from './rules/call-conditions.js';
+import type { NamedLists } from './rules/comparisons.js';
+import {
+  CONTENT_CONDITIONS,
+  type ConditionName,
+  EXAMPLE_FACTS,
+  REQUEST_CONDITIONS,
+  ruleShapeOf,
+} from './rules/conditions.js';
+import { pathPattern } from './rules/paths.js';
 
 export const APPROVALS_FILE = 'approvals.json';
 export const MAX_POLICY_BYTES = 128 * 1024;

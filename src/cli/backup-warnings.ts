@@ -1,8 +1,9 @@
 /** Warnings about missing backups, for `status` and for the commands that create shares. */
+
+import type { CommandParams, CommandResult, Status } from '../api/schemas.js';
 import { MpcError } from '../core/errors.js';
 import { terminalSafe } from '../core/untrusted.js';
 import type { OperationName } from '../party/operations/table.js';
-import type { CommandParams, CommandResult, Status } from '../service/schemas.js';
 import { withSelf } from './with-self.js';
 
 type BackupStatusReport = Status['backups'];

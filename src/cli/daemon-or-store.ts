@@ -4,14 +4,14 @@
  */
 
 import { safeEncode } from 'zod';
+import { idempotencyKeyField } from '../api/durable-schemas.js';
+import type { OperationResult } from '../api/schemas.js';
 import { MpcError } from '../core/errors.js';
 import { type ControlClientOptions, runCommand } from '../endpoints/control/client.js';
 import { requestOperation, schemasOf } from '../endpoints/control/operations.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName, ParamsOf } from '../party/operations/table.js';
 import { noteField } from '../party/request-fields.js';
-import { idempotencyKeyField } from '../service/durable-schemas.js';
-import type { OperationResult } from '../service/schemas.js';
 import { warnOfMissingBackups } from './backup-warnings.js';
 import { findDaemon, whenDaemonIsUp } from './daemon.js';
 import { detach, requestDurable } from './durable.js';

@@ -3,11 +3,11 @@
  * socket, which is a local Unix socket.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { CommandName, CommandParams, CommandResult } from '../api/schemas.js';
 import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
 import { isDaemonRunning, runCommand } from '../endpoints/control/client.js';
 import { socketsOf } from '../endpoints/control/location.js';
-import type { CommandName, CommandParams, CommandResult } from '../service/schemas.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { requireSelf } from './party-command.js';
 import { settingsSource } from './party-files.js';

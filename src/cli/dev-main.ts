@@ -25,7 +25,7 @@ runSupervisor(async (config, store, log) => {
   const read = () => readFiles(options, self);
   const { cluster, settings } = read();
   const emit = humanSink(self, { write: log }, new BriefNarrator(self, (keyId) => storedName(store, keyId)));
-  const { serve } = await import('../endpoints/serve.js');
+  const { serve } = await import('../serve/serve.js');
   await serve({
     ...partyOptions({ self, cluster, emit }, options, context),
     logger: createLogger(self, options.logLevel, (_severity, line) => log(`${line}\n`)),

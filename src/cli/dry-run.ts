@@ -1,11 +1,11 @@
 /** Asks a daemon for a dry run, and prints the answer for `sign --dry-run` and `approvals check`. */
 
 import { z } from 'zod';
+import { COMMANDS, type CommandParams } from '../api/schemas.js';
 import { titled, withThousandsSeparators } from '../approvals/wording.js';
 import { MpcError } from '../core/errors.js';
 import { ask, type ControlClientOptions } from '../endpoints/control/client.js';
-import type { DryRunAnswer } from '../service/dry-run-answer.js';
-import { COMMANDS, type CommandParams } from '../service/schemas.js';
+import type { DryRunAnswer } from '../service/dry-run/dry-run-answer.js';
 import type { SharedOptions } from './options.js';
 import { printFolded, printJson } from './ui.js';
 

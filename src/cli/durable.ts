@@ -2,6 +2,8 @@
  * Submits durable requests and waits for them. A durable request continues after the command exits, and
  * across restarts of the daemon.
  */
+
+import type { OperationResult } from '../api/schemas.js';
 import { anyOf } from '../core/abort-signal.js';
 import { formatDuration } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
@@ -15,7 +17,6 @@ import {
 import { MAX_UNREACHABLE_MILLIS } from '../endpoints/poll.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName, ParamsOf } from '../party/operations/table.js';
-import type { OperationResult } from '../service/schemas.js';
 import { supersededBackupsLine } from './narrator.js';
 import type { SharedOptions } from './options.js';
 import type { PartyAccess } from './party-keys.js';

@@ -1,6 +1,7 @@
 /** Formats the warnings about earlier requests: a rejection of the same message, or a similar payment. */
+
+import type { RequestDescription } from '../api/schemas.js';
 import { folded, quotedText } from '../core/untrusted.js';
-import type { RequestDescription } from '../service/schemas.js';
 
 export const earlierRequestLines = (
   {

@@ -6,9 +6,9 @@
  * - The history in the state folder has the finished requests.
  */
 
+import { MAX_IDS } from '../api/waiting-schemas.js';
 import { MpcError } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
-import { MAX_IDS } from '../service/waiting-schemas.js';
 import type { StoredHistoryEntry } from '../storage/history/entry.js';
 import { search } from '../storage/history/search.js';
 import { askDaemon } from './daemon.js';

@@ -1,5 +1,5 @@
 /** Describes the freezes of a key for the command line. */
-import type { FrozenDescription } from '../service/freeze-schemas.js';
+import type { FrozenDescription } from '../api/freeze-schemas.js';
 
 /**
  * Returns one line for each operator or approver who has frozen the key, and a last line that says whether

@@ -3,12 +3,12 @@
  * requester's note and the messages. This file fetches that content and formats it.
  */
 
+import type { CommandResult } from '../api/schemas.js';
 import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { describe } from '../content/content.js';
 import { riskFlagLines } from '../content/risk-flag-words.js';
 import { folded, legible, quotedText } from '../core/untrusted.js';
 import { runCommand } from '../endpoints/control/client.js';
-import type { CommandResult } from '../service/schemas.js';
 import { findDaemonOf } from './daemon.js';
 
 export type KeptRequestContent = Omit<CommandResult<'kept-request'>, 'event' | 'party' | 'id'>;

@@ -1,7 +1,7 @@
 /** Formats a long list of keys as a table, with one line for each key. */
 
+import type { KeyDescription } from '../api/schemas.js';
 import { policyWords } from '../crypto/access/policy-words.js';
-import type { KeyDescription } from '../service/schemas.js';
 
 /**
  * If there are at most this many keys, the commands `keys` and `status` describe each key separately. If

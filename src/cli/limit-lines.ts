@@ -1,7 +1,8 @@
 /** Builds the lines on the cluster's limits and budgets that `approvals show` prints. */
+
+import type { TotalFigure } from '../api/limit-schemas.js';
+import type { CommandResult } from '../api/schemas.js';
 import { withThousandsSeparators } from '../approvals/wording.js';
-import type { TotalFigure } from '../service/limit-schemas.js';
-import type { CommandResult } from '../service/schemas.js';
 
 export function limitLines({
   limits = [],

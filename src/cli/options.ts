@@ -2,6 +2,7 @@
 
 import { dirname, resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { Permission } from '../api/client-schemas.js';
 import type { MessageTypeName } from '../content/content.js';
 import { isMessageTypeName, MESSAGE_TYPE_NAMES } from '../content/message-type-names.js';
 import { ARITHMETICS, type ArithmeticName } from '../core/arithmetic-choice.js';
@@ -9,9 +10,8 @@ import type { NetworkName } from '../core/bitcoin-networks.js';
 import { parseDuration } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
-import type { ServiceControl } from '../endpoints/serve.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
-import type { Permission } from '../service/clients/clients.js';
+import type { ServiceControl } from '../serve/serve.js';
 import type { SubmitFlags } from './submit-flags.js';
 
 export const LOG_LEVELS = ['silent', 'error', 'warn', 'info', 'debug', 'trace'] as const;

@@ -1,6 +1,7 @@
 /** Tells the operator which parties a daemon cannot reach during an upgrade, because of their version. */
+
+import type { Status } from '../api/schemas.js';
 import { terminalSafe } from '../core/untrusted.js';
-import type { Status } from '../service/schemas.js';
 import { askDaemon } from './daemon.js';
 import type { CommandContext, SharedOptions } from './options.js';
 

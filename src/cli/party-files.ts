@@ -4,7 +4,7 @@ import { clusterParty, loadCluster, loadParties } from '../config/cluster.js';
 import { loadSettings, type SettingsSource } from '../config/settings.js';
 import type { PartyName } from '../core/errors.js';
 import { isPartyName } from '../crypto/access/policy.js';
-import type { ServeFiles } from '../endpoints/serve.js';
+import type { ServeFiles } from '../serve/serve.js';
 import { exists, readText } from '../storage/files/files.js';
 import { HEADER_FILE, parseHeader } from '../storage/keystore/header.js';
 import { type SharedOptions, stateFolder } from './options.js';

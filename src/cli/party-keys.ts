@@ -1,8 +1,9 @@
 /** The interface through which commands use a party's keys, with or without a daemon. */
+
+import type { CommandParams, CommandResult, OperationResult } from '../api/schemas.js';
 import type { PartyName } from '../core/errors.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName, ParamsOf } from '../party/operations/table.js';
-import type { CommandParams, CommandResult, OperationResult } from '../service/schemas.js';
 import type { CommandContext, SharedOptions } from './options.js';
 
 /** The properties of a key that a command may need in order to build the parameters of an operation. */

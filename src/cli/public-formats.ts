@@ -1,12 +1,12 @@
 /** The formats in which `keys export-public` writes a public key. */
 
+import type { CommandResult } from '../api/schemas.js';
 import { jwkOf } from '../content/jwk.js';
 import { algorithmOf, keyBlob } from '../content/ssh/wire.js';
 import { fromHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import type { CurveName } from '../crypto/curve/curve.js';
 import { compressed } from '../crypto/curve/public-key.js';
-import type { CommandResult } from '../service/schemas.js';
 
 export type PublicFormat = 'pem' | 'jwk' | 'jwks' | 'ssh' | 'solana';
 

@@ -1,6 +1,7 @@
 /** Outputs the signatures of `sign` and `requests --wait`: on the terminal, as JSON, or in files. */
+
+import type { OperationResult } from '../api/schemas.js';
 import { joined } from '../approvals/wording.js';
-import type { OperationResult } from '../service/schemas.js';
 import { checkNewFile, PUBLIC, writeNewFile } from '../storage/files/files.js';
 import type { SignatureFormat, SignatureOutput, SignatureWriter } from './signing.js';
 import { printResult } from './ui.js';

@@ -2,6 +2,7 @@
  * Builds the signing request from the options of `sign`, and encodes the signatures in the requested format.
  */
 
+import type { DescribedSignature } from '../api/schemas.js';
 import type { MessageTypeName } from '../content/message-type-names.js';
 import { fromHex } from '../core/bytes.js';
 import { invariant, type MpcError } from '../core/errors.js';
@@ -10,7 +11,6 @@ import { compressed } from '../crypto/curve/public-key.js';
 import { noSuchForm } from '../crypto/schnorr/no-such-form.js';
 import { usualHex } from '../crypto/signatures/fields.js';
 import type { ParamsOf } from '../party/operations/table.js';
-import type { DescribedSignature } from '../service/schemas.js';
 import { type MessageOptions, messagesOf } from './messages.js';
 import type { FindKey } from './party-keys.js';
 

@@ -3,8 +3,8 @@
  * things that are healthy.
  */
 
+import type { Status } from '../api/schemas.js';
 import { policyWords } from '../crypto/access/policy-words.js';
-import type { Status } from '../service/schemas.js';
 import { backupStatusLines } from './backup-warnings.js';
 import { byName, FEW_KEYS, remarksOf } from './keys-table.js';
 

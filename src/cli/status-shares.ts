@@ -8,8 +8,9 @@
  * - messages that a webhook has not taken
  * - scheduled refreshes
  */
+
+import type { Status } from '../api/schemas.js';
 import { formatPeriod } from '../core/duration.js';
-import type { Status } from '../service/schemas.js';
 
 type ShareStatusLine = readonly [name: string, text: string];
 type StaleShareStatus = NonNullable<Status['staleShares']>[number];

@@ -3,6 +3,7 @@
  * chooses between this file and the daemon.
  */
 
+import type { CommandParams, CommandResult } from '../api/schemas.js';
 import { clusterParty, loadCluster } from '../config/cluster.js';
 import { loadSetting } from '../config/settings.js';
 import { systemClock } from '../core/clock.js';
@@ -18,11 +19,10 @@ import { fingerprint } from '../protocol/backup/recipient.js';
 import { recipientFromText } from '../protocol/backup/trustees-file.js';
 import { WorkerPool } from '../protocol/compute/pool.js';
 import { printId } from '../protocol/key-share.js';
-import { ownBackupStatus } from '../service/backup-status.js';
-import { createBackup } from '../service/create-backup.js';
-import { describeKeys, describeOutcome, describePublicKey } from '../service/describe.js';
-import { freezeByOperator } from '../service/freezes.js';
-import type { CommandParams, CommandResult } from '../service/schemas.js';
+import { freezeByOperator } from '../service/approvals/freezes.js';
+import { ownBackupStatus } from '../service/backups/backup-status.js';
+import { createBackup } from '../service/backups/create-backup.js';
+import { describeKeys, describeOutcome, describePublicKey } from '../service/describe/describe.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { SHARE_CREATING_OPERATIONS } from './backup-warnings.js';
 import { partyOptions } from './party-command.js';

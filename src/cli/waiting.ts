@@ -1,9 +1,9 @@
 /** Prints what a request is waiting for, and prints it again whenever that changes. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { CommandResult } from '../api/schemas.js';
 import type { PartyName } from '../core/errors.js';
 import { folded, terminalSafe, WIDTH } from '../core/untrusted.js';
 import { runCommand } from '../endpoints/control/client.js';
-import type { CommandResult } from '../service/schemas.js';
 import { shortId } from './brief.js';
 import { withLimits } from './daemon.js';
 import type { SharedOptions } from './options.js';

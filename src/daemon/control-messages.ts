@@ -12,9 +12,9 @@
  */
 
 import { z } from 'zod';
-import { receivedApprovalSchema } from '../approvals/assertion.js';
-import { firstUse } from '../approvals/enrolments.js';
 import { gateRecordsSchema } from '../approvals/gate-records.js';
+import { receivedApprovalSchema } from '../approvals/people/assertion.js';
+import { firstUse } from '../approvals/people/enrolments.js';
 import {
   bytesField,
   compiled,

@@ -5,7 +5,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { reportedOrigin } from '../approvals/own-console.js';
+import { reportedOrigin } from '../approvals/authoring/own-console.js';
 import { type ClusterConfig, clusterParty, partiesOf } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import { fromHex, randomBytes } from '../core/bytes.js';

@@ -3,6 +3,7 @@
  * daemons treat them like any other approvers.
  */
 import { setTimeout } from 'node:timers/promises';
+import type { CommandResult } from '../api/schemas.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { quoted } from '../core/untrusted.js';
@@ -10,7 +11,6 @@ import type { Challenge } from '../endpoints/console/challenge.js';
 import { callLocalConsole } from '../endpoints/console/local-client.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { checkArgument, checkId, checkOptions, checkText, signalOf } from '../library/arguments.js';
-import type { CommandResult } from '../service/schemas.js';
 import type { ApprovalOptions, NextRequestOptions, RejectionOptions, WaitingRequest } from './decisions.js';
 import { PARTIES, socketIn } from './folder.js';
 import type { SoftwarePasskey } from './passkey.js';

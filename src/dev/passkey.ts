@@ -1,6 +1,6 @@
 /** A passkey in software, for the approvers of a throw-away cluster (WebAuthn Level 3, §6.3.3). */
 import { createHash, generateKeyPairSync, randomBytes, sign } from 'node:crypto';
-import type { Assertion } from '../approvals/assertion.js';
+import type { Assertion } from '../approvals/people/assertion.js';
 import type { Passkey } from '../approvals/policy.js';
 
 const ES256 = -7;

@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readApprovalPolicy } from '../approvals/flaws.js';
+import { readApprovalPolicy } from '../approvals/authoring/flaws.js';
 import { makeCertificates } from '../certificates/trial-ca.js';
 import { loadCluster } from '../config/cluster.js';
 import { APPROVE_ALSO_VALUES } from '../config/operations.js';

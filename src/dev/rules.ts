@@ -1,6 +1,6 @@
 /** Creates the approval policy of a throw-away cluster, and puts it in force. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { setAt } from '../approvals/json-edits.js';
+import { setAt } from '../approvals/authoring/json-edits.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { PARTIES, settingsIn, socketIn } from './folder.js';
 import type { ClusterPlan } from './messages.js';

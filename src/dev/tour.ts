@@ -4,8 +4,8 @@
  * Without them, the tour only signs transactions, and sends none.
  */
 import { setTimeout } from 'node:timers/promises';
-import { firstApprovers } from '../approvals/adoption.js';
-import { nextDraft } from '../approvals/draft.js';
+import { firstApprovers } from '../approvals/authoring/adoption.js';
+import { nextDraft } from '../approvals/authoring/draft.js';
 import { parseAcceptedPolicy } from '../approvals/parse.js';
 import { decimal } from '../content/amount.js';
 import { coinOf } from '../content/ethereum/assets.js';

@@ -4,8 +4,8 @@
  */
 import { totalmem } from 'node:os';
 import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';
-import { limitOf, totalKeysOf } from '../approvals/spend-entries.js';
-import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending-file.js';
+import { limitOf, totalKeysOf } from '../approvals/spending/spend-entries.js';
+import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending/spending-file.js';
 import { decimal, MAX_DECIMALS } from '../content/amount.js';
 import type { ResourceUsage } from '../core/usage.js';
 import { FREEZE_LIMITS, freezesOf } from '../party/freezes/freezes.js';

@@ -1,24 +1,16 @@
 /**
  * Opens the endpoints of a daemon: one for each address or socket path in the settings.
  *
- * This folder runs the daemon and contains its interfaces to operators, applications and monitoring:
- *
- * - `serve.ts` starts, reloads and stops the daemon. `reserve.ts` first tries out the endpoints.
- * - `control`, `http`, `console`, `pkcs11` and `ssh-agent.ts` (with `ssh`) accept calls and pass them to the
- *   service layer.
- * - `webhooks` and `notifications` report events to applications and chat services.
- * - `configured-proxy.ts` reads the proxy for calls to nodes, webhooks and chat services.
- * - `metrics.ts`, `capacity.ts` and `expiries.ts` produce the metrics.
- * - `poll.ts` lets a client wait for a request across daemon restarts.
+ * This folder has the daemon's interfaces to operators, applications and monitoring.
  */
 
+import type { Status } from '../api/schemas.js';
 import type { ConsoleAddress, MonitorAddress, Settings } from '../config/settings.js';
 import { restartNeededError } from '../daemon/host.js';
 import { consoleIdentity } from '../network/console-identity.js';
 import type { TransportLogger } from '../network/log.js';
 import type { Payments } from '../payments/payments.js';
 import type { ClientsContext } from '../service/clients/session.js';
-import type { Status } from '../service/schemas.js';
 import type { Service } from '../service/service.js';
 import type { ConsoleSessions } from './console/sessions.js';
 import { handleCall, isEmergency, mayWait } from './control/calls.js';

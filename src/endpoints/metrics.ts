@@ -1,11 +1,11 @@
 /** A daemon's metrics in the Prometheus format. They never contain a message or a signature. */
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import type { Status } from '../api/schemas.js';
 import { NO_BACKUPS } from '../daemon/keys/refresh-schedule.js';
 import type { PartyEvent } from '../party/events.js';
 import { decoderRefusals } from '../party/signing/refusals.js';
-import type { KeyState } from '../service/describe.js';
-import type { Status } from '../service/schemas.js';
+import type { KeyState } from '../service/describe/describe.js';
 import type { Capacity } from './capacity.js';
 import type { Expiries } from './expiries.js';
 

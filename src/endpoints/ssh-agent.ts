@@ -6,6 +6,7 @@
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
+import { SSH_AGENT } from '../api/client-schemas.js';
 import type { SshAgentSettings } from '../config/settings.js';
 import { certificateTypeOf, issuedCertificate } from '../content/ssh/certificate-fields.js';
 import { SESSION_BIND } from '../content/ssh/login.js';
@@ -19,7 +20,6 @@ import { keyIdOf } from '../crypto/curve/key-id.js';
 import { compressed } from '../crypto/curve/public-key.js';
 import { inForce } from '../party/sharings.js';
 import { printId } from '../protocol/key-share.js';
-import { SSH_AGENT } from '../service/clients/clients.js';
 import type { Requester } from '../service/parts.js';
 import type { Service } from '../service/service.js';
 import { nameOf } from '../storage/keystore/attributes.js';

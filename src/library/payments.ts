@@ -1,4 +1,6 @@
 /** Implements the methods of `Key` that make and follow the payments of its Ethereum account. */
+
+import { orderSchema } from '../api/payment-schemas.js';
 import { MpcError } from '../core/errors.js';
 import { hasEnded, type Payment } from '../core/payment.js';
 import { quotedId, unpaidError } from '../core/payment-error.js';
@@ -6,7 +8,6 @@ import { followPayments, type Until } from '../endpoints/follow-payments.js';
 import { isTemporary } from '../endpoints/poll.js';
 import { ledgerCsv } from '../service/ledger/csv.js';
 import { parse } from '../service/parse.js';
-import { orderSchema } from '../service/payment-schemas.js';
 import { checkArgument, checkOptions, checkText, isObject, signalOf } from './arguments.js';
 import type { Endpoint } from './endpoint.js';
 import type {

@@ -1,6 +1,6 @@
 /** Plans the new jobs of a call, makes its payment requests, and follows those until they end. */
 
-import { AUTOMATIC_RULES } from '../approvals/payment-rules.js';
+import { AUTOMATIC_RULES } from '../approvals/rules/payment-rules.js';
 import { longestLifetimeOf } from '../config/settings.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import { asMpcError } from '../core/errors.js';

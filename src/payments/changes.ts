@@ -1,10 +1,11 @@
 /** Changes a payment after its submission: a caller cancels it or speeds it up, or an approver rejects it. */
+
+import type { PaymentParams } from '../api/payment-schemas.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
 import { boundOf } from '../daemon/claims/claim.js';
 import { isPending, transactionsOf } from '../service/ethereum/transaction-store.js';
 import type { User } from '../service/parts.js';
-import type { PaymentParams } from '../service/payment-schemas.js';
 import { type FeeWishes, wishesOf } from './fees.js';
 import type { Job, Jobs } from './jobs.js';
 import { ANSWER_MILLIS, type Lookup } from './lookup.js';

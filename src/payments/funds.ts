@@ -1,5 +1,6 @@
 /** Reads the balances of an account, and checks that they cover new payments. */
 import { createHash } from 'node:crypto';
+import type { PaymentResult } from '../api/payment-schemas.js';
 import { decimal } from '../content/amount.js';
 import { COIN_DECIMALS, chainName, coinName, payableCoinOf } from '../content/ethereum/assets.js';
 import { balanceCallOf, DECIMALS_CALL, wordOf } from '../content/ethereum/transfer.js';
@@ -9,7 +10,6 @@ import { memoized } from '../core/memoized.js';
 import type { Order } from '../daemon/claims/claim.js';
 import { askNumber, type ChainNode, NodeRefusal } from '../service/ethereum/chain-node.js';
 import { transactionCountOf, unlessRefused } from '../service/ethereum/chain-queries.js';
-import type { PaymentResult } from '../service/payment-schemas.js';
 import { currentFees } from './fees.js';
 import { type Asset, assetsOf } from './orders.js';
 import { type Account, nodeOf, type PaymentParts } from './parts.js';

@@ -1,4 +1,6 @@
 /** Finds and lists payments for a caller, and lets it wait for them. A list asks no node. */
+
+import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../api/payment-schemas.js';
 import { anyOf } from '../core/abort-signal.js';
 import { pause } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
@@ -9,7 +11,6 @@ import { bindsOrder } from '../daemon/claims/votes.js';
 import { isWatched } from '../service/ethereum/transaction-store.js';
 import { paymentTestOf } from '../service/ledger/filter.js';
 import { cursorOf, type LedgerEntry } from '../service/ledger/ledger-index.js';
-import { MAX_LISTED_PAYMENTS, type PaymentParams, type PaymentResult } from '../service/payment-schemas.js';
 import {
   briefOf,
   describeFinal,

@@ -1,5 +1,5 @@
 /** Keeps the payments of a key waiting while an id that looks new may have been paid before. */
-import { lostIdsText } from '../service/payment-id-problems.js';
+import { lostIdsText } from '../service/describe/payment-id-problems.js';
 import { type PaymentParts, waitsForText } from './parts.js';
 
 /** Returns why no payment of the key may be signed, be claimed or expire now. Cancellations can go on. */

@@ -1,4 +1,6 @@
 /** Turns what a caller has written into an order: an asset on a chain, an address, and an exact amount. */
+
+import type { OrderParams } from '../api/payment-schemas.js';
 import { decimal } from '../content/amount.js';
 import type { Catalog } from '../content/catalog.js';
 import { COIN_DECIMALS, chainText, payableCoinOf, unlistedChainHint } from '../content/ethereum/assets.js';
@@ -8,8 +10,7 @@ import { MpcError } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { legible, quoted } from '../core/untrusted.js';
 import type { Order } from '../daemon/claims/claim.js';
-import type { OrderParams } from '../service/payment-schemas.js';
-import { unitsOfAmount } from '../service/sample-payment.js';
+import { unitsOfAmount } from '../service/dry-run/sample-payment.js';
 import { type Account, ADD_NODE_HINT, idText, nodeOf, type PaymentParts } from './parts.js';
 import type { Payer } from './payer.js';
 

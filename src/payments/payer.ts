@@ -1,6 +1,6 @@
 /** Finds the account that a caller means, within the permissions of a client. */
 
-import { mayChangePayment } from '../approvals/users.js';
+import { mayChangePayment } from '../approvals/people/users.js';
 import { MpcError } from '../core/errors.js';
 import type { Payment } from '../core/payment.js';
 import { parsePath } from '../crypto/curve/derivation.js';

@@ -15,6 +15,8 @@
  * - `orphans.ts` looks after the waiting payments of parties that are gone.
  * - `lookup.ts` finds payments for a caller, and `files.ts` adds up the rows of a file.
  */
+
+import type { PaymentCommand, PaymentParams, PaymentResult } from '../api/payment-schemas.js';
 import { toHex } from '../core/bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { isSettled, type Payment } from '../core/payment.js';
@@ -25,7 +27,6 @@ import { accountOf } from '../service/ethereum/transaction-store.js';
 import { Transactions } from '../service/ethereum/transactions.js';
 import { indexesOf } from '../service/ledger/indexes.js';
 import type { User } from '../service/parts.js';
-import type { PaymentCommand, PaymentParams, PaymentResult } from '../service/payment-schemas.js';
 import { unlessFileFails } from '../storage/files/files.js';
 import type { Asking } from './asking.js';
 import { Changes } from './changes.js';

@@ -3,11 +3,11 @@
  * chain and asset are one piece, unless no rule allows that. No piece is made smaller to avoid approvers.
  */
 
-import { hasLimit } from '../approvals/limits.js';
-import { withoutLimits } from '../approvals/payment-rules.js';
 import type { ApprovalPolicy } from '../approvals/policy.js';
-import { expectedRuleOf } from '../approvals/rules.js';
-import type { SpendCount } from '../approvals/spend-entries.js';
+import { withoutLimits } from '../approvals/rules/payment-rules.js';
+import { expectedRuleOf } from '../approvals/rules/rules.js';
+import { hasLimit } from '../approvals/spending/limits.js';
+import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { larger } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { contentOf } from '../content/ethereum/transfer.js';

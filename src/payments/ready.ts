@@ -4,7 +4,7 @@
  * room. Otherwise it waits with that reason, and others pass it.
  */
 
-import type { SpendCount } from '../approvals/spend-entries.js';
+import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { roundedUp } from '../content/amount.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
 import type { Fees } from '../content/ethereum/unsigned.js';

@@ -1,8 +1,9 @@
 /** Builds the durable requests of payments, asks the rules about them, and reads their results. */
 
+import type { OperationResult } from '../api/operation-result.js';
 import type { ApprovalPolicy } from '../approvals/policy.js';
-import { expectedCounts } from '../approvals/rules.js';
-import type { SpendCount } from '../approvals/spend-entries.js';
+import { expectedCounts } from '../approvals/rules/rules.js';
+import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { sumOf } from '../content/amount.js';
 import { capOf, contentOf, type TransactionContent } from '../content/ethereum/transfer.js';
 import { type Fees, unsignedTransaction } from '../content/ethereum/unsigned.js';
@@ -20,8 +21,7 @@ import { errorOf } from '../daemon/requests/durable/store.js';
 import { byCaller } from '../daemon/requests/states.js';
 import type { ValidRequest } from '../daemon/validate-request.js';
 import { MAX_NOTES_LENGTH, type PaymentTag, termsOf } from '../party/payment-fields.js';
-import { currentVerdict } from '../service/dry-run.js';
-import type { OperationResult } from '../service/operation-result.js';
+import { currentVerdict } from '../service/dry-run/dry-run.js';
 import { withoutRulesForOtherKeys } from '../service/stored-texts.js';
 import { MAX_PREDECESSORS, type PaymentRequestField } from '../storage/audit/fields.js';
 import { ifFailing } from './fees.js';

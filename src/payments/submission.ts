@@ -3,6 +3,7 @@
  * new ones against the account's balances, the node's estimate of their gas and, for several, the rules.
  */
 import { createHash } from 'node:crypto';
+import type { OrderParams, PaymentParams, PaymentResult } from '../api/payment-schemas.js';
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { COIN_DECIMALS } from '../content/ethereum/assets.js';
 import { capOf, contentOf } from '../content/ethereum/transfer.js';
@@ -16,7 +17,6 @@ import { bindsOrder } from '../daemon/claims/votes.js';
 import { checkEnabled } from '../party/choose-key.js';
 import { checkUnfrozen } from '../party/freezes/check.js';
 import type { User } from '../service/parts.js';
-import type { OrderParams, PaymentParams, PaymentResult } from '../service/payment-schemas.js';
 import { describeOrder } from './describe.js';
 import { estimateGas, type FeeWishes, priceOf, wishesOf } from './fees.js';
 import { type CostedOrder, coinOfChain, type Funds, fundsFor, lackOf } from './funds.js';

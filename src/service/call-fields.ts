@@ -3,9 +3,9 @@
  * and `detach` (do not wait for the result).
  */
 import type { z } from 'zod';
+import { commonCallFieldsSchema } from '../api/durable-schemas.js';
 import { compiled } from '../core/codec.js';
 import { type CallParams, paramsSchema } from './clients/clients.js';
-import { commonCallFieldsSchema } from './durable-schemas.js';
 import { parse } from './parse.js';
 
 export type CommonCallFields = z.output<typeof commonCallFieldsSchema>;

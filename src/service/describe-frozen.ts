@@ -1,10 +1,11 @@
 /** Describes the freezes of a key, as far as this party knows them. */
+
+import type { FrozenDescription } from '../api/freeze-schemas.js';
 import { isSatisfied } from '../crypto/access/policy.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { inForce } from '../party/sharings.js';
 import { printId } from '../protocol/key-share.js';
 import type { PublicStore, StoredKey } from '../storage/keystore/keystore.js';
-import type { FrozenDescription } from './freeze-schemas.js';
 
 /** Returns undefined if this party knows of no holder that has frozen the key. */
 export function describeFrozen(store: PublicStore, stored: StoredKey): FrozenDescription | undefined {

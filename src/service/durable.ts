@@ -3,6 +3,8 @@
  * `lasting-requests`.
  */
 
+import { type DurableDescription, MAX_LISTED } from '../api/durable-schemas.js';
+import type { CommandParams, CommandResult, OperationResult } from '../api/schemas.js';
 import {
   asMpcError,
   describeError,
@@ -22,10 +24,8 @@ import type { RequestState } from '../daemon/requests/states.js';
 import { chooseKey } from '../party/choose-key.js';
 import { printId } from '../protocol/key-share.js';
 import { REMEMBERED_MILLIS } from './clients/requests.js';
-import { type DurableDescription, MAX_LISTED } from './durable-schemas.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
 import type { PublicParts, User } from './parts.js';
-import type { CommandParams, CommandResult, OperationResult } from './schemas.js';
 import { withoutRulesForOtherKeys } from './stored-texts.js';
 import { cancelWithSuccessors } from './successors.js';
 

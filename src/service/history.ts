@@ -1,10 +1,11 @@
 /** Implements the commands for requests that have ended. */
+
+import type { CommandParams, CommandResult } from '../api/schemas.js';
 import { MpcError } from '../core/errors.js';
 import type { StoredHistoryEntry } from '../storage/history/entry.js';
 import { filterOf } from '../storage/history/filter.js';
 import { search } from '../storage/history/search.js';
 import type { ServiceParts, User } from './parts.js';
-import type { CommandParams, CommandResult } from './schemas.js';
 
 const PAGE = 50;
 

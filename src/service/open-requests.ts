@@ -4,6 +4,7 @@
  * of its peers.
  */
 
+import type { RequestDescription } from '../api/schemas.js';
 import { joined } from '../approvals/wording.js';
 import { fromHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
@@ -22,7 +23,6 @@ import {
 } from '../daemon/validate-request.js';
 import type { CommitState } from '../storage/audit/commit-state.js';
 import { describeFrozen } from './describe-frozen.js';
-import type { RequestDescription } from './schemas.js';
 
 /** An open request. Nothing in it is formatted yet, so a list of thousands is cheap. */
 export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTakenBy'> {

@@ -4,6 +4,10 @@
  * A *caller*, which is the operator or a client, makes a *call* to this daemon, such as `sign` with its
  * parameters. For that call, the daemon creates a *request*, which the parties approve and execute.
  */
+
+import type { PaymentCommand, PaymentParams, PaymentResult } from '../api/payment-schemas.js';
+import type { OperationResult, Status } from '../api/schemas.js';
+import type { NodeHealth } from '../api/setup-schemas.js';
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
 import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
@@ -12,9 +16,6 @@ import type { OwnRequest, RequestCaller } from '../daemon/requests/own-request.j
 import type { DecodedItem } from '../party/operation.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { CallParams, Clients } from './clients/clients.js';
-import type { PaymentCommand, PaymentParams, PaymentResult } from './payment-schemas.js';
-import type { OperationResult, Status } from './schemas.js';
-import type { NodeHealth } from './setup-schemas.js';
 
 export interface ServiceParts {
   readonly context: DaemonContext;

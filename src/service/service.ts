@@ -1,17 +1,12 @@
 /**
  * This folder is the layer between the endpoints and the daemon. It parses and authorises calls, runs them,
  * and describes their results, in the same way for every endpoint.
- *
- * - This file has the class through which endpoints call the daemon.
- * - `commands.ts` runs the commands that need no other party. `schemas.ts` defines their input and results.
- * - `handle-request.ts` runs an operation on keys, and `handle-batch-operation.ts` runs a batch operation.
- * - `ask-durable.ts`, `idempotency.ts` and `durable.ts` handle durable requests.
- * - `describe.ts` builds the descriptions of keys, requests and the daemon's status.
- * - `clients/` handles applications and their permissions, and `ethereum/` fills in and sends transactions.
- * - `payments/` makes each payment exactly once, with requests and the outbox of `ethereum/`.
  */
 
-import type { SpendCount } from '../approvals/spend-entries.js';
+import { SSH_AGENT } from '../api/client-schemas.js';
+import type { DetachedResponse } from '../api/durable-schemas.js';
+import type { CommandName, CommandResult } from '../api/schemas.js';
+import type { SpendCount } from '../approvals/spending/spend-entries.js';
 import { isBatchOperation } from '../config/operations.js';
 import { asMpcError } from '../core/errors.js';
 import type { SentTransaction } from '../core/sent-transaction.js';
@@ -24,15 +19,13 @@ import type { RequesterContext } from '../party/operation.js';
 import { sign } from '../party/operations/sign.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { Sharing } from '../protocol/key-share.js';
-import { askDurable, wantsDurableRequest } from './ask-durable.js';
-import { SSH_AGENT } from './clients/clients.js';
 import { runCommand } from './commands.js';
-import { dryRunOf } from './dry-run.js';
+import { dryRunOf } from './dry-run/dry-run.js';
 import { noDurableRequestError, rethrowAsUndecided } from './durable.js';
-import type { DetachedResponse } from './durable-schemas.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
-import { handleBatchOperation } from './handle-batch-operation.js';
-import { handleRequest, requesterContextOf } from './handle-request.js';
+import { askDurable, wantsDurableRequest } from './operations/ask-durable.js';
+import { handleBatchOperation } from './operations/handle-batch-operation.js';
+import { handleRequest, requesterContextOf } from './operations/handle-request.js';
 import { parse } from './parse.js';
 import type {
   OpenCall,
@@ -43,7 +36,6 @@ import type {
   SubmittedRequest,
   User,
 } from './parts.js';
-import type { CommandName, CommandResult } from './schemas.js';
 
 /**
  * The interface through which endpoints use a daemon. `run` and `ask` sync the audit log to disk before they

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { parseAcceptedPolicy, parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { parseCluster } from '#src/config/cluster.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 

@@ -6,9 +6,9 @@ import {
   type EnrolledPasskey,
   firstApprovers,
   passkeysOf,
-} from '#src/approvals/adoption.js';
-import { enrolmentId } from '#src/approvals/enrolments.js';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+} from '#src/approvals/authoring/adoption.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { enrolmentId } from '#src/approvals/people/enrolments.js';
 import { Authenticator, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 
 const enrolled = (person: string, { passkey }: Authenticator, confirmedAt = ['bob']): EnrolledPasskey => ({

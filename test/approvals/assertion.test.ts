@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import {
   approvalChallenge,
   checkPasskeyApproval,
   type PasskeyApproval,
   passkeyApprovalSchema,
-} from '#src/approvals/assertion.js';
-import { parseApprovalPolicy } from '#src/approvals/parse.js';
+} from '#src/approvals/people/assertion.js';
 import {
   Authenticator,
   type Ceremony,

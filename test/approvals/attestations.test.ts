@@ -1,9 +1,9 @@
 /** Tests rules for attestations and JWT headers, using the real decoders and rule evaluation. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { messageKind } from '#src/approvals/kind-condition.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
+import { messageKind } from '#src/approvals/rules/kind-condition.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
 import { policyWith } from '../support/approvals/people.js';
 import { PROVENANCE, pae, SHA256, signingInput, statement } from '../support/input/attestations.js';

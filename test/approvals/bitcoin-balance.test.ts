@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { address } from 'bitcoinjs-lib';
 import { formatUnits, parseUnits } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { type DecodedMessage, decodeMessage } from '#src/content/content.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import {

@@ -1,14 +1,14 @@
 // Tests what budgets count, which rule is charged, and the names of payees in rules.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { guardedNames } from '#src/approvals/key-names.js';
+import { type RecordedRequest, unmetConditions } from '#src/approvals/audit/recorded-conditions.js';
+import { evaluateTest } from '#src/approvals/authoring/samples.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import type { RuleMessage } from '#src/approvals/parts.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { type RecordedRequest, unmetConditions } from '#src/approvals/recorded-conditions.js';
-import type { ReplacementGroup } from '#src/approvals/replacements.js';
-import { evaluatePolicy, expectedCounts, type PolicyEvaluation } from '#src/approvals/rules.js';
-import { evaluateTest } from '#src/approvals/samples.js';
+import { guardedNames } from '#src/approvals/rules/key-names.js';
+import { evaluatePolicy, expectedCounts, type PolicyEvaluation } from '#src/approvals/rules/rules.js';
+import type { ReplacementGroup } from '#src/approvals/spending/replacements.js';
 import type { DecodedFields, DecodedMessage } from '#src/content/message-type.js';
 import { policyRefusal } from '#src/daemon/approvals/refusal.js';
 import { folderInMemory } from '#src/storage/files/folder.js';

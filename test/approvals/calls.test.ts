@@ -2,11 +2,11 @@
 // that match different rules.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import type { RuleMessage } from '#src/approvals/parts.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { evaluatePolicy, type PolicyEvaluation, type VerifiedApproval } from '#src/approvals/rules.js';
-import { warningsOf } from '#src/approvals/warnings.js';
+import { evaluatePolicy, type PolicyEvaluation, type VerifiedApproval } from '#src/approvals/rules/rules.js';
 import type { DecodedFields, InnerCall } from '#src/content/message-type.js';
 import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
 import { whyNot } from '#src/daemon/approvals/refusal.js';

@@ -1,11 +1,11 @@
 // Tests properties of every row in the table of conditions, including rows that are added later.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CONTENT_ROWS, REQUEST_ROWS } from '#src/approvals/conditions.js';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { ruleSchema } from '#src/approvals/policy.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
+import { CONTENT_ROWS, REQUEST_ROWS } from '#src/approvals/rules/conditions.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { policyFile } from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { passkeyDomain } from '#src/approvals/console-addresses.js';
-import { checkConsole } from '#src/approvals/own-console.js';
+import { passkeyDomain } from '#src/approvals/authoring/console-addresses.js';
+import { checkConsole } from '#src/approvals/authoring/own-console.js';
 import { consoleSchema } from '#src/config/endpoint-settings.js';
 import { writeWebCertificate } from '../support/network/web-certificate.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import * as edits from '#src/approvals/edits.js';
-import { enrolmentId } from '#src/approvals/enrolments.js';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { appendAt, removeAt, setAt } from '#src/approvals/json-edits.js';
+import * as edits from '#src/approvals/authoring/edits.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { appendAt, removeAt, setAt } from '#src/approvals/authoring/json-edits.js';
+import { enrolmentId } from '#src/approvals/people/enrolments.js';
 import { Authenticator, CONSOLES, PAYEE } from '../support/approvals/approvals.js';
 
 const read = (text: string) => readApprovalPolicy(text, 'approvals.json');

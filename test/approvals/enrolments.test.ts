@@ -1,8 +1,8 @@
 // Tests how a daemon stores the first uses of new passkeys.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Enrolments, enrolmentId, type FirstUse, PEOPLE_FILE } from '#src/approvals/enrolments.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { Enrolments, enrolmentId, type FirstUse, PEOPLE_FILE } from '#src/approvals/people/enrolments.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { Authenticator, CONSOLES, policyFile } from '../support/approvals/approvals.js';
 

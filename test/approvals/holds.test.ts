@@ -1,14 +1,14 @@
 /** Tests the holds on payees: list entries with `notBefore`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changesOf, newWarnings } from '#src/approvals/changes.js';
-import { addPayee } from '#src/approvals/edits.js';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { labelsAt } from '#src/approvals/holds.js';
+import { changesOf, newWarnings } from '#src/approvals/authoring/changes.js';
+import { addPayee } from '#src/approvals/authoring/edits.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { labelsAt } from '#src/approvals/authoring/holds.js';
+import { summaryOf } from '#src/approvals/authoring/summary.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
-import { summaryOf } from '#src/approvals/summary.js';
-import { warningsOf } from '#src/approvals/warnings.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import type { DecodedFields } from '#src/content/message-type.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { changesOf, newWarnings } from '#src/approvals/changes.js';
-import { removeApprover } from '#src/approvals/edits.js';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { changesOf, newWarnings } from '#src/approvals/authoring/changes.js';
+import { removeApprover } from '#src/approvals/authoring/edits.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { textOfRule } from '#src/approvals/authoring/sentences.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { evaluateApprovals, type VerifiedApproval } from '#src/approvals/rules.js';
-import { textOfRule } from '#src/approvals/sentences.js';
-import { warningsOf } from '#src/approvals/warnings.js';
+import { evaluateApprovals, type VerifiedApproval } from '#src/approvals/rules/rules.js';
 import { progressOf } from '#src/endpoints/console/progress.js';
 import { Authenticator, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { namesOf } from '#src/approvals/key-names.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
+import { namesOf } from '#src/approvals/rules/key-names.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../support/approvals/named-keys.js';
 import { policyWith } from '../support/approvals/people.js';

@@ -1,13 +1,13 @@
 /** Tests the rule fields `perMonth` and `monthZone`, and the bounds of calendar months. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changesOf } from '#src/approvals/changes.js';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { monthOf } from '#src/approvals/limits.js';
+import { changesOf } from '#src/approvals/authoring/changes.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { textOfRule } from '#src/approvals/authoring/sentences.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
-import { textOfRule } from '#src/approvals/sentences.js';
-import { warningsOf } from '#src/approvals/warnings.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
+import { monthOf } from '#src/approvals/spending/limits.js';
 import { policyFile } from '../support/approvals/approvals.js';
 
 test('a month begins at the first second of its first day, in any zone', () => {

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { textOfRule } from '#src/approvals/authoring/sentences.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
-import { textOfRule } from '#src/approvals/sentences.js';
-import { warningsOf } from '#src/approvals/warnings.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import type { DecodedFields } from '#src/content/message-type.js';
 import { policyWith } from '../support/approvals/people.js';
 

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { decodeMessage, MESSAGE_TYPES } from '#src/content/content.js';
 import { approvalOf, withBasicFacts } from '#src/daemon/approvals/approval.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';

@@ -4,11 +4,11 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
-import { firstDraft } from '#src/approvals/draft.js';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { firstDraft } from '#src/approvals/authoring/draft.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { evaluateTest } from '#src/approvals/authoring/samples.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluateTest } from '#src/approvals/samples.js';
-import { warningsOf } from '#src/approvals/warnings.js';
 import { CONSOLES, policyFile } from '../support/approvals/approvals.js';
 
 const DOCS = new URL('../../../docs/', import.meta.url);

@@ -2,7 +2,7 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { RecordedPaymentTag } from '#src/storage/audit/fields.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';

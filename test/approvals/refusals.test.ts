@@ -1,13 +1,13 @@
 // Tests which details of a denial the requester sees, and which stay hidden.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import {
   evaluatePolicy,
   type PolicyEvaluation,
   type RuleRequest,
   type VerifiedApproval,
-} from '#src/approvals/rules.js';
+} from '#src/approvals/rules/rules.js';
 import { BriefNarrator } from '#src/cli/brief-narrator.js';
 import { MpcError } from '#src/core/errors.js';
 import {

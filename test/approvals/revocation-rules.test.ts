@@ -1,9 +1,9 @@
 /** Tests rules for CRLs and OCSP responses, using the real decoders and rule evaluation. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
-import { warningsOf } from '#src/approvals/warnings.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { decodeMessage } from '#src/content/content.js';
 import { policyWith } from '../support/approvals/people.js';
 import { keyOn } from '../support/input/content.js';

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import {
   type EvaluationInputs,
   evaluatePolicy,
   type RuleRequest,
   type VerifiedApproval,
-} from '#src/approvals/rules.js';
+} from '#src/approvals/rules/rules.js';
 import type { DecodedFields } from '#src/content/message-type.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 

@@ -1,10 +1,10 @@
 /** Tests the warnings about tests of a policy whose sample requests are incomplete. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { sampleWarningsOf } from '#src/approvals/samples.js';
-import { startWarningsOf } from '#src/approvals/start-warnings.js';
-import { warningsOf } from '#src/approvals/warnings.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { sampleWarningsOf } from '#src/approvals/authoring/samples.js';
+import { startWarningsOf } from '#src/approvals/authoring/warnings/start-warnings.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 
 type Fields = Record<string, unknown>;

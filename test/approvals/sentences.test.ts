@@ -2,9 +2,9 @@
 // different descriptions.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { phrasesOfRule, textOfRule } from '#src/approvals/authoring/sentences.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { ruleSchema } from '#src/approvals/policy.js';
-import { phrasesOfRule, textOfRule } from '#src/approvals/sentences.js';
 import { someOf } from '#src/approvals/wording.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 import { RULE_VALUES } from '../support/approvals/rule-values.js';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { zeroAddress, zeroHash } from 'viem';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import type { DecodedMessage } from '#src/content/message-type.js';
 import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
 import { policyFile } from '../support/approvals/approvals.js';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { SPENDING_FILE } from '#src/approvals/spending-file.js';
+import { SPENDING_FILE } from '#src/approvals/spending/spending-file.js';
 import { MpcError } from '#src/core/errors.js';
 import { folderInMemory, folderOnDisk } from '#src/storage/files/folder.js';
 import { policyFile } from '../support/approvals/approvals.js';

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { isInNetworks } from '#src/approvals/networks.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
-import { warningsOf } from '#src/approvals/warnings.js';
+import { isInNetworks } from '#src/approvals/rules/networks.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';

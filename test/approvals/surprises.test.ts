@@ -1,13 +1,13 @@
 // Tests the warnings about overlapping rules, about budgets, and about what a change does to limits and payees.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changesOf, newWarnings } from '#src/approvals/changes.js';
-import { carriedOver } from '#src/approvals/limit-changes.js';
+import { changesOf, newWarnings } from '#src/approvals/authoring/changes.js';
+import { carriedOver } from '#src/approvals/authoring/limit-changes.js';
+import { summaryOf } from '#src/approvals/authoring/summary.js';
+import type { Surroundings } from '#src/approvals/authoring/warnings/surroundings.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { type ApprovalPolicy, MAX_POLICY_BYTES } from '#src/approvals/policy.js';
-import { summaryOf } from '#src/approvals/summary.js';
-import type { Surroundings } from '#src/approvals/surroundings.js';
-import { warningsOf } from '#src/approvals/warnings.js';
 import { unitsOf } from '#src/content/amount.js';
 import { policyFile } from '../support/approvals/approvals.js';
 

@@ -1,10 +1,10 @@
 /** Tests the warnings about unknown names, and about policies that nobody could change again. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { newWarnings } from '#src/approvals/changes.js';
+import { newWarnings } from '#src/approvals/authoring/changes.js';
+import { clusterWarningsOf, type Surroundings } from '#src/approvals/authoring/warnings/surroundings.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { clusterWarningsOf, type Surroundings } from '#src/approvals/surroundings.js';
-import { warningsOf } from '#src/approvals/warnings.js';
 import { type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
 type Change = (file: PolicyFile) => unknown;

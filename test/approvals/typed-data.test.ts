@@ -7,7 +7,7 @@ import { toHex } from 'viem';
 import { privateKeyToAddress } from 'viem/accounts';
 import { createSiweMessage } from 'viem/siwe';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 import { keyOn, utf8 } from '../support/input/content.js';

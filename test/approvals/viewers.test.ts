@@ -1,13 +1,13 @@
 // Tests the viewers and clerks of an approval policy: its checks, its edits, and what approvers read about them.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fingerprintsIn } from '#src/approvals/adoption.js';
-import { changesOf, changeWarnings } from '#src/approvals/changes.js';
-import { addApprover, removeApprover, removePasskey } from '#src/approvals/edits.js';
-import { finishMove } from '#src/approvals/move.js';
+import { fingerprintsIn } from '#src/approvals/authoring/adoption.js';
+import { changesOf, changeWarnings } from '#src/approvals/authoring/changes.js';
+import { addApprover, removeApprover, removePasskey } from '#src/approvals/authoring/edits.js';
+import { finishMove } from '#src/approvals/authoring/move.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { type Role, usersOf } from '#src/approvals/people/users.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { type Role, usersOf } from '#src/approvals/users.js';
 import { Authenticator, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 
 const [passkey, spare] = [new Authenticator().passkey, new Authenticator().passkey];

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { startWarningsOf } from '#src/approvals/authoring/warnings/start-warnings.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { startWarningsOf } from '#src/approvals/start-warnings.js';
-import { warningsOf } from '#src/approvals/warnings.js';
 import { Authenticator, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
 function warnings(change: (file: PolicyFile) => void): string[] {

@@ -27,8 +27,8 @@ import { NO_LOG } from '#src/party/key-log.js';
 import { KeyRing } from '#src/party/key-ring.js';
 import type { BackupSubject } from '#src/protocol/backup/backup-file.js';
 import { printId } from '#src/protocol/key-share.js';
-import { backUpAll } from '#src/service/backup-all.js';
-import { describeBackupStatus } from '#src/service/describe.js';
+import { backUpAll } from '#src/service/backups/backup-all.js';
+import { describeBackupStatus } from '#src/service/describe/describe.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { policyWith } from '../support/approvals/people.js';
 import {

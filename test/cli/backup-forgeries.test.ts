@@ -21,7 +21,7 @@ import { quorumOf } from '#src/protocol/backup/whole-key.js';
 import { printId } from '#src/protocol/key-share.js';
 import { verifyConfirmation } from '#src/protocol/share-proof.js';
 import { isSameSharing } from '#src/protocol/stored-sharing.js';
-import { refreshHints } from '#src/service/backup-hints.js';
+import { refreshHints } from '#src/service/describe/backup-hints.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import {
   backupFile,

@@ -7,7 +7,7 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { backupStatusLines } from '#src/cli/backup-warnings.js';
-import { backupHints } from '#src/service/backup-hints.js';
+import { backupHints } from '#src/service/describe/backup-hints.js';
 import { freePort } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';

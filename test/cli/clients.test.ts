@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PERMISSIONS } from '#src/service/clients/clients.js';
+import { PERMISSIONS } from '#src/api/client-schemas.js';
 import { command, REPOSITORY } from '../support/processes/command.js';
 
 test('clients add rejects an unknown permission and lists the valid ones, before it looks for a daemon', async () => {

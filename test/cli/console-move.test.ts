@@ -9,7 +9,7 @@ import https from 'node:https';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { before, test } from 'node:test';
-import { freezeChallenge } from '#src/approvals/freeze.js';
+import { freezeChallenge } from '#src/approvals/people/freeze.js';
 import { freePort } from '../network/node.js';
 import { Authenticator, PEOPLE } from '../support/approvals/approvals.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';

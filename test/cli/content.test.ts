@@ -30,9 +30,9 @@ import {
   type TransactionSerializable,
 } from 'viem';
 import { publicKeyToAddress } from 'viem/accounts';
+import type { CommandResult } from '#src/api/schemas.js';
 import { exitStatus, type PartyName } from '#src/core/errors.js';
 import { connect } from '#src/library/connect.js';
-import type { CommandResult } from '#src/service/schemas.js';
 import { psbtSpending, signingInput } from '../support/approvals/drafts.js';
 import { DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
 import { lacks, utf8 } from '../support/input/content.js';

@@ -15,9 +15,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
+import type { KeyDescription } from '#src/api/schemas.js';
 import { makeCertificates } from '#src/certificates/trial-ca.js';
 import { loadCluster } from '#src/config/cluster.js';
-import type { KeyDescription } from '#src/service/schemas.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import {
   clusterFolders,

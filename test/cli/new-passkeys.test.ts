@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
-import { enrolmentId, type FirstUse } from '#src/approvals/enrolments.js';
+import { enrolmentId, type FirstUse } from '#src/approvals/people/enrolments.js';
 import { Authenticator } from '../support/approvals/approvals.js';
 import { Team } from '../support/approvals/team.js';
 import { unfolded } from '../support/processes/command.js';

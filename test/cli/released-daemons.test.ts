@@ -5,7 +5,7 @@ import { verify } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import type { CommandName } from '#src/service/schemas.js';
+import type { CommandName } from '#src/api/schemas.js';
 import { Authenticator } from '../support/approvals/approvals.js';
 import { DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';

@@ -12,8 +12,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { type Hex, keccak256, parseEther, recoverTransactionAddress, toHex } from 'viem';
 import { z } from 'zod';
+import { COMMANDS } from '#src/api/schemas.js';
 import { signResult } from '#src/party/operations/sign-schemas.js';
-import { COMMANDS } from '#src/service/schemas.js';
 import { type Answer, linesOf } from '../interface/product.js';
 import { PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { REPOSITORY } from '../support/processes/command.js';
@@ -336,7 +336,7 @@ test('the answers that old SDKs parse have no field or value that they would ref
   skip: LACKS_RELEASES,
 }, async () => {
   for (const release of SDKS) {
-    const old = await load(release, 'service/schemas.js');
+    const old = await load(release, 'api/schemas.js');
     for (const name of ['public-key', 'keys', 'request-state', 'lasting-requests', 'cancel'] as const) {
       const known = membersOf(old.COMMANDS[name].result);
       const added = membersOf(COMMANDS[name].result).filter((member) => !known.includes(member));

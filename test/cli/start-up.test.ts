@@ -116,7 +116,7 @@ test('everyday commands and the SDK load no protocol and no decoder', async () =
     const args = ['--import', HOOKS, '--import', import.meta.resolve(`#src/${entry}.js`), '-e', ''];
     const loaded = modulesIn((await start(process.execPath, args).ended).stdout);
     assert.ok(loaded.includes('endpoints/control/client'), entry);
-    for (const name of [...names, 'protocol/sign', 'approvals/conditions'])
+    for (const name of [...names, 'protocol/sign', 'approvals/rules/conditions'])
       assert.ok(!loaded.includes(name), `${entry} loads ${name}`);
   }
 });

@@ -4,11 +4,11 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import { addPayee, addToken } from '#src/approvals/edits.js';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { addPayee, addToken } from '#src/approvals/authoring/edits.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
-import { warningsOf } from '#src/approvals/warnings.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { normalizedAddress } from '#src/content/addresses.js';
 import { hasWrongChecksum } from '#src/content/checksums.js';
 import { checkKinds, decodeMessage, describe, plainMessage } from '#src/content/content.js';

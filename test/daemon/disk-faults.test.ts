@@ -13,7 +13,7 @@ import { DiskWatch, RECOVERY_MILLIS, SLOW_SYNCS, STALL_MILLIS } from '#src/daemo
 import { ControlServer } from '#src/endpoints/control/server.js';
 import { describeHttpError } from '#src/endpoints/http/answers.js';
 import { validManifest } from '#src/party/backups/manifests.js';
-import { describeStatus } from '#src/service/describe.js';
+import { describeStatus } from '#src/service/describe/describe.js';
 import { Service } from '#src/service/service.js';
 import { exists, isTransient } from '#src/storage/files/files.js';
 import { freePort } from '../network/node.js';

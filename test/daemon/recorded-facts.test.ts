@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { chmodSync, copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { type OperationName, operationOf, type ParamsOf } from '#src/party/operations/table.js';

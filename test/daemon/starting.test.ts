@@ -46,7 +46,7 @@ function signalAt(module: string, signal: string, statement = ''): void {
 
 // The first module is loaded before the command line is parsed, and the second after the settings have been
 // read.
-for (const module of ['dist/cli/main.js', 'dist/endpoints/serve.js'])
+for (const module of ['dist/cli/main.js', 'dist/serve/serve.js'])
   test(`a SIGHUP while ${module} loads does not kill the daemon, and still causes a reload`, async () => {
     daemons.configure('alice', { approval: 'manual' });
     const settings = JSON.stringify(join(daemons.stateOf('alice'), 'settings.json'));
@@ -57,7 +57,7 @@ for (const module of ['dist/cli/main.js', 'dist/endpoints/serve.js'])
   });
 
 test('a SIGTERM during startup makes the daemon exit', async () => {
-  signalAt('dist/endpoints/serve.js', 'SIGTERM');
+  signalAt('dist/serve/serve.js', 'SIGTERM');
   const { status, stderr } = await daemons.run('alice', 'serve');
   assert.ok(status === 0 || status === 130, stderr);
 });

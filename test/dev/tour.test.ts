@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { policyFor } from '#src/dev/tour.js';
 import { CONSOLES } from '../support/approvals/approvals.js';
 

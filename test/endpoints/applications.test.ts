@@ -31,7 +31,7 @@ import {
   recoverTransactionAddress,
   serializeTransaction,
 } from 'viem';
-import type { CommandResult } from '#src/service/schemas.js';
+import type { CommandResult } from '#src/api/schemas.js';
 import { freePort } from '../network/node.js';
 import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
 import { TestAuthority } from '../support/network/certs.js';

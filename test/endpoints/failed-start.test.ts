@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { clusterParty, loadCluster } from '#src/config/cluster.js';
 import { loadSettings } from '#src/config/settings.js';
-import { serve } from '#src/endpoints/serve.js';
+import { serve } from '#src/serve/serve.js';
 import { freePort } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';

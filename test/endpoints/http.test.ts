@@ -10,6 +10,7 @@ import { after, before, test } from 'node:test';
 import { connect } from 'node:tls';
 import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
+import { COMMANDS, type Status } from '#src/api/schemas.js';
 import { OPERATION_NAMES } from '#src/config/operations.js';
 import { toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
@@ -18,7 +19,6 @@ import { type ApiLimits, serveApplications } from '#src/endpoints/http/server.js
 import { type Client, Clients, secretText } from '#src/service/clients/clients.js';
 import { isForClients } from '#src/service/clients/permissions.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
-import { COMMANDS, type Status } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { freePort, HOST } from '../network/node.js';
 import {

@@ -8,6 +8,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, afterEach, before, beforeEach, type TestContext, test } from 'node:test';
+import type { Status } from '#src/api/schemas.js';
 import type { Pkcs11Settings } from '#src/config/settings.js';
 import { MpcError } from '#src/core/errors.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
@@ -23,7 +24,6 @@ import { MAX_WAITING, MAX_WAITING_BYTES, Pkcs11Server } from '#src/endpoints/pkc
 import { Pkcs11SignRequests, REPETITION_MILLIS } from '#src/endpoints/pkcs11/signing.js';
 import { MAX_FRAME_BYTES, MAX_MESSAGE_BYTES } from '#src/endpoints/pkcs11/wire.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import type { Status } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { always, DaemonsWithKey, nobody, undecided } from '../support/daemons/daemons.js';

@@ -9,7 +9,7 @@ import { describe, type TestContext, test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { printId } from '#src/protocol/key-share.js';
-import { describeKey } from '#src/service/describe.js';
+import { describeKey } from '#src/service/describe/describe.js';
 import type { StoredKey } from '#src/storage/keystore/keystore.js';
 import { assertSigned, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders, type PrintedResult } from '../support/processes/cluster-folder.js';

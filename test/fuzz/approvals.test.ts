@@ -5,12 +5,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { checkPasskeyApproval, passkeyApprovalSchema } from '#src/approvals/assertion.js';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
+import { summaryOf } from '#src/approvals/authoring/summary.js';
+import { warningsOf } from '#src/approvals/authoring/warnings/warnings.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluatePolicy } from '#src/approvals/rules.js';
-import { summaryOf } from '#src/approvals/summary.js';
-import { warningsOf } from '#src/approvals/warnings.js';
+import { checkPasskeyApproval, passkeyApprovalSchema } from '#src/approvals/people/assertion.js';
+import { evaluatePolicy } from '#src/approvals/rules/rules.js';
 import { CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { cases, refusalWith, spoiledData, spoiledText, unlessRefused } from '../support/input/fuzz.js';
 

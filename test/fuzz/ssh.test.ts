@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import fc from 'fast-check';
-import { isInNetworks } from '#src/approvals/networks.js';
+import { isInNetworks } from '#src/approvals/rules/networks.js';
 import { parseKnownHosts } from '#src/config/known-hosts.js';
 import { decodeMessage, describe, type MessageTypeName } from '#src/content/content.js';
 import { keyOn, refused } from '../support/input/content.js';

@@ -4,7 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CONTENT_CONDITIONS, ContentConditions } from '#src/approvals/conditions.js';
+import { type OperationResult, resultSchemaOf } from '#src/api/operation-result.js';
+import type { CONTENT_CONDITIONS, ContentConditions } from '#src/approvals/rules/conditions.js';
 import {
   APPROVE_ALSO_VALUES,
   type ApproveAlsoValue,
@@ -18,7 +19,6 @@ import type { PartyEvent } from '#src/party/events.js';
 import type { deletion } from '#src/party/operations/delete.js';
 import { resultOf, sharingFields } from '#src/party/operations/results.js';
 import { operationOf, reportsNewShares } from '#src/party/operations/table.js';
-import { type OperationResult, resultSchemaOf } from '#src/service/operation-result.js';
 
 type Deletion = typeof deletion;
 type Conditions = typeof CONTENT_CONDITIONS;

@@ -8,7 +8,7 @@ import type { DecodedItem, KeyHolder } from '#src/party/operation.js';
 import { type RequestItem, sign } from '#src/party/operations/sign.js';
 import { rootKeyOf } from '#src/party/root-key.js';
 import type { KeyShare } from '#src/protocol/key-share.js';
-import { describePublicKey } from '#src/service/describe.js';
+import { describePublicKey } from '#src/service/describe/describe.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { testKey } from '../support/storage/stored-keys.js';
 

@@ -2,7 +2,7 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import { cancellationOf } from '#src/content/ethereum/transfer.js';
 import { fromHex } from '#src/core/bytes.js';
 import { asMpcError } from '#src/core/errors.js';

@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { firstUse } from '#src/approvals/enrolments.js';
-import { liftingSchema } from '#src/approvals/freeze.js';
+import { firstUse } from '#src/approvals/people/enrolments.js';
+import { liftingSchema } from '#src/approvals/people/freeze.js';
 import { isMessageTypeName } from '#src/content/content.js';
 import { bytesField, UndecodableError } from '#src/core/codec.js';
 import { dateField, MAX_TIME, timeField } from '#src/core/time-fields.js';

@@ -5,6 +5,7 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import type { OperationResult } from '#src/api/schemas.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { fromHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
@@ -17,7 +18,6 @@ import { readClients } from '#src/service/clients/clients-file.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import type { OperationResult } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { coinAt, psbt } from '../support/corpus/bitcoin.js';
 import { ETHEREUM } from '../support/corpus/ethereum.js';

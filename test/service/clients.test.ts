@@ -3,6 +3,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { newClient } from '#src/api/client-schemas.js';
+import type { OperationResult } from '#src/api/schemas.js';
 import { Secret } from '#src/core/bytes.js';
 import { encodeAs } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
@@ -10,10 +12,8 @@ import { describeKmsError } from '#src/endpoints/http/kms/errors.js';
 import { answerKms } from '#src/endpoints/http/kms.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type Client, Clients, clientsSchema, keyNamed } from '#src/service/clients/clients.js';
-import { newClient } from '#src/service/clients/clients-file.js';
 import { Announcements, ClientRequests, callFingerprint } from '#src/service/clients/requests.js';
 import type { ClientSession } from '#src/service/clients/session.js';
-import type { OperationResult } from '#src/service/schemas.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { testKey } from '../support/storage/stored-keys.js';

@@ -1,5 +1,5 @@
 // Tests the result of every daemon command, and the invalid input that each command rejects.
-import { operationResult } from '#src/service/operation-result.js';
+import { operationResult } from '#src/api/operation-result.js';
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
@@ -7,6 +7,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { z } from 'zod';
+import { COMMANDS, type CommandName, type DescribedSignature, type Status } from '#src/api/schemas.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
@@ -21,7 +22,6 @@ import { fingerprint, recipientFromPem } from '#src/protocol/backup/recipient.js
 import type { Sharing } from '#src/protocol/key-share.js';
 import { isCommand } from '#src/service/commands.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import { COMMANDS, type CommandName, type DescribedSignature, type Status } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { TestClock } from '../support/daemons/clock.js';

@@ -2,6 +2,7 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import type { OperationResult } from '#src/api/schemas.js';
 import type { MessageTypeName } from '#src/content/content.js';
 import { fromHex, randomBytes, Secret } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
@@ -14,7 +15,6 @@ import { MAX_CREATED_KEYS, writeClients } from '#src/service/clients/clients-fil
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import type { OperationResult } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { type Daemons, DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/params.js';

@@ -2,6 +2,7 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { COMMANDS } from '#src/api/schemas.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import type { PeerConnectionState } from '#src/network/tls-transport.js';
 import { printId } from '#src/protocol/key-share.js';
@@ -11,9 +12,8 @@ import {
   describeStatus,
   MAX_SUMMARY,
   SUMMARY_BUDGET,
-} from '#src/service/describe.js';
+} from '#src/service/describe/describe.js';
 import { type ListedRequest, listRequests } from '#src/service/open-requests.js';
-import { COMMANDS } from '#src/service/schemas.js';
 import {
   ask,
   DaemonsWithKey,

@@ -9,7 +9,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { decoderRefusals } from '#src/party/signing/refusals.js';
 import { answerCommand } from '#src/service/clients/permissions.js';
 import { ClientView } from '#src/service/clients/view.js';
-import type { DryRunAnswer } from '#src/service/dry-run-answer.js';
+import type { DryRunAnswer } from '#src/service/dry-run/dry-run-answer.js';
 import { Service } from '#src/service/service.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';

@@ -3,6 +3,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { hexToBytes, parseEther, serializeTransaction } from 'viem';
+import { COMMANDS, type CommandName, type CommandResult } from '#src/api/schemas.js';
 import { withLimits } from '#src/cli/daemon.js';
 import { limitLines } from '#src/cli/limit-lines.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -14,9 +15,8 @@ import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state
 import { printId } from '#src/protocol/key-share.js';
 import type { Client } from '#src/service/clients/clients.js';
 import { dryRun } from '#src/service/clients/dry-run.js';
-import { describeStatus } from '#src/service/describe.js';
+import { describeStatus } from '#src/service/describe/describe.js';
 import { parse } from '#src/service/parse.js';
-import { COMMANDS, type CommandName, type CommandResult } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { PAYEE } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';

@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
+import type { OperationResult } from '#src/api/schemas.js';
 import { MpcError } from '#src/core/errors.js';
 import { LineSplitter } from '#src/endpoints/control/lines.js';
 import { Quota } from '#src/service/clients/quota.js';
 import { Announcements, ClientRequests, callFingerprint } from '#src/service/clients/requests.js';
-import type { OperationResult } from '#src/service/schemas.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { countHeld, heapBytes } from '../support/secrets/collected.js';
 

@@ -6,6 +6,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { HDKey } from '@scure/bip32';
+import { COMMANDS } from '#src/api/schemas.js';
 import { systemClock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -18,7 +19,6 @@ import { Announcements, ClientRequests } from '#src/service/clients/requests.js'
 import { ClientSession } from '#src/service/clients/session.js';
 import { EthereumAccounts } from '#src/service/ethereum/accounts.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import { COMMANDS } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { Daemons, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/params.js';

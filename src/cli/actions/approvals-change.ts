@@ -3,9 +3,9 @@
  * it into effect.
  */
 
-import { firstApprovers } from '../../approvals/adoption.js';
-import { newWarnings, stillSuspended } from '../../approvals/changes.js';
-import { withPasskeys } from '../../approvals/draft.js';
+import { firstApprovers } from '../../approvals/authoring/adoption.js';
+import { newWarnings, stillSuspended } from '../../approvals/authoring/changes.js';
+import { withPasskeys } from '../../approvals/authoring/draft.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { terminalSafe } from '../../core/untrusted.js';

@@ -3,14 +3,14 @@
  * what it would do with given messages or a payment. The command needs no daemon.
  */
 
-import { changeWarnings } from '../../approvals/changes.js';
-import { readApprovalPolicy } from '../../approvals/flaws.js';
+import type { TriedPayment } from '../../api/dry-run-schemas.js';
+import { changeWarnings } from '../../approvals/authoring/changes.js';
+import { readApprovalPolicy } from '../../approvals/authoring/flaws.js';
+import { summaryOf } from '../../approvals/authoring/summary.js';
+import { NO_APPROVERS, warningsOf } from '../../approvals/authoring/warnings/warnings.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { summaryOf } from '../../approvals/summary.js';
-import { NO_APPROVERS, warningsOf } from '../../approvals/warnings.js';
 import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
-import type { TriedPayment } from '../../service/dry-run-schemas.js';
 import { readText } from '../../storage/files/files.js';
 import { reportDryRun } from '../dry-run.js';
 import { chainIn } from '../listed-chains.js';

@@ -4,12 +4,12 @@
  */
 
 import { join } from 'node:path';
-import { firstDraft, nextDraft } from '../../approvals/draft.js';
-import { setAt } from '../../approvals/json-edits.js';
+import type { CommandResult } from '../../api/schemas.js';
+import { firstDraft, nextDraft } from '../../approvals/authoring/draft.js';
+import { setAt } from '../../approvals/authoring/json-edits.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { defaultConsole } from '../../config/settings.js';
-import type { CommandResult } from '../../service/schemas.js';
 import { askDaemon, findDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';

@@ -3,13 +3,13 @@
  * approval policy and shows the change. It then proposes the policy, or writes it to a draft file.
  */
 
-import { checkChosen, passkeysOf } from '../../approvals/adoption.js';
-import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
-import * as edits from '../../approvals/edits.js';
-import { cancelMove, finishMove, startMove } from '../../approvals/move.js';
+import { checkChosen, passkeysOf } from '../../approvals/authoring/adoption.js';
+import { changesOf, describeChange, newWarnings } from '../../approvals/authoring/changes.js';
+import * as edits from '../../approvals/authoring/edits.js';
+import { cancelMove, finishMove, startMove } from '../../approvals/authoring/move.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import { type Role, userOf, usersOf } from '../../approvals/people/users.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
-import { type Role, userOf, usersOf } from '../../approvals/users.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { show } from '../../config/json-file.js';
 import { defaultConsole } from '../../config/settings.js';

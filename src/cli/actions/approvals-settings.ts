@@ -3,8 +3,8 @@
  * `approval`.
  */
 
-import { setAt } from '../../approvals/json-edits.js';
-import { checkConsole, consoleAt, consoleMismatch } from '../../approvals/own-console.js';
+import { setAt } from '../../approvals/authoring/json-edits.js';
+import { checkConsole, consoleAt, consoleMismatch } from '../../approvals/authoring/own-console.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { SETTINGS_FILE } from '../../config/settings.js';

@@ -12,29 +12,29 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { CommandName, CommandParams, CommandResult } from '../../api/schemas.js';
 import {
   checkChosen,
   classifyOffers,
   fingerprintsIn,
   type PolicyOffer,
   passkeysOf,
-} from '../../approvals/adoption.js';
-import { passkeyDomain, unusableConsoleError } from '../../approvals/console-addresses.js';
-import { enrolmentDraft } from '../../approvals/draft.js';
-import { addApprover } from '../../approvals/edits.js';
+} from '../../approvals/authoring/adoption.js';
+import { passkeyDomain, unusableConsoleError } from '../../approvals/authoring/console-addresses.js';
+import { enrolmentDraft } from '../../approvals/authoring/draft.js';
+import { addApprover } from '../../approvals/authoring/edits.js';
+import { readApprovalPolicy } from '../../approvals/authoring/flaws.js';
+import { setAt } from '../../approvals/authoring/json-edits.js';
+import { summaryOf } from '../../approvals/authoring/summary.js';
+import { warningsOf } from '../../approvals/authoring/warnings/warnings.js';
 import { approverName } from '../../approvals/fields.js';
-import { readApprovalPolicy } from '../../approvals/flaws.js';
-import { setAt } from '../../approvals/json-edits.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE, type ApprovalPolicy } from '../../approvals/policy.js';
-import { summaryOf } from '../../approvals/summary.js';
-import { warningsOf } from '../../approvals/warnings.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { show } from '../../config/json-file.js';
 import { normalizedAddress } from '../../content/addresses.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { asciiJson, folded, terminalSafe, visible } from '../../core/untrusted.js';
-import type { CommandName, CommandParams, CommandResult } from '../../service/schemas.js';
 import { displayPath, exists, removeFile } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
 import { askDaemon } from '../daemon.js';

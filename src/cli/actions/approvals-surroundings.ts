@@ -1,17 +1,21 @@
 /** Finds out what this machine knows about the parties, keys and clients that an approval policy names. */
 
-import { carriedOver } from '../../approvals/limit-changes.js';
-import type { Period } from '../../approvals/limits.js';
+import { SSH_AGENT } from '../../api/client-schemas.js';
+import type { KeyDescription } from '../../api/schemas.js';
+import { carriedOver } from '../../approvals/authoring/limit-changes.js';
+import {
+  LOCKED_OUT,
+  type OwnNames,
+  type Surroundings,
+} from '../../approvals/authoring/warnings/surroundings.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
-import type { TotalKey } from '../../approvals/spend-entries.js';
-import { LOCKED_OUT, type OwnNames, type Surroundings } from '../../approvals/surroundings.js';
+import type { Period } from '../../approvals/spending/limits.js';
+import type { TotalKey } from '../../approvals/spending/spend-entries.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { unitsOf } from '../../content/amount.js';
 import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
-import { SSH_AGENT } from '../../service/clients/clients-file.js';
-import type { KeyDescription } from '../../service/schemas.js';
 import { askDaemon, withLimits } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { fetchPolicyReport } from './approvals-drafts.js';

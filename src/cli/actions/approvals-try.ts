@@ -5,8 +5,9 @@
  * place.
  */
 
-import { budgetUses } from '../../approvals/budgets.js';
+import type { TriedPayment } from '../../api/dry-run-schemas.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { budgetUses } from '../../approvals/rules/budgets.js';
 import { loadCluster } from '../../config/cluster.js';
 import { curvesOf, guessMessageType, MESSAGE_TYPES } from '../../content/content.js';
 import type { MessageTypeName } from '../../content/message-type-names.js';
@@ -15,10 +16,14 @@ import { systemClock } from '../../core/clock.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { type CurveName, curveByName } from '../../crypto/curve/curve.js';
 import { verdictOf } from '../../daemon/approvals/verdict.js';
-import { answerOf, type DryRunAnswer, outcomeOf } from '../../service/dry-run-answer.js';
-import { type DraftTrial, requestUnder, type TriedKey, triedKeyIn } from '../../service/dry-run-draft.js';
-import type { TriedPayment } from '../../service/dry-run-schemas.js';
-import { sampleOf } from '../../service/sample-payment.js';
+import { answerOf, type DryRunAnswer, outcomeOf } from '../../service/dry-run/dry-run-answer.js';
+import {
+  type DraftTrial,
+  requestUnder,
+  type TriedKey,
+  triedKeyIn,
+} from '../../service/dry-run/dry-run-draft.js';
+import { sampleOf } from '../../service/dry-run/sample-payment.js';
 import { exists } from '../../storage/files/files.js';
 import { isKeyName } from '../../storage/keystore/attributes.js';
 import { findDaemon } from '../daemon.js';

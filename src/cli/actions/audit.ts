@@ -4,8 +4,8 @@
  */
 
 import { setFlagsFromString } from 'node:v8';
+import { RecordedApprovals } from '../../approvals/audit/recorded-approvals.js';
 import { problemOfGateRecords } from '../../approvals/gate-records.js';
-import { RecordedApprovals } from '../../approvals/recorded-approvals.js';
 import { MpcError } from '../../core/errors.js';
 import { severalRequests } from '../../core/several-requests.js';
 import { escapeKeepingLetters, printable } from '../../core/untrusted.js';

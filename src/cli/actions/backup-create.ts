@@ -6,6 +6,7 @@
  */
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import type { KeyDescription } from '../../api/schemas.js';
 import { loadCluster } from '../../config/cluster.js';
 import type { BackupSettings } from '../../config/settings.js';
 import { loadSetting } from '../../config/settings.js';
@@ -22,7 +23,6 @@ import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
-import type { KeyDescription } from '../../service/schemas.js';
 import { checkWritable, displayPath, exists, makeFolder } from '../../storage/files/files.js';
 import { warn } from '../backup-warnings.js';
 import { keyLabel } from '../brief.js';

@@ -1,8 +1,8 @@
 /** Turns command-line options into the destination of a backup: the file and the recovery key. */
 import { resolve } from 'node:path';
+import type { CommandParams, OperationResult } from '../../api/schemas.js';
 import { MpcError } from '../../core/errors.js';
 import { readRecipientText } from '../../party/backups/recipient-text.js';
-import type { CommandParams, OperationResult } from '../../service/schemas.js';
 
 type BackupDestination = CommandParams<'backup'>['backup'];
 

@@ -6,7 +6,7 @@
  */
 import { realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { setAt } from '../../approvals/json-edits.js';
+import { setAt } from '../../approvals/authoring/json-edits.js';
 import type { ClusterConfig } from '../../config/cluster.js';
 import { loadSettings, SETTINGS_FILE } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';

@@ -2,6 +2,8 @@
  * `ecdsa-mpc backup setup`: turns on automatic backups, and backs up every share. The command works whether
  * or not the daemon is running.
  */
+
+import type { CommandResult } from '../../api/schemas.js';
 import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { systemClock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -10,8 +12,7 @@ import { isDaemonRunning, runCommand } from '../../endpoints/control/client.js';
 import { AutoBackup } from '../../party/backups/auto-backup.js';
 import type { PartyEvent } from '../../party/events.js';
 import { WorkerPool } from '../../protocol/compute/pool.js';
-import { backUpAll } from '../../service/backup-all.js';
-import type { CommandResult } from '../../service/schemas.js';
+import { backUpAll } from '../../service/backups/backup-all.js';
 import { displayPath } from '../../storage/files/files.js';
 import { warn } from '../backup-warnings.js';
 import { keyLabel } from '../brief.js';

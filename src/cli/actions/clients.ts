@@ -3,9 +3,9 @@
  * permissions.
  */
 
+import type { Permission } from '../../api/client-schemas.js';
+import type { CommandResult } from '../../api/schemas.js';
 import type { MessageTypeName } from '../../content/content.js';
-import type { Permission } from '../../service/clients/clients.js';
-import type { CommandResult } from '../../service/schemas.js';
 import { readPem } from '../../storage/files/files.js';
 import { askDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';

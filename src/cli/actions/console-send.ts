@@ -1,5 +1,5 @@
 /** `ecdsa-mpc console allow-send`: chooses the keys from which approvers can send at this console. */
-import { setAt } from '../../approvals/json-edits.js';
+import { setAt } from '../../approvals/authoring/json-edits.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { isKeyName } from '../../storage/keystore/attributes.js';
 import { askDaemon } from '../daemon.js';

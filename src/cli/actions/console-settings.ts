@@ -3,9 +3,9 @@
  * `init`.
  */
 import { resolve } from 'node:path';
-import { consoleOrigin } from '../../approvals/console-addresses.js';
-import { removeAt, setAt } from '../../approvals/json-edits.js';
-import { checkConsole, consoleAt } from '../../approvals/own-console.js';
+import { consoleOrigin } from '../../approvals/authoring/console-addresses.js';
+import { removeAt, setAt } from '../../approvals/authoring/json-edits.js';
+import { checkConsole, consoleAt } from '../../approvals/authoring/own-console.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';

@@ -1,8 +1,8 @@
 /** `ecdsa-mpc keys freeze` and `ecdsa-mpc keys unfreeze`. */
 
+import type { FrozenDescription } from '../../api/freeze-schemas.js';
+import type { CommandResult } from '../../api/schemas.js';
 import type { PartyName } from '../../core/errors.js';
-import type { FrozenDescription } from '../../service/freeze-schemas.js';
-import type { CommandResult } from '../../service/schemas.js';
 import { askDaemon, requireDaemon } from '../daemon.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
 import { frozenLines } from '../frozen-text.js';

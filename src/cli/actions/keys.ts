@@ -2,10 +2,10 @@
  * `ecdsa-mpc keys` and `keys export-public`: show the keys in the state folder, and export their public keys.
  */
 
+import type { CommandParams, CommandResult, KeyDescription } from '../../api/schemas.js';
 import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { policyWords } from '../../crypto/access/policy-words.js';
-import type { CommandParams, CommandResult, KeyDescription } from '../../service/schemas.js';
 import { displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
 import { frozenLines } from '../frozen-text.js';

@@ -4,7 +4,8 @@
  */
 import { dirname, join } from 'node:path';
 import { addAbortSignal } from 'node:stream';
-import { appendAt, removeAt } from '../../approvals/json-edits.js';
+import type { NodeHealth } from '../../api/setup-schemas.js';
+import { appendAt, removeAt } from '../../approvals/authoring/json-edits.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { loadCluster } from '../../config/cluster.js';
@@ -26,7 +27,6 @@ import { readProxy } from '../../endpoints/configured-proxy.js';
 import { runCommand } from '../../endpoints/control/client.js';
 import { shownUrl } from '../../endpoints/http/ethereum/node.js';
 import { findChain, Nodes } from '../../endpoints/http/ethereum/nodes.js';
-import type { NodeHealth } from '../../service/setup-schemas.js';
 import { displayPath, exists, fileError, readText } from '../../storage/files/files.js';
 import { isOpenToOthers } from '../../storage/files/private.js';
 import { warn } from '../backup-warnings.js';

@@ -5,7 +5,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
-import { setAt } from '../../approvals/json-edits.js';
+import { setAt } from '../../approvals/authoring/json-edits.js';
 import type { ChatFormat } from '../../config/chat-formats.js';
 import { looksLikeUrl, type NotificationSettings } from '../../config/notification-settings.js';
 import { loadSetting, loadSettings, SETTINGS_FILE, type SettingsSource } from '../../config/settings.js';

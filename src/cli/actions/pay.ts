@@ -1,6 +1,7 @@
 /** `ecdsa-mpc pay`: submits one payment or a file of them, and follows them to their end. */
 
 import { basename } from 'node:path';
+import { MAX_PAYMENT_FILE_BYTES, MAX_PAYMENTS, orderSchema } from '../../api/payment-schemas.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../content/amount.js';
 import { evmChainNamed } from '../../content/ethereum/assets.js';
 import { MpcError } from '../../core/errors.js';
@@ -21,7 +22,6 @@ import {
   type Retry,
 } from '../../service/payment-file/checks.js';
 import type { RowProblem } from '../../service/payment-file/reader.js';
-import { MAX_PAYMENT_FILE_BYTES, MAX_PAYMENTS, orderSchema } from '../../service/payment-schemas.js';
 import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
 import { warn } from '../backup-warnings.js';
 import { denialLines, dryRunLines } from '../dry-run.js';

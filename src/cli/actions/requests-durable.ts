@@ -3,12 +3,12 @@
  * party has submitted, including finished ones.
  */
 
+import type { DurableDescription } from '../../api/durable-schemas.js';
+import type { CommandResult } from '../../api/schemas.js';
 import { MpcError } from '../../core/errors.js';
 import { transactionLines } from '../../core/sent-transaction.js';
 import { folded, legible, quoted } from '../../core/untrusted.js';
 import type { RequestState } from '../../daemon/requests/states.js';
-import type { DurableDescription } from '../../service/durable-schemas.js';
-import type { CommandResult } from '../../service/schemas.js';
 import { briefSummary } from '../brief.js';
 import { askDaemon, fullRequestId } from '../daemon.js';
 import { noteLines, requesterOf } from '../narrator.js';

@@ -3,6 +3,7 @@
  * and let the operator decide on them.
  */
 
+import type { CommandResult, RequestDescription } from '../../api/schemas.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { describe } from '../../content/content.js';
 import { riskFlagLines } from '../../content/risk-flag-words.js';
@@ -10,7 +11,6 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
 import { asciiJson, folded, quoted } from '../../core/untrusted.js';
 import { quotesRequester, summaryWords } from '../../crypto/access/policy-words.js';
-import type { CommandResult, RequestDescription } from '../../service/schemas.js';
 import { Answers } from '../answers.js';
 import { briefSummary } from '../brief.js';
 import { askDaemon, withLimits } from '../daemon.js';

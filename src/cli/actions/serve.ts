@@ -33,7 +33,7 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
     await withStore(options, { self, tellsDue: false, ...context }, async (store, cluster) => {
       nameKeys((keyId) => storedName(store, keyId));
       // Load the daemon's code last, so that invalid files and a wrong passphrase are reported sooner.
-      const { serve: run } = await import('../../endpoints/serve.js');
+      const { serve: run } = await import('../../serve/serve.js');
       steerHeapGrowth();
       await run({
         ...partyOptions({ self, cluster, emit: emitWhileOutputIsRead }, options, context),

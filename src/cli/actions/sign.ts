@@ -2,7 +2,7 @@
 
 import { MpcError } from '../../core/errors.js';
 import { SignatureEventBuilder } from '../../party/one-message.js';
-import type { DryRunAnswer } from '../../service/dry-run-answer.js';
+import type { DryRunAnswer } from '../../service/dry-run/dry-run-answer.js';
 import { findDaemon, whenDaemonIsUp } from '../daemon.js';
 import { checkParams, checkSubmitFlags, findKeyAt, runOperation } from '../daemon-or-store.js';
 import { askDryRun, reportDryRun } from '../dry-run.js';

@@ -1,8 +1,8 @@
 /** Flags and help of `ecdsa-mpc clients`. */
 
 import { Command, InvalidArgumentError, Option } from 'commander';
+import type { Permission } from '../../api/client-schemas.js';
 import { DAY_MILLIS, MAX_KEEP_DAYS, parsePeriod } from '../../core/duration.js';
-import type { Permission } from '../../service/clients/clients.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption, namesOption, PERMISSIONS } from '../options.js';
 

@@ -1,5 +1,7 @@
 /** One run of a command for payments: its calls to the daemon, its output, and its wait for their end. */
 import type { z } from 'zod';
+import { feesSchema, type PaymentCommand, type PaymentParams } from '../../api/payment-schemas.js';
+import type { CommandParams, CommandResult } from '../../api/schemas.js';
 import { anyOf } from '../../core/abort-signal.js';
 import { formatDuration } from '../../core/duration.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -10,8 +12,6 @@ import { runCommand } from '../../endpoints/control/client.js';
 import { followPayments, type Until } from '../../endpoints/follow-payments.js';
 import { isAway, MAX_UNREACHABLE_MILLIS, pollUntilEnded } from '../../endpoints/poll.js';
 import { parse } from '../../service/parse.js';
-import { feesSchema, type PaymentCommand, type PaymentParams } from '../../service/payment-schemas.js';
-import type { CommandParams, CommandResult } from '../../service/schemas.js';
 import { whenDaemonIsUp } from '../daemon.js';
 import { type ListedChains, listedChains } from '../listed-chains.js';
 import type { CommandContext, SharedOptions } from '../options.js';

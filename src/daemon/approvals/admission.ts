@@ -3,9 +3,9 @@
  */
 import { createHash } from 'node:crypto';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import type { PolicyEvaluation } from '../../approvals/rules.js';
-import type { RequestSpendCount } from '../../approvals/spend-plan.js';
-import type { CountedSpend } from '../../approvals/spending.js';
+import type { PolicyEvaluation } from '../../approvals/rules/rules.js';
+import type { RequestSpendCount } from '../../approvals/spending/spend-plan.js';
+import type { CountedSpend } from '../../approvals/spending/spending.js';
 import { memoized } from '../../core/memoized.js';
 import { BusyError } from '../busy-error.js';
 import type { ClusterLimits, Reservation, SigningSession } from '../limits/cluster-limits.js';

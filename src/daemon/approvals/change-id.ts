@@ -1,5 +1,5 @@
 /** Determines the request id that the approvers signed for a change of the approval policy. */
-import { checkPasskeyApproval } from '../../approvals/assertion.js';
+import { checkPasskeyApproval } from '../../approvals/people/assertion.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
 import { asMpcError } from '../../core/errors.js';

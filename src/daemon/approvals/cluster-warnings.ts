@@ -1,6 +1,7 @@
 /** Compares approval policies with this party's cluster file, keys, clients, suspensions and totals. */
+
+import { clusterWarningsOf, type Surroundings } from '../../approvals/authoring/warnings/surroundings.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { clusterWarningsOf, type Surroundings } from '../../approvals/surroundings.js';
 import { partiesOf } from '../../config/cluster.js';
 import { toHex } from '../../core/bytes.js';
 import { legible } from '../../core/untrusted.js';

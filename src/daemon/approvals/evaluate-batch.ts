@@ -2,7 +2,7 @@
  * Evaluates a batch operation against the approval policy. A batch operation stands for many requests, one
  * for each key. It is allowed only if every one of these requests is allowed.
  */
-import type { PolicyEvaluation, RuleRequest } from '../../approvals/rules.js';
+import type { PolicyEvaluation, RuleRequest } from '../../approvals/rules/rules.js';
 import { ruleOperationOf } from '../../config/operations.js';
 import type { ApprovalRequest } from './approval-request.js';
 

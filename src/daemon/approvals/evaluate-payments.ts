@@ -1,14 +1,19 @@
 /** Evaluates the requests of payments against the approval policy. `payment-rows.ts` explains their kinds. */
 
-import type { KeyNames } from '../../approvals/key-names.js';
-import { assetNameOf, forReplacement, isLeftOut, withoutLimits } from '../../approvals/payment-rules.js';
 import type { ApprovalPolicy, Rule } from '../../approvals/policy.js';
+import type { KeyNames } from '../../approvals/rules/key-names.js';
+import {
+  assetNameOf,
+  forReplacement,
+  isLeftOut,
+  withoutLimits,
+} from '../../approvals/rules/payment-rules.js';
 import {
   type EvaluationInputs,
   evaluatePolicy,
   type PolicyEvaluation,
   type VerifiedApproval,
-} from '../../approvals/rules.js';
+} from '../../approvals/rules/rules.js';
 import { memoized } from '../../core/memoized.js';
 import type { DecodedItem } from '../../party/operation.js';
 import type { ApprovalRequest } from './approval-request.js';

@@ -8,9 +8,9 @@
  *   party's console.
  */
 
-import { fingerprintsIn } from '../../approvals/adoption.js';
-import type { FirstUse } from '../../approvals/enrolments.js';
+import { fingerprintsIn } from '../../approvals/authoring/adoption.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import type { FirstUse } from '../../approvals/people/enrolments.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';

@@ -7,8 +7,8 @@
  * missed the operation.
  */
 
-import { requestIdOf } from '../../approvals/freeze.js';
 import { gateDigest } from '../../approvals/gate-records.js';
+import { requestIdOf } from '../../approvals/people/freeze.js';
 import { toHex } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { freezesOf } from '../../party/freezes/freezes.js';

@@ -6,16 +6,16 @@
  * Budgets, and the limits of rules per day or month, hold for the whole cluster (see ../limits).
  */
 
-import { type BudgetUse, budgetUses } from '../../approvals/budgets.js';
-import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
-import { Enrolments, type FirstUse } from '../../approvals/enrolments.js';
-import { labelsAt } from '../../approvals/holds.js';
-import { type KeyNames, namesOf } from '../../approvals/key-names.js';
-import type { Period } from '../../approvals/limits.js';
+import { changesOf, describeChange, newWarnings } from '../../approvals/authoring/changes.js';
+import { labelsAt } from '../../approvals/authoring/holds.js';
 import type { TotalKind } from '../../approvals/parts.js';
+import { Enrolments, type FirstUse } from '../../approvals/people/enrolments.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import type { PolicyEvaluation } from '../../approvals/rules.js';
-import type { SpendCount, TotalKey } from '../../approvals/spend-entries.js';
+import { type BudgetUse, budgetUses } from '../../approvals/rules/budgets.js';
+import { type KeyNames, namesOf } from '../../approvals/rules/key-names.js';
+import type { PolicyEvaluation } from '../../approvals/rules/rules.js';
+import type { Period } from '../../approvals/spending/limits.js';
+import type { SpendCount, TotalKey } from '../../approvals/spending/spend-entries.js';
 import { isForApproversOnly } from '../../config/operations.js';
 import type { ApprovalMode } from '../../config/settings.js';
 import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';

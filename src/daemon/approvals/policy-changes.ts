@@ -7,12 +7,12 @@
  * passed that party's final check.
  */
 
-import { checkPasskeyApproval } from '../../approvals/assertion.js';
-import { enrolmentId } from '../../approvals/enrolments.js';
 import { gateDigest, genuineRecords, isCommittedByMajority } from '../../approvals/gate-records.js';
+import { checkPasskeyApproval } from '../../approvals/people/assertion.js';
+import { enrolmentId } from '../../approvals/people/enrolments.js';
+import { usersOf } from '../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { evaluatePolicy } from '../../approvals/rules.js';
-import { usersOf } from '../../approvals/users.js';
+import { evaluatePolicy } from '../../approvals/rules/rules.js';
 import type { PartyName } from '../../core/errors.js';
 import { refused, timeOf } from '../../party/request-fields.js';
 import { describeRequest } from '../validate-request.js';

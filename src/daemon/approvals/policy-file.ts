@@ -9,10 +9,10 @@
  * must still start after an upgrade.
  */
 
-import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
+import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/authoring/flaws.js';
+import { startWarningsOf } from '../../approvals/authoring/warnings/start-warnings.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../approvals/policy.js';
-import { startWarningsOf } from '../../approvals/start-warnings.js';
 import { encodeAs } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';

@@ -1,6 +1,6 @@
 /** The interfaces that `PolicyApprovals` shares with its helper classes. */
 
-import type { Enrolments } from '../../approvals/enrolments.js';
+import type { Enrolments } from '../../approvals/people/enrolments.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { Settings } from '../../config/settings.js';

@@ -4,11 +4,11 @@
  */
 
 import { z } from 'zod';
-import type { PasskeyApproval } from '../../approvals/assertion.js';
-import { approverField } from '../../approvals/enrolments.js';
 import { title } from '../../approvals/fields.js';
-import type { ConditionFailure } from '../../approvals/refusals.js';
-import type { PolicyEvaluation } from '../../approvals/rules.js';
+import type { PasskeyApproval } from '../../approvals/people/assertion.js';
+import { approverField } from '../../approvals/people/enrolments.js';
+import type { ConditionFailure } from '../../approvals/rules/refusals.js';
+import type { PolicyEvaluation } from '../../approvals/rules/rules.js';
 import { capital } from '../../approvals/wording.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible, quotedText } from '../../core/untrusted.js';

@@ -4,7 +4,7 @@
  * `approvals-HASH.change`, where HASH is the hash of the replaced policy.
  */
 import { z } from 'zod';
-import { passkeyApprovalSchema } from '../../approvals/assertion.js';
+import { passkeyApprovalSchema } from '../../approvals/people/assertion.js';
 import { parseJson } from '../../config/json-file.js';
 import { decodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';

@@ -3,17 +3,17 @@
  * is computed again whenever an input changes, and a last time just before this party commits to the
  * operation.
  */
-import type { PasskeyApproval } from '../../approvals/assertion.js';
-import type { KeyNames } from '../../approvals/key-names.js';
+import type { PasskeyApproval } from '../../approvals/people/assertion.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
+import type { KeyNames } from '../../approvals/rules/key-names.js';
 import {
   type EvaluationInputs,
   evaluatePolicy,
   type PolicyEvaluation,
   type RuleRequest,
   type VerifiedApproval,
-} from '../../approvals/rules.js';
-import type { TotalKey } from '../../approvals/spend-entries.js';
+} from '../../approvals/rules/rules.js';
+import type { TotalKey } from '../../approvals/spending/spend-entries.js';
 import { joined } from '../../approvals/wording.js';
 import { decimal, MAX_DECIMALS } from '../../content/amount.js';
 import type { PartyName } from '../../core/errors.js';

@@ -3,7 +3,7 @@
  * rejection is shown with it. Otherwise a requester could quietly submit the same message again, and hope for
  * other approvers.
  */
-import { z } from 'zod';
+import { type EarlierRejection, earlierRejectionSchema } from '../../api/history-schemas.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 
 /** The maximum number of rejected messages that are remembered. The oldest are dropped first. */
@@ -11,16 +11,6 @@ const MAX_REJECTED_MESSAGES = 20_000;
 
 /** The maximum number of earlier rejections that are shown with a request. */
 const SHOWN = 3;
-
-export const earlierRejectionSchema = z.strictObject({
-  /** The id of the request that was rejected. */
-  id: z.string(),
-  person: z.string(),
-  /** When this party learned of the rejection. */
-  time: z.iso.datetime(),
-  reason: z.string().optional(),
-});
-export type EarlierRejection = z.output<typeof earlierRejectionSchema>;
 
 /**
  * The key id of a request, and its messages as the audit log lists them. Each entry of `items` describes one

@@ -19,9 +19,9 @@ import {
   type SpendEntry,
   type TotalKey,
   totalKeysOf,
-} from '../../approvals/spend-entries.js';
-import type { RequestSpendCount, SpendPlan } from '../../approvals/spend-plan.js';
-import type { CountedSpend, Spending } from '../../approvals/spending.js';
+} from '../../approvals/spending/spend-entries.js';
+import type { RequestSpendCount, SpendPlan } from '../../approvals/spending/spend-plan.js';
+import type { CountedSpend, Spending } from '../../approvals/spending/spending.js';
 import { partiesOf } from '../../config/cluster.js';
 import { bytesToBigint } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';

@@ -11,8 +11,8 @@ import {
   PERIOD_MILLIS,
   type SpendEntry,
   type TotalKey,
-} from '../../approvals/spend-entries.js';
-import type { StoredTotals } from '../../approvals/spending-file.js';
+} from '../../approvals/spending/spend-entries.js';
+import type { StoredTotals } from '../../approvals/spending/spending-file.js';
 import { larger } from '../../content/amount.js';
 import type { PartyName } from '../../core/errors.js';
 import {

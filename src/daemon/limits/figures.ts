@@ -6,7 +6,7 @@
  * and the cluster's total is the sum of those.
  */
 
-import { type SpendEntry, unitsIn } from '../../approvals/spend-entries.js';
+import { type SpendEntry, unitsIn } from '../../approvals/spending/spend-entries.js';
 import { larger } from '../../content/amount.js';
 import type { PartyName } from '../../core/errors.js';
 import { membersOf, NO_QUORUM } from './quorum-labels.js';

@@ -11,7 +11,7 @@
  * reservations that arrive after the verdict need not stop anything. If both see each other and do not fit
  * together, both are refused, and their initiators try again after a random wait.
  */
-import type { SpendEntry } from '../../approvals/spend-entries.js';
+import type { SpendEntry } from '../../approvals/spending/spend-entries.js';
 import type { Clock } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';

@@ -1,6 +1,6 @@
 /** The messages with which daemons enforce a limit together (docs/security/protocol.md §12). */
 import { z } from 'zod';
-import { folderIdField } from '../../approvals/spending-file.js';
+import { folderIdField } from '../../approvals/spending/spending-file.js';
 import { timeField } from '../../core/time-fields.js';
 import { party, partySignature } from '../../storage/audit/fields.js';
 

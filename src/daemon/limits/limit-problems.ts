@@ -1,5 +1,5 @@
 /** Describes what keeps the cluster's limits from working normally, and what the operator can do. */
-import type { FolderIdentity } from '../../approvals/spending-file.js';
+import type { FolderIdentity } from '../../approvals/spending/spending-file.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 

@@ -3,8 +3,8 @@
  * it. This file finds the peers that may be the only witnesses of a payment, and have not reported yet. Until
  * they have, this party's limits count as used up.
  */
-import { monthOf, type Period } from '../../approvals/limits.js';
-import { DAY_MILLIS, SLOT_MILLIS } from '../../approvals/spend-entries.js';
+import { monthOf, type Period } from '../../approvals/spending/limits.js';
+import { DAY_MILLIS, SLOT_MILLIS } from '../../approvals/spending/spend-entries.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';

@@ -3,9 +3,9 @@
  * authors, or are relayed by a peer when it connects. A relayed report of this party's own state folder can
  * prove that the folder is an old copy.
  */
-import { storedGroupSchema } from '../../approvals/replacements.js';
-import { liesInFuture } from '../../approvals/spend-entries.js';
-import { Spending } from '../../approvals/spending.js';
+import { storedGroupSchema } from '../../approvals/spending/replacements.js';
+import { liesInFuture } from '../../approvals/spending/spend-entries.js';
+import { Spending } from '../../approvals/spending/spending.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import { type Random, toHex } from '../../core/bytes.js';
 import { boundsOf, type Clock } from '../../core/clock.js';

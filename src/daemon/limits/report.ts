@@ -15,8 +15,8 @@ import {
   SLOT_MILLIS,
   type SpendEntry,
   unitsIn,
-} from '../../approvals/spend-entries.js';
-import type { StoredTotals } from '../../approvals/spending-file.js';
+} from '../../approvals/spending/spend-entries.js';
+import type { StoredTotals } from '../../approvals/spending/spending-file.js';
 import { decimal, MAX_DECIMALS } from '../../content/amount.js';
 import { compiled } from '../../core/codec.js';
 import type { PartyName } from '../../core/errors.js';

@@ -8,8 +8,8 @@ import {
   type TotalKey,
   totalKeysOf,
   unitsIn,
-} from '../../approvals/spend-entries.js';
-import type { RequestSpendCount, SpendPlan } from '../../approvals/spend-plan.js';
+} from '../../approvals/spending/spend-entries.js';
+import type { RequestSpendCount, SpendPlan } from '../../approvals/spending/spend-plan.js';
 
 /** Returns the entries by which a plan raises the totals, followed by their named parts. */
 export function entriesOf({ parts }: SpendPlan): SpendEntry[] {

@@ -9,7 +9,7 @@
  * its report again when it connects, and the signers of a payment always ask each other.
  */
 import { z } from 'zod';
-import { countsAt, PERIOD_MILLIS } from '../../approvals/spend-entries.js';
+import { countsAt, PERIOD_MILLIS } from '../../approvals/spending/spend-entries.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { checkedJson } from '../../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../../storage/files/files.js';

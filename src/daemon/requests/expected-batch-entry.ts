@@ -3,7 +3,7 @@
  * list with one entry per request. This file computes such an entry from the request and this party's
  * keystore. The initiator uses this file to build the list, and its peers use it to check the list.
  */
-import { namesOf } from '../../approvals/key-names.js';
+import { namesOf } from '../../approvals/rules/key-names.js';
 import { fromHex } from '../../core/bytes.js';
 import type { BatchEntry } from '../../party/operations/batch-entry.js';
 import { refused } from '../../party/request-fields.js';

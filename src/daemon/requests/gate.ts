@@ -9,7 +9,7 @@
  *
  * There is one gate for each session. A session is one run of the protocol, and may serve several requests.
  */
-import type { CountedSpend } from '../../approvals/spending.js';
+import type { CountedSpend } from '../../approvals/spending/spending.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { toHex } from '../../core/bytes.js';
 import type { ErrorCode, MpcError } from '../../core/errors.js';

@@ -21,7 +21,7 @@
  * - The subfolder `durable` stores durable requests and resumes them after a restart.
  */
 
-import type { PasskeyApproval } from '../../approvals/assertion.js';
+import type { PasskeyApproval } from '../../approvals/people/assertion.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';

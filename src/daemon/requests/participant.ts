@@ -10,7 +10,7 @@
  *   stay open here, and its other requests end.
  */
 
-import type { PasskeyApproval } from '../../approvals/assertion.js';
+import type { PasskeyApproval } from '../../approvals/people/assertion.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';

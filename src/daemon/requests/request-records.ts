@@ -1,7 +1,7 @@
 /** Writes the audit records that describe a request, before anybody decides on it. */
 
-import { namesOf } from '../../approvals/key-names.js';
-import { pathText } from '../../approvals/paths.js';
+import { namesOf } from '../../approvals/rules/key-names.js';
+import { pathText } from '../../approvals/rules/paths.js';
 import { fromHex } from '../../core/bytes.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import type { DecodedItem } from '../../party/operation.js';

@@ -6,15 +6,15 @@
  * cannot be accepted yet, it is *deferred*: the daemon keeps it in memory and tries it again later.
  */
 
+import { genuineRecords, isCommittedByMajority } from '../../approvals/gate-records.js';
 import {
   type ApproverFreeze,
   approvalsOf,
   checkFreeze,
   requestIdOf,
   textOfName,
-} from '../../approvals/freeze.js';
-import { genuineRecords, isCommittedByMajority } from '../../approvals/gate-records.js';
-import { evaluatePolicy } from '../../approvals/rules.js';
+} from '../../approvals/people/freeze.js';
+import { evaluatePolicy } from '../../approvals/rules/rules.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';

@@ -2,8 +2,8 @@
  * The parts of the daemon that the classes in this folder depend on. These classes handle *statements*: the
  * signed decisions of approvers and operators that daemons relay to each other.
  */
-import type { PasskeyApproval } from '../../approvals/assertion.js';
-import type { Enrolments } from '../../approvals/enrolments.js';
+import type { PasskeyApproval } from '../../approvals/people/assertion.js';
+import type { Enrolments } from '../../approvals/people/enrolments.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import type { longestLifetimeOf } from '../../config/settings.js';

@@ -18,7 +18,7 @@ import {
   checkRejection,
   type PasskeyApproval,
   passkeyDecisionSchema,
-} from '../../approvals/assertion.js';
+} from '../../approvals/people/assertion.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { partiesOf } from '../../config/cluster.js';
 import { ruleOperationOf } from '../../config/operations.js';

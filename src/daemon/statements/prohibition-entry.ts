@@ -10,7 +10,7 @@
  *   party.
  */
 import { z } from 'zod';
-import { LIFTING_ID_BYTES } from '../../approvals/assertion.js';
+import { LIFTING_ID_BYTES } from '../../approvals/people/assertion.js';
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';

@@ -26,9 +26,9 @@
  * - An unverifiable freeze has no effect, unless it may be a *former freeze*: one that this party issued
  *   before it lost its state folder. See `#takeFormerFreeze`.
  */
-import { liftingsIn, MAX_LIFTINGS, type PasskeyApproval } from '../../approvals/assertion.js';
-import { approverField, shortFingerprint } from '../../approvals/enrolments.js';
-import { userOf, usersOf } from '../../approvals/users.js';
+import { liftingsIn, MAX_LIFTINGS, type PasskeyApproval } from '../../approvals/people/assertion.js';
+import { approverField, shortFingerprint } from '../../approvals/people/enrolments.js';
+import { userOf, usersOf } from '../../approvals/people/users.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';

@@ -9,9 +9,9 @@
  * tries it again later.
  */
 import { z } from 'zod';
-import { receivedApprovalSchema, receivedDecisionSchema } from '../../approvals/assertion.js';
-import { approverField } from '../../approvals/enrolments.js';
-import { approverFreezeSchema, liftingSchema } from '../../approvals/freeze.js';
+import { receivedApprovalSchema, receivedDecisionSchema } from '../../approvals/people/assertion.js';
+import { approverField } from '../../approvals/people/enrolments.js';
+import { approverFreezeSchema, liftingSchema } from '../../approvals/people/freeze.js';
 import type { PartyName } from '../../core/errors.js';
 import { MAX_TIME } from '../../core/time-fields.js';
 import { partySignatureSchema } from '../../network/party-signature.js';

@@ -16,7 +16,7 @@
  * - `approver-freezes.ts` handles the freezes of approvers.
  * - `suspension-reports.ts` tracks which approvers are suspended at each peer.
  */
-import type { PasskeyApproval } from '../../approvals/assertion.js';
+import type { PasskeyApproval } from '../../approvals/people/assertion.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import type { TransportLogger } from '../../network/log.js';
 import { freezesOf } from '../../party/freezes/freezes.js';

@@ -5,7 +5,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { approversOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import type { PolicyEvaluation } from '../../approvals/rules.js';
+import type { PolicyEvaluation } from '../../approvals/rules/rules.js';
 import { asMpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { approvalRequest, type ValidRequest } from '../../daemon/validate-request.js';

@@ -6,7 +6,7 @@
 import { isBatchOperation } from '../../config/operations.js';
 import { legible } from '../../core/untrusted.js';
 import { operationOf } from '../../party/operations/table.js';
-import { MAX_SUMMARY } from '../../service/describe.js';
+import { MAX_SUMMARY } from '../../service/describe/describe.js';
 import { oldBatchTitle } from '../../service/stored-texts.js';
 
 /** Returns the title for a batch operation, and the unchanged `summary` for any other operation. */

@@ -4,9 +4,9 @@
  */
 
 import { z } from 'zod';
-import { approvalChallenge, type PasskeyApproval } from '../../approvals/assertion.js';
-import { approverField, enrolmentId, passkeyField } from '../../approvals/enrolments.js';
-import { type ApproverFreeze, freezeChallenge, freezeNameSchema } from '../../approvals/freeze.js';
+import { approvalChallenge, type PasskeyApproval } from '../../approvals/people/assertion.js';
+import { approverField, enrolmentId, passkeyField } from '../../approvals/people/enrolments.js';
+import { type ApproverFreeze, freezeChallenge, freezeNameSchema } from '../../approvals/people/freeze.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
 import { escapeHidden } from '../../core/display-name.js';

@@ -6,15 +6,15 @@
  * invitations, and so enrol a passkey under any name.
  */
 import { z } from 'zod';
-import { type Enrolment, enrolmentId, firstUse } from '../../approvals/enrolments.js';
-import { consoleAt, consoleMismatch } from '../../approvals/own-console.js';
+import { APPROVAL_COMMANDS } from '../../api/approval-schemas.js';
+import type { CommandResult } from '../../api/schemas.js';
+import { consoleAt, consoleMismatch } from '../../approvals/authoring/own-console.js';
+import { type Enrolment, enrolmentId, firstUse } from '../../approvals/people/enrolments.js';
+import { userOf, usersOf } from '../../approvals/people/users.js';
 import type { ApprovalPolicy, Passkey, PasskeySite } from '../../approvals/policy.js';
-import { userOf, usersOf } from '../../approvals/users.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { APPROVAL_COMMANDS } from '../../service/approval-schemas.js';
 import { parse } from '../../service/parse.js';
-import type { CommandResult } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
 import { challengeFor, checkOwnName, policyOf } from './challenge.js';
 import type { ConsoleSessions, Invitation } from './sessions.js';

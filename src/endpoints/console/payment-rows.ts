@@ -1,5 +1,5 @@
 /** Describes payments as people decide on them: by payee, amount and note, and by what is unusual. */
-import { labelsAt } from '../../approvals/holds.js';
+import { labelsAt } from '../../approvals/authoring/holds.js';
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import { COIN_DECIMALS, chainName } from '../../content/ethereum/assets.js';
 import { contentOf } from '../../content/ethereum/transfer.js';

@@ -3,11 +3,12 @@
  * at the consoles of several parties. So the result also lists the other consoles at which an approval would
  * help.
  */
+
+import type { CommandResult } from '../../api/schemas.js';
 import { approversOf, consolesOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { areIndependent, type RuleRequest } from '../../approvals/rules.js';
+import { areIndependent, type RuleRequest } from '../../approvals/rules/rules.js';
 import type { PartyName } from '../../core/errors.js';
-import type { CommandResult } from '../../service/schemas.js';
 
 export interface RuleProgress {
   readonly rule: string;

@@ -22,7 +22,7 @@ import { type Context, Hono } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { secureHeaders } from 'hono/secure-headers';
 import { z } from 'zod';
-import { userOf } from '../../approvals/users.js';
+import { userOf } from '../../approvals/people/users.js';
 import type { ConsoleAddress } from '../../config/settings.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';

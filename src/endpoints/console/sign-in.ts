@@ -11,10 +11,10 @@
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
-import { type Assertion, checkAssertion, type Signers } from '../../approvals/assertion.js';
-import { approverFreezeSchema, freezeChallenge } from '../../approvals/freeze.js';
+import { type Assertion, checkAssertion, type Signers } from '../../approvals/people/assertion.js';
+import { approverFreezeSchema, freezeChallenge } from '../../approvals/people/freeze.js';
+import { userOf, usersOf } from '../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { userOf, usersOf } from '../../approvals/users.js';
 import type { Random } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';

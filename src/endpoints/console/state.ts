@@ -4,10 +4,11 @@
  */
 
 import { createHash } from 'node:crypto';
+import type { CommandResult, RequestDescription, Status } from '../../api/schemas.js';
+import { isRoutine } from '../../approvals/audit/recorded-rows.js';
+import { type Role, userOf } from '../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { isRoutine } from '../../approvals/recorded-rows.js';
-import { type TotalKey, totalKeysOf } from '../../approvals/spend-entries.js';
-import { type Role, userOf } from '../../approvals/users.js';
+import { type TotalKey, totalKeysOf } from '../../approvals/spending/spend-entries.js';
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { decimal, MAX_DECIMALS } from '../../content/amount.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
@@ -16,17 +17,16 @@ import { asMpcError } from '../../core/errors.js';
 import { legible, legibleLines } from '../../core/untrusted.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { operationOf } from '../../party/operations/table.js';
-import { describeApprovalPolicy, explain } from '../../service/approvals.js';
-import { describeForApprovers } from '../../service/describe.js';
+import { describeApprovalPolicy, explain } from '../../service/approvals/approvals.js';
+import { voidedByChange } from '../../service/approvals/voided-by-change.js';
+import { describeForApprovers } from '../../service/describe/describe.js';
 import {
   absentSignersOf,
   awaitsApprovers,
   type ListedRequest,
   listRequests,
 } from '../../service/open-requests.js';
-import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
-import { voidedByChange } from '../../service/voided-by-change.js';
 import { proposerIn } from '../../storage/audit/proposal.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
 import type { AwaitedApprovers } from './awaited.js';

@@ -12,6 +12,8 @@
  * - When this module lists requests, it includes the full messages to sign. Clients do not get those.
  */
 
+import type { DetachedResponse } from '../../api/durable-schemas.js';
+import type { CommandName, OperationResult, RequestDescription } from '../../api/schemas.js';
 import { quoted } from '../../core/untrusted.js';
 import { usualHex } from '../../crypto/signatures/described.js';
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
@@ -19,11 +21,9 @@ import type { ReceivedRequest } from '../../daemon/validate-request.js';
 import { hashFields, messageFields, SignatureEventBuilder } from '../../party/one-message.js';
 import { isOperation, type OperationName } from '../../party/operations/table.js';
 import { isCommand } from '../../service/commands.js';
-import type { DetachedResponse } from '../../service/durable-schemas.js';
 import { findRequest, listRequests } from '../../service/open-requests.js';
 import { notUnderstoodError } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
-import type { CommandName, OperationResult, RequestDescription } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
 import type { ControlConnection } from './server.js';
 

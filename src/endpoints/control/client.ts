@@ -4,11 +4,11 @@
  */
 import { connect, type Socket } from 'node:net';
 import { z } from 'zod';
+import { COMMANDS, type CommandName, type CommandParams, type CommandResult } from '../../api/schemas.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { ERROR_CODES, type ErrorCode, invariant, MpcError, throwIfAborted } from '../../core/errors.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
-import { COMMANDS, type CommandName, type CommandParams, type CommandResult } from '../../service/schemas.js';
 import { displayPath } from '../../storage/files/files.js';
 import { unanswered } from '../poll.js';
 import { LineSplitter } from './lines.js';

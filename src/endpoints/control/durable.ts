@@ -1,8 +1,8 @@
 /** Waits on the control socket until a durable request has ended, even if the daemon restarts meanwhile. */
 
+import type { CommandResult, OperationResult } from '../../api/schemas.js';
 import { signResult } from '../../party/operations/sign-schemas.js';
 import type { OperationName } from '../../party/operations/table.js';
-import type { CommandResult, OperationResult } from '../../service/schemas.js';
 import { MAX_UNREACHABLE_MILLIS, type PollOptions, pollUntilEnded } from '../poll.js';
 import { type ControlClientOptions, errorOf, runCommand, unexpectedResponse } from './client.js';
 import { parseKnownFields } from './unknown-fields.js';
@@ -50,7 +50,7 @@ export async function resultOfEnded<N extends OperationName>({
   const parsed =
     operation === 'sign'
       ? parseKnownFields(signResult, result)
-      : parseKnownFields((await import('../../service/operation-result.js')).operationResult, result);
+      : parseKnownFields((await import('../../api/operation-result.js')).operationResult, result);
   if (parsed === undefined) throw unexpectedResponse();
   return parsed as OperationResult<N>;
 }

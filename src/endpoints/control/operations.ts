@@ -3,13 +3,13 @@
  * socket on which a daemon accepts commands.
  */
 import { z } from 'zod';
+import { type DetachedResponse, detachedSchema } from '../../api/durable-schemas.js';
+import type { OperationResult } from '../../api/schemas.js';
 import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
 import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { signParams, signResult } from '../../party/operations/sign-schemas.js';
 import type { OperationName, ParamsOf } from '../../party/operations/table.js';
-import { type DetachedResponse, detachedSchema } from '../../service/durable-schemas.js';
-import type { OperationResult } from '../../service/schemas.js';
 import { ask, type ControlClientOptions } from './client.js';
 
 /** Optional fields that any operation accepts in addition to its own parameters. */
@@ -32,7 +32,7 @@ export interface OperationCallOptions {
 export async function schemasOf(name: OperationName): Promise<Record<'params' | 'result', z.ZodType>> {
   if (name === 'sign') return { params: signParams, result: signResult };
   const { operationOf } = await import('../../party/operations/table.js');
-  const { resultSchemaOf } = await import('../../service/operation-result.js');
+  const { resultSchemaOf } = await import('../../api/operation-result.js');
   return { params: operationOf(name).params, result: resultSchemaOf(name) };
 }
 

@@ -2,12 +2,13 @@
  * Implements `GET /v1/keys/NAME/jwks`, which returns public keys as a JSON Web Key Set (RFC 7517 §5) for
  * applications that verify JWTs.
  */
+
+import { COMMANDS } from '../../api/schemas.js';
 import type { ApiAddress } from '../../config/settings.js';
 import { ALGORITHMS, type Jwk, jwkOf } from '../../content/jwk.js';
 import { fromHex } from '../../core/bytes.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
 import { inForce, isPending } from '../../party/sharings.js';
-import { COMMANDS } from '../../service/schemas.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 
 export interface Jwks {

@@ -1,16 +1,16 @@
 /** The OpenAPI 3.1 description of the REST API, generated from the schemas of its commands. */
 
 import { z } from 'zod';
+import { commonCallFieldsSchema, idempotencyKeyField } from '../../api/durable-schemas.js';
+import { operationResult } from '../../api/operation-result.js';
+import { ledgerFilterSchema, MAX_PAYMENTS, paymentSchema } from '../../api/payment-schemas.js';
+import { COMMANDS, type CommandName } from '../../api/schemas.js';
 import { PAYMENT_STATES } from '../../core/payment.js';
 import { REQUEST_STATES } from '../../daemon/requests/states.js';
 import { itemParams } from '../../party/operations/sign.js';
 import { operationOf } from '../../party/operations/table.js';
 import { keyField } from '../../party/request-fields.js';
 import { clientBackupField, clientBackupParams } from '../../service/clients/backups.js';
-import { commonCallFieldsSchema, idempotencyKeyField } from '../../service/durable-schemas.js';
-import { operationResult } from '../../service/operation-result.js';
-import { ledgerFilterSchema, MAX_PAYMENTS, paymentSchema } from '../../service/payment-schemas.js';
-import { COMMANDS, type CommandName } from '../../service/schemas.js';
 import { transactionField } from '../../storage/audit/fields.js';
 import { MAX_BATCH } from './ethereum/calls.js';
 import { FORWARDED_METHODS, OWN_METHODS } from './ethereum/methods.js';

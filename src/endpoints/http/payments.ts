@@ -4,13 +4,6 @@
  */
 import type { Hono } from 'hono';
 import { z } from 'zod';
-import { MpcError } from '../../core/errors.js';
-import { isSettled, type Payment } from '../../core/payment.js';
-import { laterStateOf, unpaidError } from '../../core/payment-error.js';
-import type { CallParams } from '../../service/clients/clients.js';
-import { MAX_WAIT_MILLIS } from '../../service/clients/permissions.js';
-import { ledgerCsv } from '../../service/ledger/csv.js';
-import { parse } from '../../service/parse.js';
 import {
   feesSchema,
   ledgerFilterSchema,
@@ -19,7 +12,14 @@ import {
   PAYMENT_COMMANDS,
   type PaymentCommand,
   type PaymentResult,
-} from '../../service/payment-schemas.js';
+} from '../../api/payment-schemas.js';
+import { MpcError } from '../../core/errors.js';
+import { isSettled, type Payment } from '../../core/payment.js';
+import { laterStateOf, unpaidError } from '../../core/payment-error.js';
+import type { CallParams } from '../../service/clients/clients.js';
+import { MAX_WAIT_MILLIS } from '../../service/clients/permissions.js';
+import { ledgerCsv } from '../../service/ledger/csv.js';
+import { parse } from '../../service/parse.js';
 import { type ApiCall, type ApiEnv, fail, parseBodyParams, queryOf, waitOf } from './call.js';
 import type { ReplayGuard } from './replay.js';
 import { streamOf } from './text-stream.js';

@@ -2,6 +2,8 @@
  * Derives the events that approvers and operators should be notified of. The events have two receivers: the
  * webhook of a chat service, and the operator's script that the setting `notify` names.
  */
+
+import type { FrozenDescription } from '../../api/freeze-schemas.js';
 import { joined } from '../../approvals/wording.js';
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';
@@ -12,10 +14,9 @@ import { type ApprovalRequest, riskFlagsIn } from '../../daemon/approvals/approv
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { nameOfKey } from '../../daemon/host.js';
+import { voidedByChange } from '../../service/approvals/voided-by-change.js';
 import { describeFrozen } from '../../service/describe-frozen.js';
-import type { FrozenDescription } from '../../service/freeze-schemas.js';
 import { findRequest } from '../../service/open-requests.js';
-import { voidedByChange } from '../../service/voided-by-change.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { Notification } from './message.js';

@@ -7,7 +7,7 @@
  * for the initiator's report. It asks for the report whenever the initiator connects.
  */
 import { z } from 'zod';
-import { isRoutine } from '../../approvals/recorded-rows.js';
+import { isRoutine } from '../../approvals/audit/recorded-rows.js';
 import { EVENTS, type NotificationEvent } from '../../config/notification-settings.js';
 import { longestLifetimeOf } from '../../config/settings.js';
 import type { PartyName } from '../../core/errors.js';

@@ -4,7 +4,7 @@
  * before the resharing, so that a new holder has the freezes before it has a share.
  */
 import { z } from 'zod';
-import { approverFreezeSchema, freezeNameSchema, textOfName } from '../../approvals/freeze.js';
+import { approverFreezeSchema, freezeNameSchema, textOfName } from '../../approvals/people/freeze.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';

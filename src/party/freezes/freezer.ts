@@ -9,7 +9,7 @@ import {
   type FreezeName,
   freezeRecord,
   liftingRecord,
-} from '../../approvals/freeze.js';
+} from '../../approvals/people/freeze.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';

@@ -19,7 +19,7 @@ import {
   freezeNameSchema,
   liftingSchema,
   textOfName,
-} from '../../approvals/freeze.js';
+} from '../../approvals/people/freeze.js';
 import { Secret } from '../../core/bytes.js';
 import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';

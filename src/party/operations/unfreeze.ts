@@ -9,7 +9,12 @@
  */
 
 import { z } from 'zod';
-import { type FreezeName, freezeNameSchema, textOfName, unfreezeItem } from '../../approvals/freeze.js';
+import {
+  type FreezeName,
+  freezeNameSchema,
+  textOfName,
+  unfreezeItem,
+} from '../../approvals/people/freeze.js';
 import { MpcError } from '../../core/errors.js';
 import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';

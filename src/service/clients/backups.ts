@@ -4,15 +4,15 @@
  */
 
 import { z } from 'zod';
+import type { CommandResult } from '../../api/schemas.js';
 import { MpcError } from '../../core/errors.js';
 import { backupField } from '../../party/backups/backup-field.js';
 import { confirmedOf } from '../../party/backups/stored-backup.js';
 import { keyField } from '../../party/request-fields.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
-import { describeBackup } from '../describe.js';
+import { describeBackup } from '../describe/describe.js';
 import { parse } from '../parse.js';
-import type { CommandResult } from '../schemas.js';
 import type { CallParams } from './clients.js';
 import type { ClientView } from './view.js';
 

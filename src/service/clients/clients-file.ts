@@ -3,8 +3,7 @@
  * be read.
  */
 import { z } from 'zod';
-import { oneOf } from '../../approvals/fields.js';
-import { pathPattern } from '../../approvals/paths.js';
+import { PERMISSIONS } from '../../api/client-schemas.js';
 import { Secret } from '../../core/bytes.js';
 import { bytesField, decodeAs, encodeAs } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
@@ -12,21 +11,7 @@ import { clientNameField, kindsField } from '../../party/request-fields.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
 import { oldSecretsField } from './rotation.js';
-import { webhookFields, webhookSchema } from './webhook.js';
-
-/** The permissions that can be granted to a client. A client needs no permission to list its own keys. */
-export const PERMISSIONS = [
-  'sign',
-  'read',
-  'keygen',
-  'refresh',
-  'backup',
-  'status',
-  'requests',
-  'approve',
-  'reject',
-] as const;
-export type Permission = (typeof PERMISSIONS)[number];
+import { webhookSchema } from './webhook.js';
 
 export const MAX_CLIENTS = 1_000;
 /** The maximum number of keys that can be granted to one client. */
@@ -113,25 +98,3 @@ export function writeClients(store: Keystore, clients: readonly Client[]): void 
     });
   store.writeOwn('clients', content);
 }
-
-/** The client name under which the daemon's built-in ssh-agent makes its requests. */
-export const SSH_AGENT = 'ssh-agent';
-
-/** The fields of a new client. */
-export const newClient = z.strictObject({
-  name: clientNameField.refine((name) => name !== SSH_AGENT, 'is the name of the ssh-agent'),
-  /** The keys to grant, each given by its name or by the first digits of its id. */
-  keys: z.array(z.string().max(80)),
-  /**
-   * The message types that the client may sign. If omitted, the client may sign all types that the granted
-   * keys allow. A key that the client creates later can then be used for all of that key's types.
-   */
-  kinds: kindsField.optional(),
-  may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
-  /**
-   * Patterns of derivation paths, such as `7/*`. By default, the client can use the keys themselves and all
-   * keys derived from them.
-   */
-  path: oneOf(pathPattern).optional(),
-  ...webhookFields,
-});

@@ -16,6 +16,7 @@
  */
 
 import { z } from 'zod';
+import type { newClient } from '../../api/client-schemas.js';
 import { isMessageTypeName } from '../../content/content.js';
 import { equalBytes, fromHex, randomBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -30,7 +31,6 @@ import {
   MAX_CLIENTS,
   MAX_CREATED_KEYS,
   MAX_KEYS,
-  type newClient,
   readClients,
   SECRET_BYTES,
   writeClients,
@@ -38,7 +38,7 @@ import {
 import { afterRotation, oldSecretsEnd, validSecrets } from './rotation.js';
 import { newWebhook, newWebhookSecret, secretsOf, type Webhook } from './webhook.js';
 
-export { type Client, clientsSchema, PERMISSIONS, type Permission, SSH_AGENT } from './clients-file.js';
+export { type Client, clientsSchema } from './clients-file.js';
 
 /** Returns the secret in the form that the client uses: 40 characters of base64url. */
 export const secretText = ({ secret }: Pick<Client, 'secret'>): string =>

@@ -5,7 +5,7 @@
 import { MpcError } from '../../core/errors.js';
 import { reasonOf } from '../../daemon/approvals/refusal.js';
 import { approvalRequest } from '../../daemon/validate-request.js';
-import { currentVerdict } from '../dry-run.js';
+import { currentVerdict } from '../dry-run/dry-run.js';
 import type { Service } from '../service.js';
 import type { CallParams, Client } from './clients.js';
 import { checkPaths } from './paths.js';

@@ -2,13 +2,14 @@
  * Wraps a durable request in the interface {@link ClientRequest}, so that the API endpoints can treat it like
  * any other request of a client.
  */
+
+import type { OperationResult } from '../../api/schemas.js';
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import type { RequestState } from '../../daemon/requests/states.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { resultOfDurable } from '../durable.js';
 import type { PublicParts } from '../parts.js';
-import type { OperationResult } from '../schemas.js';
 import type { ClientRequest } from './requests.js';
 
 export class DurableClientRequest<N extends OperationName = OperationName> implements ClientRequest<N> {

@@ -2,10 +2,11 @@
  * Enforces the derivation paths to which a client is restricted. The checks run on decoded messages, because
  * the paths in a Bitcoin transaction (PSBT) are known only after decoding.
  */
-import { isAtPath, pathText } from '../../approvals/paths.js';
+
+import type { CommandResult } from '../../api/schemas.js';
+import { isAtPath, pathText } from '../../approvals/rules/paths.js';
 import type { DecodedMessage } from '../../content/message-type.js';
 import { MAX_PATH_LENGTH, type Path, parsePath } from '../../crypto/curve/derivation.js';
-import type { CommandResult } from '../schemas.js';
 import { type Client, forbidden } from './clients.js';
 
 export const allowsPath = (client: Client, path: Path): boolean =>

@@ -6,6 +6,9 @@
  * A client's permissions apply only to its own keys. Operations and commands that are marked {@link NEVER}
  * are reserved for the operator.
  */
+
+import type { Permission } from '../../api/client-schemas.js';
+import { COMMANDS, type CommandName, type CommandResult } from '../../api/schemas.js';
 import { OPERATION_NAMES, type OperationName } from '../../config/operations.js';
 import { MpcError } from '../../core/errors.js';
 import { printable, quoted } from '../../core/untrusted.js';
@@ -18,17 +21,8 @@ import { isCommand } from '../commands.js';
 import { listDurable, noDurableRequestError } from '../durable.js';
 import type { ListedRequest } from '../open-requests.js';
 import { parse } from '../parse.js';
-import { COMMANDS, type CommandName, type CommandResult } from '../schemas.js';
 import { backUpFor, checkBackup } from './backups.js';
-import {
-  allowsKind,
-  type CallParams,
-  type Client,
-  forbidden,
-  hasCreatedKey,
-  kindsOf,
-  type Permission,
-} from './clients.js';
+import { allowsKind, type CallParams, type Client, forbidden, hasCreatedKey, kindsOf } from './clients.js';
 import { checkPaths, publicKeyFor } from './paths.js';
 import type { ClientView, RunCommand } from './view.js';
 

@@ -8,12 +8,12 @@
  * instead.
  */
 import { createHash } from 'node:crypto';
+import type { OperationResult } from '../../api/schemas.js';
 import type { Clock } from '../../core/clock.js';
 import { asMpcError, describeError, type ErrorDescription, MpcError } from '../../core/errors.js';
 import type { RequestState } from '../../daemon/requests/states.js';
 import type { OperationName } from '../../party/operations/table.js';
 import type { OpenCall, SubmittedRequest } from '../parts.js';
-import type { OperationResult } from '../schemas.js';
 import { Quota, type QuotaLimits } from './quota.js';
 
 /** How long the outcome of a request stays in memory. The same time applies to {@link Announcements}. */

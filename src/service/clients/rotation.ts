@@ -3,12 +3,10 @@
  * the operator states. It applies to a client's secret access key, and to the secret of its webhook.
  */
 import { z } from 'zod';
-import { DAY_MILLIS, MAX_KEEP_DAYS } from '../../core/duration.js';
 import { MpcError } from '../../core/errors.js';
 
 /** Several old secrets are kept, so that repeating a rotation whose output was lost locks nobody out. */
 const MAX_OLD_SECRETS = 4;
-export const MAX_KEEP_MILLIS = MAX_KEEP_DAYS * DAY_MILLIS;
 
 export interface OldSecret<S> {
   readonly secret: S;

@@ -7,6 +7,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import type { DescribedSignature, OperationResult } from '../../api/schemas.js';
 import { anyOf } from '../../core/abort-signal.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -27,7 +28,6 @@ import { recentDurable, rethrowAsUndecided } from '../durable.js';
 import { sorted } from '../idempotency.js';
 import { parse } from '../parse.js';
 import type { Requester, SubmittedRequest, User } from '../parts.js';
-import type { DescribedSignature, OperationResult } from '../schemas.js';
 import type { Service } from '../service.js';
 import { successorOf } from '../successors.js';
 import { type CallParams, type Client, keyNamed, kindsOf, paramsSchema } from './clients.js';

@@ -2,13 +2,20 @@
  * Limits a client's view of the daemon to the client's keys, the requests for those keys, and the client's
  * own requests.
  */
+
+import type { CommandName, CommandResult, RequestDescription, Status } from '../../api/schemas.js';
 import { MpcError } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import { countRequests, describeBackups, describeKeys, describeList, describeStale } from '../describe.js';
+import {
+  countRequests,
+  describeBackups,
+  describeKeys,
+  describeList,
+  describeStale,
+} from '../describe/describe.js';
 import { findRequest, type ListedRequest, listRequests } from '../open-requests.js';
-import type { CommandName, CommandResult, RequestDescription, Status } from '../schemas.js';
 import type { Service } from '../service.js';
 import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
 

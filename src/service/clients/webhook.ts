@@ -35,13 +35,6 @@ export type Webhook = z.output<typeof webhookSchema>;
 export const secretsOf = (webhook: Webhook | null): Secret[] =>
   webhook === null ? [] : [webhook.secret, ...webhook.oldSecrets.map(({ secret }) => secret)];
 
-/** The fields of a new client that give it a webhook. */
-export const webhookFields = {
-  webhook: z.string().max(2_000).optional(),
-  /** CA certificates, in PEM. */
-  webhookCa: z.string().max(16_000).optional(),
-};
-
 /** Returns the secret in the format that libraries for the "Standard Webhooks" specification expect. */
 export const webhookSecretText = ({ secret }: Webhook): string =>
   `whsec_${Buffer.from(secret.bytes).toString('base64')}`;

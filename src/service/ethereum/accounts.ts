@@ -3,7 +3,8 @@
  * message type, or a key derived from such a key.
  */
 import { setImmediate } from 'node:timers/promises';
-import { isPathPattern } from '../../approvals/paths.js';
+import type { CommandResult } from '../../api/schemas.js';
+import { isPathPattern } from '../../approvals/rules/paths.js';
 import { MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
 import { parsePath } from '../../crypto/curve/derivation.js';
@@ -13,7 +14,6 @@ import { allowsKind, forbidden } from '../clients/clients.js';
 import { checkSigner } from '../clients/paths.js';
 import { checkPermission } from '../clients/permissions.js';
 import type { ClientSession } from '../clients/session.js';
-import type { CommandResult } from '../schemas.js';
 
 const KINDS = ['ethereum', 'ethereum-message', 'ethereum-typed-data'] as const;
 export type EthereumKind = (typeof KINDS)[number];

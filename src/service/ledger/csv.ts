@@ -3,9 +3,9 @@
  * know alike, so every party exports the same file.
  */
 import { setTimeout } from 'node:timers/promises';
+import type { PaymentParams } from '../../api/payment-schemas.js';
 import { hasEnded, type Payment } from '../../core/payment.js';
 import { numberCell, summedCell, textCell } from '../../storage/history/csv.js';
-import type { PaymentParams } from '../payment-schemas.js';
 
 /** Larger pages are no faster, and their garbage stays in memory for longer. */
 const PAGE_ROWS = 200;

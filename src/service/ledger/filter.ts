@@ -1,10 +1,11 @@
 /** Selects payments for a list or an export. */
+
+import type { PaymentParams } from '../../api/payment-schemas.js';
 import { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import { hasWords, searchForm, wordsOf } from '../../core/search.js';
 import { quoted } from '../../core/untrusted.js';
 import { filterOf } from '../../storage/history/filter.js';
-import type { PaymentParams } from '../payment-schemas.js';
 
 /**
  * Returns the test for all filters except `state`, or undefined if none is given. A payment counts at the

@@ -2,12 +2,13 @@
  * This folder reads and checks a CSV file of payments, for `pay --file` and for an upload in the console
  * alike. This file checks the rows with the daemon.
  */
+
+import type { OrderParams, PaymentResult } from '../../api/payment-schemas.js';
 import { Semaphore } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
 import type { Payment } from '../../core/payment.js';
 import { quotedId } from '../../core/payment-error.js';
 import { attemptsOf } from '../payment-attempts.js';
-import type { OrderParams, PaymentResult } from '../payment-schemas.js';
 import type { PaymentFile, RowProblem } from './reader.js';
 
 export type DryRun = PaymentResult<'pay-dry-run'>;

@@ -4,6 +4,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { CsvError, parse as parseCsv } from 'csv-parse/sync';
+import { MAX_PAYMENTS, type OrderParams, orderSchema } from '../../api/payment-schemas.js';
 import type { Catalog } from '../../content/catalog.js';
 import { evmChainNamed } from '../../content/ethereum/assets.js';
 import { MpcError } from '../../core/errors.js';
@@ -12,7 +13,6 @@ import { similarNames } from '../../core/similar.js';
 import { quoted, quotedText } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
 import { parse } from '../parse.js';
-import { MAX_PAYMENTS, type OrderParams, orderSchema } from '../payment-schemas.js';
 import { amountReader, isScientific } from './amounts.js';
 
 /** The limit on all rows. A spreadsheet saves every empty row that has been formatted. */

@@ -84,7 +84,8 @@ export const partySignature = z.strictObject({
 export const gateRecords = z.array(partySignature).max(MAX_PARTIES);
 
 /**
- * An approver's approval or rejection, with everything needed to verify it again. See approvals/assertion.ts.
+ * An approver's approval or rejection, with everything needed to verify it again. See
+ * approvals/people/assertion.ts.
  */
 export const passkeyApproval = {
   person: z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of an approver'),
@@ -100,7 +101,7 @@ export const passkeyApproval = {
 const { decision: _decision, until: _until, ...assertion } = passkeyApproval;
 /**
  * The fields of {@link passkeyApproval} without `decision` and `until`. They prove that an approver froze a
- * key. See approvals/freeze.ts.
+ * key. See approvals/people/freeze.ts.
  */
 export const passkeyAssertion = assertion;
 
@@ -294,7 +295,7 @@ export const messageFacts = z.record(
 
 /**
  * A list of derivation paths, in which `m` means the key itself. An entry with `*` is a pattern. See
- * approvals/paths.ts.
+ * approvals/rules/paths.ts.
  */
 export const paths = z.array(z.string().regex(/^(m|[0-9/*]{1,120})$/, 'not a path'));
 

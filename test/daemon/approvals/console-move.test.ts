@@ -3,12 +3,12 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { enrolmentId } from '#src/approvals/enrolments.js';
-import { setAt } from '#src/approvals/json-edits.js';
-import { finishMove, startMove } from '#src/approvals/move.js';
+import { setAt } from '#src/approvals/authoring/json-edits.js';
+import { finishMove, startMove } from '#src/approvals/authoring/move.js';
+import { enrolmentId } from '#src/approvals/people/enrolments.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import { approvals } from '#src/party/operations/approvals.js';
-import { describeApprovalPolicy } from '#src/service/approvals.js';
+import { describeApprovalPolicy } from '#src/service/approvals/approvals.js';
 import { Authenticator } from '../../support/approvals/approvals.js';
 import { approveAt, firstUseAt, policyWith } from '../../support/approvals/people.js';
 import { DaemonsWithKey, nobody, settled, type TestDaemon } from '../../support/daemons/daemons.js';

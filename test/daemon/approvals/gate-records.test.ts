@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import { fromHex } from '#src/core/bytes.js';
 import { hasTakenEffect } from '#src/daemon/approvals/majority-inputs.js';
 import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import type { PasskeyApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import { decodeAs } from '#src/core/codec.js';
 import { readChange } from '#src/daemon/approvals/stored-changes.js';
 import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';

@@ -1,13 +1,13 @@
 // Tests changes of the approval policy. The rules in force must allow a change, and each new passkey must
 // have been used at two parties.
-import { addPayee } from '#src/approvals/edits.js';
-import { describeWholeRequest } from '#src/service/describe.js';
+import { addPayee } from '#src/approvals/authoring/edits.js';
+import { describeWholeRequest } from '#src/service/describe/describe.js';
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import type { PasskeyApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import { systemClock } from '#src/core/clock.js';
 import { decodeAs } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';

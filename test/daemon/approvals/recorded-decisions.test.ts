@@ -1,9 +1,9 @@
 // Tests which decisions of approvers `audit verify` accepts in an audit log.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { PasskeyApproval } from '#src/approvals/assertion.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import type { AuditEvent, AuditEventOf } from '#src/storage/audit/record.js';
 import { CONSOLES, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
 

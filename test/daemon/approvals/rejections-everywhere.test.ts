@@ -3,7 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import type { PasskeyApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';

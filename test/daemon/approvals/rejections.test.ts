@@ -3,7 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
-import type { PasskeyApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import { fromHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import {
@@ -16,7 +16,7 @@ import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { describeRequest } from '#src/daemon/validate-request.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { Sharing } from '#src/protocol/key-share.js';
-import { explain, giveApproval } from '#src/service/approvals.js';
+import { explain, giveApproval } from '#src/service/approvals/approvals.js';
 import { Authenticator, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
 import {
   approveAt,

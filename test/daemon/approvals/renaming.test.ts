@@ -5,7 +5,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import { Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import {
@@ -14,7 +14,7 @@ import {
   operationOf,
   type ParamsOf,
 } from '#src/party/operations/table.js';
-import { explain } from '#src/service/approvals.js';
+import { explain } from '#src/service/approvals/approvals.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { isKeyName } from '#src/storage/keystore/attributes.js';
 import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../../support/approvals/named-keys.js';

@@ -5,9 +5,9 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
-import { Enrolments, shortFingerprint } from '#src/approvals/enrolments.js';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
+import { MAX_LIFTINGS } from '#src/approvals/people/assertion.js';
+import { Enrolments, shortFingerprint } from '#src/approvals/people/enrolments.js';
 import type { UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import { MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
 import { challengeFor } from '#src/endpoints/console/challenge.js';
@@ -18,7 +18,7 @@ import {
   giveApproval,
   installApprovals,
   suspend,
-} from '#src/service/approvals.js';
+} from '#src/service/approvals/approvals.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { Authenticator, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
 import {

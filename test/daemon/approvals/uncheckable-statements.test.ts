@@ -3,7 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
+import { MAX_LIFTINGS } from '#src/approvals/people/assertion.js';
 import { idOf, type Lifting, type UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import { MAX_RELAYED, MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
@@ -13,7 +13,7 @@ import { keygen } from '#src/party/operations/keygen.js';
 import { refresh } from '#src/party/operations/refresh.js';
 import { reshare } from '#src/party/operations/reshare.js';
 import { printId } from '#src/protocol/key-share.js';
-import { suspend } from '#src/service/approvals.js';
+import { suspend } from '#src/service/approvals/approvals.js';
 import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
 import { isFrozen } from '../../support/approvals/freezes.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';

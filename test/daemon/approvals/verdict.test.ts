@@ -1,8 +1,8 @@
 // Tests the verdict. It depends only on its inputs, and denies a request only if waiting cannot help.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { parseAcceptedPolicy } from '#src/approvals/parse.js';
+import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import { type VerdictInputs, verdictOf } from '#src/daemon/approvals/verdict.js';
 import { policyWith } from '../../support/approvals/people.js';
 

@@ -3,7 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import type { ApproveAlsoValue } from '#src/config/operations.js';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';

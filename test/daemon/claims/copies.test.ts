@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { Copies } from '#src/daemon/claims/copies.js';
-import { paymentIdProblems } from '#src/service/payment-id-problems.js';
+import { paymentIdProblems } from '#src/service/describe/payment-id-problems.js';
 import { DaemonsWithKey } from '../../support/daemons/daemons.js';
 import { PayingDaemons, RESHARING_POLICY } from '../../support/daemons/payments.js';
 import { replaceMachine } from '../../support/daemons/recovering.js';

@@ -3,15 +3,15 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
+import { readApprovalPolicy } from '#src/approvals/authoring/flaws.js';
 import {
   type FreezeLifting,
   freezeChallenge,
   freezeRecord,
   liftingRecord,
   requestIdOf,
-} from '#src/approvals/freeze.js';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+} from '#src/approvals/people/freeze.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { hasTakenEffect } from '#src/daemon/approvals/majority-inputs.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';

@@ -16,8 +16,8 @@ import { freezesOf } from '#src/party/freezes/freezes.js';
 import { sign } from '#src/party/operations/sign.js';
 import { printId } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { describeKeys } from '#src/service/describe.js';
-import { freezeByOperator } from '#src/service/freezes.js';
+import { freezeByOperator } from '#src/service/approvals/freezes.js';
+import { describeKeys } from '#src/service/describe/describe.js';
 import { isFrozen } from '../../support/approvals/freezes.js';
 import {
   ask,

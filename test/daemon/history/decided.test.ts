@@ -7,12 +7,12 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { COMMANDS, type CommandName } from '#src/api/schemas.js';
 import { keptLines } from '#src/cli/history-kept.js';
 import { EarlierRejections } from '#src/daemon/history/earlier-rejections.js';
 import { KeptRequests } from '#src/daemon/history/kept-requests.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { runCommand } from '#src/service/commands.js';
-import { COMMANDS, type CommandName } from '#src/service/schemas.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {

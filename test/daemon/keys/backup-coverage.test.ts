@@ -10,7 +10,7 @@ import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { type ControlBody, MAX_BACKED_UP } from '#src/daemon/control-messages.js';
 import { BackupCoverage } from '#src/daemon/keys/backup-coverage.js';
-import { createBackup } from '#src/service/create-backup.js';
+import { createBackup } from '#src/service/backups/create-backup.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import type { ListedKey } from '#src/storage/keystore/keystore.js';
 import { freePort } from '../../network/node.js';

@@ -25,8 +25,8 @@ import { operationOf } from '#src/party/operations/table.js';
 import { recoverShare } from '#src/protocol/backup/backup.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import type { Sharing } from '#src/protocol/key-share.js';
-import { createBackup } from '#src/service/create-backup.js';
-import { describeBackupStatus, describeKey } from '#src/service/describe.js';
+import { createBackup } from '#src/service/backups/create-backup.js';
+import { describeBackupStatus, describeKey } from '#src/service/describe/describe.js';
 import {
   ask,
   assertSigned,

@@ -4,6 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { afterEach, describe, test } from 'node:test';
 import { getBytes, verifyMessage, Wallet } from 'ethers';
+import type { Status } from '#src/api/schemas.js';
 import { bigintToBytes, randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import type { MpcError, PartyName } from '#src/core/errors.js';
@@ -11,8 +12,7 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { type OperationRequest, operationOf } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
-import { describeKey } from '#src/service/describe.js';
-import type { Status } from '#src/service/schemas.js';
+import { describeKey } from '#src/service/describe/describe.js';
 import { policyFile } from '../../support/approvals/approvals.js';
 import {
   assertAgreement,

@@ -13,9 +13,9 @@ import { inForce } from '#src/party/sharings.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import { fingerprint } from '#src/protocol/backup/recipient.js';
 import { printId } from '#src/protocol/key-share.js';
-import { backUpAllAtDaemon } from '#src/service/backup-all.js';
-import { createBackup } from '#src/service/create-backup.js';
-import { describeBackupStatus } from '#src/service/describe.js';
+import { backUpAllAtDaemon } from '#src/service/backups/backup-all.js';
+import { createBackup } from '#src/service/backups/create-backup.js';
+import { describeBackupStatus } from '#src/service/describe/describe.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import {
   backupFile,

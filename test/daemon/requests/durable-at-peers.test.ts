@@ -9,7 +9,7 @@ import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemo
 import { describeRequest } from '#src/daemon/validate-request.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
 import { newNonce } from '#src/party/request-fields.js';
-import { freezeByOperator } from '#src/service/freezes.js';
+import { freezeByOperator } from '#src/service/approvals/freezes.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {

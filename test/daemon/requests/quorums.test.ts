@@ -2,6 +2,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import type { Status } from '#src/api/schemas.js';
 import type { Clock } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
@@ -9,7 +10,6 @@ import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import type { RunContext } from '#src/party/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
 import { SilenceError } from '#src/protocol/session/network.js';
-import type { Status } from '#src/service/schemas.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   always,

@@ -3,6 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
+import type { Status } from '#src/api/schemas.js';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
 import { ERROR_CODES, type PartyName } from '#src/core/errors.js';
@@ -24,7 +25,6 @@ import { makePresignatures } from '#src/party/signing/presign.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import type { Status } from '#src/service/schemas.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   always,

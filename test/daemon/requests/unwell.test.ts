@@ -9,7 +9,7 @@ import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { printId } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { waitsFor } from '#src/service/waits-for.js';
+import { waitsFor } from '#src/service/approvals/waits-for.js';
 import { policyWith } from '../../support/approvals/people.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {

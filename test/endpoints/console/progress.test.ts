@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { evaluateApprovals } from '#src/approvals/rules.js';
+import { evaluateApprovals } from '#src/approvals/rules/rules.js';
 import { progressOf } from '#src/endpoints/console/progress.js';
 import { CONSOLES } from '../../support/approvals/approvals.js';
 import { policyWith, TWO_PEOPLE } from '../../support/approvals/people.js';

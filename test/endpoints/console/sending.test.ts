@@ -3,7 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { approvalChallenge, checkPasskeyApproval } from '#src/approvals/assertion.js';
+import { approvalChallenge, checkPasskeyApproval } from '#src/approvals/people/assertion.js';
 import { MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';

@@ -16,8 +16,8 @@ import { freezesOf } from '#src/party/freezes/freezes.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
-import { freezeByOperator } from '#src/service/freezes.js';
-import { waitsFor } from '#src/service/waits-for.js';
+import { freezeByOperator } from '#src/service/approvals/freezes.js';
+import { waitsFor } from '#src/service/approvals/waits-for.js';
 import { decisionAt, policyWith, TWO_PEOPLE } from '../../support/approvals/people.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {

@@ -2,7 +2,7 @@
 import type { Mutant } from '../mutant.js';
 
 const VOUCHING = {
-  file: 'approvals/adoption',
+  file: 'approvals/authoring/adoption',
   test: 'approvals/adoption',
   named: 'accepts an offered policy only if two parties vouch for its passkeys',
 };
@@ -20,14 +20,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "all passkeys under one approver's name are adopted",
-    file: 'approvals/adoption',
+    file: 'approvals/authoring/adoption',
     edits: [['ofOneName.length < 2', 'true']],
     test: 'approvals/adoption',
     named: 'if an approver has several new passkeys, selects only the one that the operator names',
   },
   {
     name: 'an edit may make a rule impossible to satisfy',
-    file: 'approvals/edits',
+    file: 'approvals/authoring/edits',
     edits: [['rule.approvals > eligibleCount', 'false']],
     test: 'approvals/edits',
     named: 'rejects a removal that would make a rule impossible to satisfy or lock the policy',

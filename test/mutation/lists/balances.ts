@@ -23,7 +23,12 @@ export const mutants: readonly Mutant[] = [
       "...(value > 0n && { asset: 'ETH', amount: coinAmount(value) }), ...paymentFacts(payment),",
     ],
     ['transferFrom is attributed to its caller', 'content/ethereum/call', 'owner === account', 'true'],
-    ['a rule for a token allows attached coin', 'approvals/limit-conditions', 'hasCoin(facts)', 'false'],
+    [
+      'a rule for a token allows attached coin',
+      'approvals/rules/limit-conditions',
+      'hasCoin(facts)',
+      'false',
+    ],
     [
       'only the first amount of a list counts',
       'content/ethereum/listed-call',
@@ -36,7 +41,7 @@ export const mutants: readonly Mutant[] = [
       '...paying,',
       '',
     ],
-    ['a truncated summary keeps only its beginning', 'service/describe', 'read.gist &&', 'false &&'],
+    ['a truncated summary keeps only its beginning', 'service/describe/describe', 'read.gist &&', 'false &&'],
   ),
   ...on(
     'solana',

@@ -2,7 +2,7 @@
 import type { Edit, Mutant } from '../mutant.js';
 
 const PEER_BATCH_OPERATIONS = 'daemon/requests/peer-batch-operations';
-const CHECKER = 'approvals/recorded-approvals';
+const CHECKER = 'approvals/audit/recorded-approvals';
 
 const ROWS: readonly (readonly [name: string, file: string, edit: Edit, named: string])[] = [
   [

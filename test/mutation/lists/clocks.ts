@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'spend totals drop amounts by a time that has not settled',
-    file: 'approvals/spending',
+    file: 'approvals/spending/spending',
     edits: [['=> countsAt(entry, settled) ||', '=>']],
     test: 'approvals/spending',
     named: 'a clock that was ahead drops no amount, and its entries expire a day after it is corrected',

@@ -118,7 +118,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an existing backup counts as verified without a check',
-    file: 'service/backup-all',
+    file: 'service/backups/backup-all',
     edits: [['await auto.verifyKey(keyId, context);', '']],
     test,
     named: 'is not called verified',

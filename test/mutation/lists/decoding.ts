@@ -4,7 +4,7 @@ import type { Mutant } from '../mutant.js';
 const ofPrograms = { file: 'daemon/approvals/approval', test: 'daemon/approvals/approval' };
 const ofClients = { test: 'service/client-paths' };
 const ofVerify = {
-  file: 'approvals/recorded-conditions',
+  file: 'approvals/audit/recorded-conditions',
   test: 'approvals/rewritten-logs',
   named: 'each inner call must match one of the recorded rules, and each rule needs its approvals',
 };
@@ -25,7 +25,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a client can sign at any path',
     ...ofClients,
-    file: 'service/handle-request',
+    file: 'service/operations/handle-request',
     edits: [['requester.checkRead?.(request.messages);', '']],
     named: 'a client can sign only at its allowed paths, also in a durable request',
   },

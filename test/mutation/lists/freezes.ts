@@ -43,7 +43,7 @@ export const mutants: readonly Mutant[] = [
   ...of('approvers', [
     [
       'a freeze does not bind its key',
-      'approvals/freeze',
+      'approvals/people/freeze',
       ["hash('freeze', fields)", "hash('freeze', fields.slice(1))"],
       'accepts a freeze only if the approver signed it for this key, policy and freeze id',
     ],
@@ -61,7 +61,7 @@ export const mutants: readonly Mutant[] = [
     ],
     [
       'audit verify accepts any lifting',
-      'approvals/recorded-freezes',
+      'approvals/audit/recorded-freezes',
       ['return isAllowed ?', 'return true ?'],
       'audit verify checks freezes',
     ],

@@ -4,14 +4,14 @@ import type { Mutant } from '../mutant.js';
 export const mutants: readonly Mutant[] = [
   {
     name: 'included approvers are not needed',
-    file: 'approvals/rules',
+    file: 'approvals/rules/rules',
     edits: [['awaited?.count ?? 0', '0']],
     test: 'approvals/including',
     named: 'a rule waits for the approver that it includes',
   },
   {
     name: 'one approver fills several seats',
-    file: 'approvals/including',
+    file: 'approvals/rules/including',
     edits: [
       [
         'matchingSize(seats.map(({ people }) => people))',
@@ -23,21 +23,21 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'one console fills all seats',
-    file: 'approvals/including',
+    file: 'approvals/rules/including',
     edits: [['if (needed <= 0)', 'if (true)']],
     test: 'approvals/including',
     named: 'a third approver does not supply the second console',
   },
   {
     name: 'a hold refuses nothing',
-    file: 'approvals/comparisons',
+    file: 'approvals/rules/comparisons',
     edits: [['if (running.length === 0)', 'if (true)']],
     test: 'approvals/holds',
     named: 'a payee matches from the end of its hold',
   },
   {
     name: 'a hold has ended if the time is not known',
-    file: 'approvals/comparisons',
+    file: 'approvals/rules/comparisons',
     edits: [['now !== undefined && now.getTime() >= until', 'now === undefined || now.getTime() >= until']],
     test: 'approvals/holds',
     named: 'a hold never ends if the time is not known',
@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the total of the day is cached for the month',
-    file: 'approvals/rules',
+    file: 'approvals/rules/rules',
     edits: [['spent(rule, sum, period)', "spent(rule, sum, 'day')"]],
     test: 'approvals/months',
     named: 'the limits per day and per month each have their own total',

@@ -105,7 +105,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: '`audit verify` accepts a second nonce',
-    file: 'approvals/recorded-rows',
+    file: 'approvals/audit/recorded-rows',
     edits: [['(this.#signed.get(name)?.nonce ?? terms.nonce) !== terms.nonce', 'false']],
     test: 'payments/dishonest',
     named: 'has signed a row twice',

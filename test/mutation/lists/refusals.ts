@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a refusal names a rule for another key',
-    file: 'approvals/refusals',
+    file: 'approvals/rules/refusals',
     edits: [[" || field === 'key'", '']],
     test: 'approvals/refusals',
     named: 'a denial reveals nothing about other keys and clients',

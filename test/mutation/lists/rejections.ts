@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a rejection under another approval policy is dropped',
-    file: 'approvals/assertion',
+    file: 'approvals/people/assertion',
     edits: [['{ ...policy, hash: rejection.policy }', 'policy']],
     test: 'daemon/approvals/rejections',
     named: 'a rejection counts regardless of the policy and the expiry time that it names',
@@ -86,7 +86,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the reason of a rejection is not signed',
-    file: 'approvals/assertion',
+    file: 'approvals/people/assertion',
     edits: [['[...fields, reason]', 'fields']],
     test: 'daemon/approvals/rejections-everywhere',
     named: 'with its reason',

@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a rule for certificates allows attestations',
-    file: 'approvals/kind-condition',
+    file: 'approvals/rules/kind-condition',
     edits: [['isForOtherMessageTypes(judged.rule)', 'false']],
     test: 'approvals/attestations',
     named: 'a rule with names or type allows attestations only if it lists the message type dsse',

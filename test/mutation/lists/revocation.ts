@@ -2,7 +2,7 @@
 import type { Mutant } from '../mutant.js';
 
 const test = 'content/revocation';
-const ofRules = { file: 'approvals/revocation-conditions', test: 'approvals/revocation-rules' };
+const ofRules = { file: 'approvals/rules/revocation-conditions', test: 'approvals/revocation-rules' };
 
 export const mutants: readonly Mutant[] = [
   {

@@ -86,9 +86,13 @@ export const mutants: readonly Mutant[] = [
     'chain: SOLANA,',
     '',
   ]),
-  ...of('approvals/comparisons', 'addresses are case-sensitive, and are not mistaken for Bitcoin addresses', [
-    "an address that differs in case counts as the key's own",
-    '(normalizedAddress(value) ?? value) === (normalizedAddress(own) ?? own)',
-    'value.toLowerCase() === own.toLowerCase()',
-  ]),
+  ...of(
+    'approvals/rules/comparisons',
+    'addresses are case-sensitive, and are not mistaken for Bitcoin addresses',
+    [
+      "an address that differs in case counts as the key's own",
+      '(normalizedAddress(value) ?? value) === (normalizedAddress(own) ?? own)',
+      'value.toLowerCase() === own.toLowerCase()',
+    ],
+  ),
 ];

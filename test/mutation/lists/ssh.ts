@@ -80,7 +80,7 @@ export const mutants: readonly Mutant[] = [
     ],
   ),
   ...inFile(
-    'approvals/ssh-conditions',
+    'approvals/rules/ssh-conditions',
     'approvals/ssh-rules',
     [
       'a rule for X.509 allows SSH certificates',

@@ -481,14 +481,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the upgrade ends a suspension',
-    file: 'approvals/enrolments',
+    file: 'approvals/people/enrolments',
     edits: [['file?.suspensions ?? []', '[]']],
     test: 'daemon/approvals/suspensions',
     named: 'migrates suspensions from version 0.3: their authors sign them, and overruled ones stay',
   },
   {
     name: 'audit verify counts an invalidated approval',
-    file: 'approvals/recorded-approvals',
+    file: 'approvals/audit/recorded-approvals',
     edits: [['&& covers(each)', '']],
     test: 'daemon/approvals/suspensions',
     named: 'a lifting invalidates approvals from before and during the suspension, including withheld',

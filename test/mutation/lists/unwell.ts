@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a console that is behind takes approvals',
-    file: 'service/approvals',
+    file: 'service/approvals/approvals',
     edits: [['daemon.exchange.mayHaveSuccessor(request.from)', 'false']],
     test: 'payments/unwell',
     named: 'a party that is behind shows a request',

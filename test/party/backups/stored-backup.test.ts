@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import type { KeyDescription } from '#src/api/schemas.js';
 import type { ClusterConfig } from '#src/config/cluster.js';
 import { toHex } from '#src/core/bytes.js';
 import { type ErrorCode, MpcError } from '#src/core/errors.js';
@@ -13,8 +14,7 @@ import { confirmedOf, storeRecovered } from '#src/party/backups/stored-backup.js
 import { checkComplete } from '#src/party/choose-key.js';
 import type { BackupSubject } from '#src/protocol/backup/backup-file.js';
 import { type KeyShare, printId } from '#src/protocol/key-share.js';
-import { describeKey } from '#src/service/describe.js';
-import type { KeyDescription } from '#src/service/schemas.js';
+import { describeKey } from '#src/service/describe/describe.js';
 import type { Keystore, SharingInfo } from '#src/storage/keystore/keystore.js';
 import { openKeystore, PARTIES, testBackup, testKey } from '../../support/storage/stored-keys.js';
 

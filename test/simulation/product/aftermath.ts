@@ -3,9 +3,10 @@
  * the requests that their consoles show, and operators repair the keys as the manual describes. Then each key
  * must be able to sign.
  */
+
+import type { RequestDescription } from '#src/api/schemas.js';
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { listRequests } from '#src/service/open-requests.js';
-import type { RequestDescription } from '#src/service/schemas.js';
 import { invent } from './adversary.js';
 import { approve, approveByTwo, lift, succeeds } from './approvers.js';
 import { ask, type Call, newMessage } from './callers.js';

@@ -2,7 +2,7 @@
  * A dishonest party that lies about limits. It applies no rules, but claims to do so with a state folder that
  * it has invented, and signs reports for that folder.
  */
-import { monthOf } from '#src/approvals/limits.js';
+import { monthOf } from '#src/approvals/spending/limits.js';
 import type { LimitsMessage } from '#src/daemon/limits/limit-messages.js';
 import { labelOf } from '#src/daemon/limits/quorum-labels.js';
 import { digestOf } from '#src/daemon/limits/report.js';

@@ -4,7 +4,7 @@
 
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
-import { describeKeys } from '#src/service/describe.js';
+import { describeKeys } from '#src/service/describe/describe.js';
 import { type AuditEvent, type AuditEventOf, recordLine, startOf } from '#src/storage/audit/record.js';
 import type { Machine } from '../machine.js';
 import { standing } from './approvers.js';

@@ -13,6 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import type { CommandName, CommandResult } from '#src/api/schemas.js';
 import { APPROVALS_FILE, type ApprovalPolicy } from '#src/approvals/policy.js';
 import { findConfiguration } from '#src/cli/actions/backup-configuration.js';
 import { BackupEpochs, withEpochs } from '#src/cli/actions/backup-epochs.js';
@@ -28,9 +29,8 @@ import { fingerprint, privateKeyFromPem, type RecipientPrivateKey } from '#src/p
 import { Clients } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
-import { describeStatus } from '#src/service/describe.js';
+import { describeStatus } from '#src/service/describe/describe.js';
 import { scheduleOf } from '#src/service/scheduled-refresh.js';
-import type { CommandName, CommandResult } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { Authority } from '../certificates.js';
 import { type Deployment, type Disk, type Life, Machine } from '../machine.js';

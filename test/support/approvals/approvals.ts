@@ -9,7 +9,7 @@ import {
   sign,
 } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { approvalChallenge, type PasskeyApproval } from '#src/approvals/assertion.js';
+import { approvalChallenge, type PasskeyApproval } from '#src/approvals/people/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';
 import { either } from '../torture.js';
 

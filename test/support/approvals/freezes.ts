@@ -1,13 +1,13 @@
 /** Freezes by approvers, and liftings of those freezes, signed with the test passkeys. */
 
-import type { PasskeyApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import {
   type ApproverFreeze,
   type FreezeLifting,
   type FreezeName,
   freezeChallenge,
   requestIdOf,
-} from '#src/approvals/freeze.js';
+} from '#src/approvals/people/freeze.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';

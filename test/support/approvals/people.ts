@@ -2,8 +2,8 @@
  * Helpers that approve requests at the consoles of daemons, both for daemons in memory and for daemon
  * processes.
  */
-import type { PasskeyApproval } from '#src/approvals/assertion.js';
-import { enrolmentId, type FirstUse } from '#src/approvals/enrolments.js';
+import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
+import { enrolmentId, type FirstUse } from '#src/approvals/people/enrolments.js';
 import type { DaemonProcesses } from '../daemons/daemon-processes.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 import { until } from '../until.js';

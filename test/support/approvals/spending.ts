@@ -1,12 +1,12 @@
 /** One party's spend totals without a daemon, for tests that count amounts and read the totals back. */
 
-import type { Period } from '#src/approvals/limits.js';
 import type { TotalKind } from '#src/approvals/parts.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import type { ReplacementGroupTable } from '#src/approvals/replacements.js';
-import { limitOf } from '#src/approvals/spend-entries.js';
-import type { RequestSpendCount } from '#src/approvals/spend-plan.js';
-import { type CountedSpend, Spending } from '#src/approvals/spending.js';
+import type { Period } from '#src/approvals/spending/limits.js';
+import type { ReplacementGroupTable } from '#src/approvals/spending/replacements.js';
+import { limitOf } from '#src/approvals/spending/spend-entries.js';
+import type { RequestSpendCount } from '#src/approvals/spending/spend-plan.js';
+import { type CountedSpend, Spending } from '#src/approvals/spending/spending.js';
 import { decimal, MAX_DECIMALS } from '#src/content/amount.js';
 import { ClusterTotals } from '#src/daemon/limits/cluster-totals.js';
 import { entriesOf, keysOf } from '#src/daemon/limits/reservations.js';

@@ -1,6 +1,6 @@
 /** Helpers that deliver statements to a daemon, as a peer would. */
-import type { PasskeyApproval } from '#src/approvals/assertion.js';
-import type { ApproverFreeze } from '#src/approvals/freeze.js';
+import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
+import type { ApproverFreeze } from '#src/approvals/people/freeze.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { digestOf, type UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import type { Statement } from '#src/daemon/statements/statement.js';

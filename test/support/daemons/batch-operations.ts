@@ -3,7 +3,7 @@
  * might.
  */
 import { join } from 'node:path';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import { entryOf } from '#src/daemon/requests/expected-batch-entry.js';
 import type { OwnRequest } from '#src/daemon/requests/own-request.js';
 import type { PartyEvent } from '#src/party/events.js';
@@ -11,7 +11,7 @@ import type { BatchEntry } from '#src/party/operations/batch-entry.js';
 import type { BatchOperationName, BatchOperationParams } from '#src/party/operations/batch-operation.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
 import { commonFieldsFor } from '#src/party/request-fields.js';
-import { handleBatchOperation } from '#src/service/handle-batch-operation.js';
+import { handleBatchOperation } from '#src/service/operations/handle-batch-operation.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';

@@ -3,7 +3,7 @@
  * an error if one is missing.
  */
 
-import type { PasskeyApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/people/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';

@@ -7,12 +7,6 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import { CONTROL_SOCKET, SETTINGS_FILE } from '#src/config/settings.js';
-import type { PartyName } from '#src/core/errors.js';
-import { runCommand } from '#src/endpoints/control/client.js';
-import { requestOperation } from '#src/endpoints/control/operations.js';
-import type { ErrorEvent, EventSink } from '#src/party/events.js';
-import type { OperationName, ParamsOf } from '#src/party/operations/table.js';
 import type {
   CommandName,
   CommandParams,
@@ -20,7 +14,13 @@ import type {
   OperationResult,
   RequestDescription,
   Status,
-} from '#src/service/schemas.js';
+} from '#src/api/schemas.js';
+import { CONTROL_SOCKET, SETTINGS_FILE } from '#src/config/settings.js';
+import type { PartyName } from '#src/core/errors.js';
+import { runCommand } from '#src/endpoints/control/client.js';
+import { requestOperation } from '#src/endpoints/control/operations.js';
+import type { ErrorEvent, EventSink } from '#src/party/events.js';
+import type { OperationName, ParamsOf } from '#src/party/operations/table.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { type AuditVerification, verifyLogs } from '#src/storage/audit/verify.js';

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
-import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { RecordedApprovals } from '#src/approvals/audit/recorded-approvals.js';
 import type { BackupSettings } from '#src/config/settings.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { type Clock, systemClock } from '#src/core/clock.js';

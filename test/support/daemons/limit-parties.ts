@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import type { RequestSpendCount } from '#src/approvals/spend-plan.js';
+import type { RequestSpendCount } from '#src/approvals/spending/spend-plan.js';
 import { decimal, MAX_DECIMALS } from '#src/content/amount.js';
 import { BusyError } from '#src/daemon/busy-error.js';
 import { ClusterLimits, type LimitsContext, type Reservation } from '#src/daemon/limits/cluster-limits.js';

@@ -1,5 +1,7 @@
 /** In-memory daemons that make payments on one chain, with a clock whose long timers wait for the test. */
 import assert from 'node:assert/strict';
+import type { OrderParams } from '#src/api/payment-schemas.js';
+import { COMMANDS, type CommandName, type CommandResult } from '#src/api/schemas.js';
 import { systemClock } from '#src/core/clock.js';
 import type { MpcError, PartyName } from '#src/core/errors.js';
 import type { Payment, PaymentState } from '#src/core/payment.js';
@@ -12,8 +14,6 @@ import { ClientSession, type ClientsContext } from '#src/service/clients/session
 import type { TransactionParams } from '#src/service/ethereum/fill.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import type { User } from '#src/service/parts.js';
-import type { OrderParams } from '#src/service/payment-schemas.js';
-import { COMMANDS, type CommandName, type CommandResult } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { policyFile } from '../approvals/approvals.js';
 import { decisionAt } from '../approvals/people.js';

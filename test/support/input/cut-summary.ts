@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import type { DecodedMessage } from '#src/content/message-type.js';
-import { describeList, describeRequest, SUMMARY_BUDGET } from '#src/service/describe.js';
+import { describeList, describeRequest, SUMMARY_BUDGET } from '#src/service/describe/describe.js';
 
 export function cutInList(decoded: DecodedMessage): string {
   const listed = {

@@ -3,12 +3,12 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
+import type { OperationResult } from '#src/api/schemas.js';
 import { makeCertificates } from '#src/certificates/trial-ca.js';
 import type { DoneEvent } from '#src/cli/narrator.js';
 import { loadCluster } from '#src/config/cluster.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { describeSharing } from '#src/party/sharing-facts.js';
-import type { OperationResult } from '#src/service/schemas.js';
 import { freePort, HOST } from '../../network/node.js';
 
 export interface ClusterFolder {

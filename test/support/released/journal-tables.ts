@@ -1,12 +1,12 @@
 /** All tables of the journal, with the schemas of their values. */
 
 import { z } from 'zod';
-import { storedGroupSchema } from '#src/approvals/replacements.js';
+import { earlierRejectionSchema } from '#src/api/history-schemas.js';
+import { storedGroupSchema } from '#src/approvals/spending/replacements.js';
 import { byteString } from '#src/core/codec.js';
 import { storedRowSchema } from '#src/daemon/approvals/payment-rows.js';
 import { nonceGroupSchema, storedClaimSchema } from '#src/daemon/claims/claim-store.js';
 import { basisSchema, cursorSchema } from '#src/daemon/claims/copies.js';
-import { earlierRejectionSchema } from '#src/daemon/history/earlier-rejections.js';
 import { keptSchema } from '#src/daemon/history/kept-requests.js';
 import { endedSchema, openSchema } from '#src/daemon/requests/durable/store.js';
 import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-partials.js';

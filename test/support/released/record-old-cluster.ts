@@ -4,7 +4,7 @@
  *     node dist/test/support/released/record-old-cluster.js CHECKOUT
  */
 import { resolve } from 'node:path';
-import { enrolmentId } from '#src/approvals/enrolments.js';
+import { enrolmentId } from '#src/approvals/people/enrolments.js';
 import type { Answer } from '../../interface/product.js';
 import { Authenticator, CONSOLES, PEOPLE, policyFile } from '../approvals/approvals.js';
 import { dollars, ether, OLD_CLUSTER, OldCluster, type Outside, PARTIES, signing } from './old-cluster.js';

@@ -3,7 +3,7 @@
  * it.
  */
 
-import type { Role } from '../../../approvals/users.js';
+import type { Role } from '../../../approvals/people/users.js';
 import type { ApproversView } from '../sections/approvers.js';
 import type { NonceChallenge } from '../sections/nonces.js';
 import type { PolicyView } from '../sections/policy-view.js';

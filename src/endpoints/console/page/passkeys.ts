@@ -2,7 +2,7 @@
  * The WebAuthn calls of the console. They create passkeys, and use passkeys to sign the decisions of
  * approvers.
  */
-import type { CommandResult } from '../../../service/schemas.js';
+import type { CommandResult } from '../../../api/schemas.js';
 import type { Challenge, FreezeChallenge, freezableKeys } from '../challenge.js';
 import type { SignInChallenge } from '../sign-in.js';
 import type { ConsoleState } from '../state.js';

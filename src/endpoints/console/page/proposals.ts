@@ -3,7 +3,7 @@
  * submits the proposal.
  */
 
-import type { Role } from '../../../approvals/users.js';
+import type { Role } from '../../../approvals/people/users.js';
 import type { PolicyView } from '../sections/policy-view.js';
 import type { PolicyEdit, ProposalPreview } from '../sections/proposals.js';
 import { changeList } from './changes.js';

@@ -1,6 +1,7 @@
 /** The dialogs in which an approver sends a payment, speeds it up or cancels it. */
+
+import type { PaymentResult } from '../../../api/payment-schemas.js';
 import type { Payment } from '../../../core/payment.js';
-import type { PaymentResult } from '../../../service/payment-schemas.js';
 import type { NonceChallenge } from '../sections/nonces.js';
 import type { AccountView, Balances } from '../sections/payments.js';
 import type { PaymentAction } from '../sections/sending.js';

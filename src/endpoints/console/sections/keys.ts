@@ -4,6 +4,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
+import type { KeyDescription } from '../../../api/schemas.js';
 import { addressesOf } from '../../../content/addresses.js';
 import { throwIfAborted } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
@@ -13,9 +14,8 @@ import { freezesOf } from '../../../party/freezes/freezes.js';
 import { networkOfSharing } from '../../../party/key-network.js';
 import { inForce, isPending } from '../../../party/sharings.js';
 import { printId } from '../../../protocol/key-share.js';
-import { describePublicKey, describeWithFreezes } from '../../../service/describe.js';
+import { describePublicKey, describeWithFreezes } from '../../../service/describe/describe.js';
 import { parse } from '../../../service/parse.js';
-import type { KeyDescription } from '../../../service/schemas.js';
 import type { Service } from '../../../service/service.js';
 import type { ListedKey, PublicStore } from '../../../storage/keystore/keystore.js';
 import { whyNoProposals } from './approvers.js';

@@ -1,8 +1,9 @@
 /** The routes and CSS of the Payments page, which shows the Ethereum account of one key. */
 import { z } from 'zod';
-import { payeeLists } from '../../../approvals/edits.js';
+import { ledgerFilterSchema, type PaymentParams, type PaymentResult } from '../../../api/payment-schemas.js';
+import { payeeLists } from '../../../approvals/authoring/edits.js';
+import { mayChangePayment } from '../../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
-import { mayChangePayment } from '../../../approvals/users.js';
 import { chainName } from '../../../content/ethereum/assets.js';
 import { asMpcError, MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
@@ -12,11 +13,6 @@ import { inForce, isPending } from '../../../party/sharings.js';
 import { printId } from '../../../protocol/key-share.js';
 import { ledgerCsv } from '../../../service/ledger/csv.js';
 import { parse } from '../../../service/parse.js';
-import {
-  ledgerFilterSchema,
-  type PaymentParams,
-  type PaymentResult,
-} from '../../../service/payment-schemas.js';
 import type { Service } from '../../../service/service.js';
 import { nameOf } from '../../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';

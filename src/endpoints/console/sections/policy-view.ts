@@ -1,13 +1,15 @@
 /** Prepares the approval policy in force for display on the "Approvers and rules" page. */
-import { namedLists } from '../../../approvals/changes.js';
-import { payeeLists } from '../../../approvals/edits.js';
-import { enrolmentId } from '../../../approvals/enrolments.js';
+
+import type { LimitFigure, TotalFigure } from '../../../api/limit-schemas.js';
+import { namedLists } from '../../../approvals/authoring/changes.js';
+import { payeeLists } from '../../../approvals/authoring/edits.js';
+import { type RuleDescription, textOfBudget, wordsOfRule } from '../../../approvals/authoring/sentences.js';
+import { rulesOf } from '../../../approvals/authoring/summary.js';
+import { clusterWarningsOf } from '../../../approvals/authoring/warnings/surroundings.js';
+import { warningsOf } from '../../../approvals/authoring/warnings/warnings.js';
+import { enrolmentId } from '../../../approvals/people/enrolments.js';
+import { ABILITIES } from '../../../approvals/people/users.js';
 import type { ApprovalPolicy, Rule } from '../../../approvals/policy.js';
-import { type RuleDescription, textOfBudget, wordsOfRule } from '../../../approvals/sentences.js';
-import { rulesOf } from '../../../approvals/summary.js';
-import { clusterWarningsOf } from '../../../approvals/surroundings.js';
-import { ABILITIES } from '../../../approvals/users.js';
-import { warningsOf } from '../../../approvals/warnings.js';
 import { withThousandsSeparators } from '../../../approvals/wording.js';
 import { partiesOf } from '../../../config/cluster.js';
 import { normalizedAddress } from '../../../content/addresses.js';
@@ -16,8 +18,7 @@ import { chainText } from '../../../content/ethereum/assets.js';
 import { memoized } from '../../../core/memoized.js';
 import { visible } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
-import type { LimitFigure, TotalFigure } from '../../../service/limit-schemas.js';
-import { budgetFiguresOf, limitFiguresOf } from '../../../service/limits.js';
+import { budgetFiguresOf, limitFiguresOf } from '../../../service/approvals/limits.js';
 
 /**
  * The cluster's figure for a limit, for display. All amounts have thousands separators. `most` and `spent`

@@ -1,7 +1,7 @@
 /** The routes and CSS of the Requests page. The History page uses the same CSS for messages. */
 
+import type { CommandResult } from '../../../api/schemas.js';
 import { findRequest } from '../../../service/open-requests.js';
-import type { CommandResult } from '../../../service/schemas.js';
 import { type PaymentRow, rowsOfRequest } from '../payment-rows.js';
 import { type ConsoleCall, type ConsoleSection, EVERYBODY } from './section.js';
 

@@ -1,6 +1,6 @@
 /** The interface of the server side of a console page. The page's scripts are in `../page`. */
 
-import type { Role } from '../../../approvals/users.js';
+import type { Role } from '../../../approvals/people/users.js';
 import type { User } from '../../../service/parts.js';
 import type { Service } from '../../../service/service.js';
 

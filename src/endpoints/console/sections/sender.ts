@@ -1,8 +1,8 @@
 /** Decides who may send payments at this console, and verifies the passkey with which they confirm one. */
 import type { z } from 'zod';
-import { checkAssertion, InvalidAssertion } from '../../../approvals/assertion.js';
+import { checkAssertion, InvalidAssertion } from '../../../approvals/people/assertion.js';
+import { userOf, usersOf } from '../../../approvals/people/users.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
-import { userOf, usersOf } from '../../../approvals/users.js';
 import { MpcError } from '../../../core/errors.js';
 import { chooseKey } from '../../../party/choose-key.js';
 import { freezesOf } from '../../../party/freezes/freezes.js';

@@ -6,14 +6,14 @@
  * resulting request as on any other.
  */
 import { z } from 'zod';
-import { labelsAt } from '../../../approvals/holds.js';
+import { orderSchema as anyOrderSchema, type PaymentResult } from '../../../api/payment-schemas.js';
+import { labelsAt } from '../../../approvals/authoring/holds.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { decimal, MAX_DECIMALS, roundedUp, unitsOf } from '../../../content/amount.js';
 import type { Payment } from '../../../core/payment.js';
 import { hash } from '../../../core/transcript.js';
 import { parse } from '../../../service/parse.js';
 import { attemptsOf } from '../../../service/payment-attempts.js';
-import { orderSchema as anyOrderSchema, type PaymentResult } from '../../../service/payment-schemas.js';
 import { type NonceChallenge, newNonce, signedNonceSchema } from './nonces.js';
 import type { ConsoleCall } from './section.js';
 import { checkConfirmation, type Sender, senderOf } from './sender.js';

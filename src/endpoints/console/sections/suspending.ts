@@ -6,11 +6,12 @@
  * announces the suspension as if its operator had ordered it. The peers do not need the signature, because
  * they accept a suspension from any party.
  */
-import { checkAssertion } from '../../../approvals/assertion.js';
+
 import { approversOf } from '../../../approvals/checks.js';
-import { approverField } from '../../../approvals/enrolments.js';
-import { countEmpty, seatsAmong, seatsOf } from '../../../approvals/including.js';
+import { checkAssertion } from '../../../approvals/people/assertion.js';
+import { approverField } from '../../../approvals/people/enrolments.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
+import { countEmpty, seatsAmong, seatsOf } from '../../../approvals/rules/including.js';
 import { MpcError } from '../../../core/errors.js';
 import { hash } from '../../../core/transcript.js';
 import type { PublicContext } from '../../../daemon/context.js';

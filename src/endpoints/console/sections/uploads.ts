@@ -3,6 +3,7 @@
  * has shown, and the sender's passkey then signs their digest.
  */
 import { z } from 'zod';
+import { MAX_PAYMENT_FILE_BYTES, orderSchema, type PaymentParams } from '../../../api/payment-schemas.js';
 import { toHex } from '../../../core/bytes.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
@@ -19,7 +20,6 @@ import {
   type Retry,
 } from '../../../service/payment-file/checks.js';
 import type { RowProblem } from '../../../service/payment-file/reader.js';
-import { MAX_PAYMENT_FILE_BYTES, orderSchema, type PaymentParams } from '../../../service/payment-schemas.js';
 import type { Service } from '../../../service/service.js';
 import { type PaymentRow, rowsOf } from '../payment-rows.js';
 import type { ConsoleCall } from './section.js';

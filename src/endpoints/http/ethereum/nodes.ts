@@ -1,8 +1,9 @@
 /** The Ethereum nodes of the settings, by chain, and the checks that `ecdsa-mpc nodes` makes of them. */
+
+import type { NodeHealth } from '../../../api/setup-schemas.js';
 import { isNodeUrl, type NodeAddress } from '../../../config/node-list.js';
 import { MpcError } from '../../../core/errors.js';
 import type { ChainNodes } from '../../../payments/payments.js';
-import type { NodeHealth } from '../../../service/setup-schemas.js';
 import { type Attempt, HttpNode, type NodeContext, NodeFailure, shownUrl } from './node.js';
 import { NodeGroup } from './node-group.js';
 

@@ -18,6 +18,7 @@
  * - Any other call creates its own request. Two callers never get the same key.
  */
 import type { IncomingMessage } from 'node:http';
+import type { OperationResult } from '../../../api/schemas.js';
 import { toHex } from '../../../core/bytes.js';
 import type { Clock } from '../../../core/clock.js';
 import { memoized } from '../../../core/memoized.js';
@@ -26,7 +27,6 @@ import { messageDigest } from '../../../crypto/curve/digest.js';
 import type { Client } from '../../../service/clients/clients.js';
 import { type ClientRequest, REMEMBERED_MILLIS } from '../../../service/clients/requests.js';
 import type { ClientSession } from '../../../service/clients/session.js';
-import type { OperationResult } from '../../../service/schemas.js';
 import { AuthenticationError } from '../authenticate.js';
 import type { RequestReplayGuard } from '../replay.js';
 import { KmsError } from './errors.js';

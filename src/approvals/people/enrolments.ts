@@ -1,0 +1,290 @@
+/**
+ * Tracks the enrolment of new passkeys that are not yet in the approval policy. The daemons exchange this
+ * information, and each stores it in `people.json`.
+ *
+ * An approver creates a passkey at alice's console, and then uses it at bob's console. Each of the two
+ * parties reports this *first use* at its console to all parties. Two reports are needed, so that no single
+ * party can enrol its own passkey under an approver's name.
+ *
+ * Anyone who enrols can claim any name. So each report also says whether that party's operator has *invited*
+ * the approver to enrol the passkey. An uninvited passkey gets into the policy only if an operator gives its
+ * fingerprint. Once its invitation is withdrawn, a passkey stays uninvited.
+ */
+import { z } from 'zod';
+import { toHex } from '../../core/bytes.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { savedText } from '../../core/saved-text.js';
+import { hash } from '../../core/transcript.js';
+import { checkedJson } from '../../storage/files/checked-json.js';
+import { jsonIn, newerVersion } from '../../storage/files/files.js';
+import type { SecretFolder } from '../../storage/files/folder.js';
+import { keyOf } from '../checks.js';
+import type { ApprovalPolicy, Passkey } from '../policy.js';
+import { approverField, firstUse, passkeyField } from './approver-fields.js';
+import { checkPasskeyApproval, isForDomain } from './assertion.js';
+import { userOf } from './users.js';
+
+export { approverField, firstUse, passkeyField };
+
+/**
+ * The suspension of an approver, as versions up to 0.3 stored it. The party `by` has suspended the approver
+ * `times` times. The state is one of these:
+ *
+ * - `stands`: the suspension is in effect.
+ * - `lifted`: this party's operator has ended it.
+ * - `ignored`: this party's operator has chosen to ignore it.
+ */
+const suspensionSchema = z.strictObject({
+  person: approverField,
+  by: z.string(),
+  times: z.int().min(0),
+  state: z.enum(['stands', 'lifted', 'ignored']),
+});
+
+export const PEOPLE_FILE = 'people.json';
+const MAX_BYTES = 16 * 1024 * 1024;
+
+/** The maximum number of first uses of new passkeys that are stored for each party. */
+const MAX_USES = 100;
+/**
+ * The maximum total size of one party's first uses. With this limit, 64 parties use at most half of
+ * `MAX_BYTES`.
+ */
+const MAX_USES_BYTES = 128 * 1024;
+
+/**
+ * Returns the fingerprint of a new passkey, as 64 hex digits. To prove possession of the passkey, the
+ * approver signs an approval that has the fingerprint in place of a request id. Approvers and operators also
+ * compare the fingerprint by eye.
+ */
+export const enrolmentId = (person: string, { id, algorithm, key }: Passkey): string =>
+  toHex(hash('enrolment', [person, id, BigInt(-algorithm), key]));
+
+/** The number of digits of a fingerprint that commands need. */
+export const SHORT_FINGERPRINT = 16;
+
+export const shortFingerprint = (person: string, passkey: Passkey): string =>
+  enrolmentId(person, passkey).slice(0, SHORT_FINGERPRINT);
+
+/**
+ * A first use as it is stored. `invited` is missing in files from versions up to 0.4. Those versions let
+ * every signed-in approver enrol under any name, so a missing value counts as false.
+ */
+const storedUse = firstUse.extend({ invited: z.boolean().optional() });
+export type FirstUse = z.output<typeof storedUse>;
+
+/** The first uses of passkeys, grouped by the party at whose console they took place. */
+const usesField = z.record(z.string(), z.array(storedUse));
+
+/** The schema of `people.json` in the state folder. */
+export const peopleSchema = z.strictObject({
+  version: z.literal(3),
+  uses: usesField,
+  suspensions: z.array(suspensionSchema),
+});
+type PeopleFile = z.output<typeof peopleSchema>;
+
+const secondVersion = peopleSchema
+  .extend({ version: z.literal(2) })
+  .transform((file): PeopleFile => ({ ...file, version: 3 }));
+
+/**
+ * Converts a file of version 1. In that version, `suspended` lists the approvers that each party has
+ * suspended. `trusted` lists the approvers whose suspension this party's operator has ended.
+ */
+const firstVersion = z
+  .strictObject({
+    version: z.literal(1),
+    uses: usesField,
+    suspended: z.record(z.string(), z.array(approverField)),
+    trusted: z.array(approverField),
+  })
+  .transform(
+    ({ uses, suspended, trusted }): PeopleFile => ({
+      version: 3,
+      uses,
+      suspensions: Object.entries(suspended).flatMap(([by, people]) =>
+        people.map((person) => ({
+          person,
+          by,
+          times: people.filter((name) => name === person).length,
+          state: trusted.includes(person) ? 'lifted' : 'stands',
+        })),
+      ),
+    }),
+  );
+
+interface EnrolmentsContext {
+  readonly self: PartyName;
+}
+
+export interface Enrolment {
+  readonly person: string;
+  readonly passkey: Passkey;
+  /** The passkey's {@link enrolmentId}. */
+  readonly fingerprint: string;
+  /** The parties at whose consoles the approver has used the passkey, starting with the first. */
+  readonly seenAt: readonly PartyName[];
+  /**
+   * Whether the operators of all parties in `seenAt` have invited the passkey. It becomes false if a proposed
+   * policy that contains the passkey is rejected.
+   */
+  readonly invited: boolean;
+}
+
+/** The stored enrolments of new passkeys at one party. */
+export class Enrolments {
+  readonly #context: EnrolmentsContext;
+  readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
+  #suspensions: PeopleFile['suspensions'];
+  #uses: Map<PartyName, readonly FirstUse[]>;
+  #hasApprovers = false;
+
+  /** Throws `FILE` when the file in the state folder cannot be read. */
+  constructor(context: EnrolmentsContext, folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>) {
+    this.#context = context;
+    this.#folder = folder;
+    const bytes = folder.read(PEOPLE_FILE, MAX_BYTES, HINT);
+    const file = bytes && readFile(savedText(bytes), folder.path);
+    this.#uses = new Map(Object.entries(file?.uses ?? {}));
+    this.#suspensions = file?.suspensions ?? [];
+  }
+
+  /**
+   * Returns the new passkeys that are not in the approval policy yet. If `rpId` is given, only passkeys for
+   * that domain are returned.
+   */
+  enrolments(rpId?: string): readonly Enrolment[] {
+    const all = new Map<string, Enrolment>();
+    for (const [party, uses] of this.#uses)
+      for (const { person, passkey, proof, invited = false } of uses) {
+        if (rpId !== undefined && !isForDomain(proof, rpId)) continue;
+        const fingerprint = enrolmentId(person, passkey);
+        const earlier = all.get(fingerprint) ?? { seenAt: [], invited: true };
+        const seenAt = [...earlier.seenAt, party];
+        all.set(fingerprint, { person, passkey, fingerprint, seenAt, invited: invited && earlier.invited });
+      }
+    return [...all.values()];
+  }
+
+  /** The first uses at this party's console, to be sent to a peer that may have missed them. */
+  get usesHere(): readonly FirstUse[] {
+    return this.#uses.get(this.#context.self) ?? [];
+  }
+
+  /**
+   * Records that an approver has used a new passkey at the console of `party`, and returns the passkey's
+   * fingerprint. Throws `FORBIDDEN` if the proof is invalid, or was given at the console of another party.
+   */
+  addUse(policy: ApprovalPolicy, party: PartyName, use: FirstUse): string {
+    const { person, passkey, proof } = use;
+    const fingerprint = enrolmentId(person, passkey);
+    const before = this.#uses.get(party) ?? [];
+    if (before.some((each) => enrolmentId(each.person, each.passkey) === fingerprint)) {
+      // The first use is already known, but `party` may have withdrawn the invitation since. It does that
+      // when a proposed policy with this passkey is rejected. Withdraw the invitation here too, in case this
+      // party has missed the rejection.
+      if (!use.invited) this.withdrawInvitations(new Set([fingerprint]));
+      return fingerprint;
+    }
+    if (keyOf(passkey) === undefined)
+      throw new MpcError('FORBIDDEN', `the new passkey of ${person} has no valid public key`);
+    const people = new Map([[person, { passkeys: [passkey], asks: [] }]]);
+    // The consoles may be moving to a new domain (`policy.next`). For a passkey of that domain, accept any
+    // policy hash in the proof, because the policy can change several times during the move. Otherwise a
+    // party that gets the proof after such a change would never learn the passkey.
+    const site =
+      policy.next && !isForDomain(proof, policy.rpId) ? { ...policy.next, hash: proof.policy } : policy;
+    const console = checkPasskeyApproval({ ...policy, ...site, people }, fingerprint, proof);
+    if (console !== party)
+      throw new MpcError('FORBIDDEN', `${person} has used the new passkey at ${console}, not at ${party}`);
+    this.#write(new Map(this.#uses).set(party, withUse(before, use)));
+    return fingerprint;
+  }
+
+  /**
+   * Marks the passkeys with these fingerprints as not invited. Returns the affected first uses at this
+   * party's own console, so that the caller can report them to the peers.
+   */
+  withdrawInvitations(fingerprints: ReadonlySet<string>): readonly FirstUse[] {
+    const needsWithdrawal = ({ person, passkey, invited = false }: FirstUse): boolean =>
+      invited && fingerprints.has(enrolmentId(person, passkey));
+    if (![...this.#uses.values()].flat().some(needsWithdrawal)) return [];
+    const withdrawn = (use: FirstUse): FirstUse => (needsWithdrawal(use) ? { ...use, invited: false } : use);
+    const own = this.usesHere.filter(needsWithdrawal).map(withdrawn);
+    // Update `#uses` before writing the file, so that the withdrawal takes effect in this daemon even if the
+    // write fails.
+    this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.map(withdrawn)]));
+    this.#write();
+    return own;
+  }
+
+  /**
+   * Migrates the suspensions that an earlier version stored in `people.json`. Passes them to `store`, and
+   * then removes them from the file.
+   */
+  moveSuspensions(store: (suspensions: PeopleFile['suspensions']) => void): void {
+    if (this.#suspensions.length === 0) return;
+    store(this.#suspensions);
+    this.#suspensions = [];
+    this.#write();
+  }
+
+  /**
+   * Call this when a policy takes effect. It removes the enrolments of the passkeys that the policy contains,
+   * because they are not new any more.
+   */
+  applyPolicy(policy: ApprovalPolicy): void {
+    const { people, hash } = policy;
+    const count = (): number => [...this.#uses.values()].flat().length;
+    const before = count();
+    const isNew = ({ person, passkey }: FirstUse): boolean =>
+      !userOf(policy, person)?.passkeys.some(({ id }) => id === passkey.id);
+    this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.filter(isNew)]));
+    if (count() < before) this.#write();
+    // All approvers have been removed, so the setup is starting over. The next policy draft will then include
+    // all invited passkeys automatically. To keep old passkeys out of that draft, withdraw the invitations
+    // that were given under other policies.
+    if (this.#hasApprovers && people.size === 0) {
+      const stale = [...this.#uses.values()].flat().filter(({ proof }) => proof.policy !== hash);
+      this.withdrawInvitations(new Set(stale.map(({ person, passkey }) => enrolmentId(person, passkey))));
+    }
+    this.#hasApprovers = people.size > 0;
+  }
+
+  #write(all = this.#uses): void {
+    const file: PeopleFile = {
+      version: 3,
+      uses: Object.fromEntries(Array.from(all, ([party, uses]) => [party, [...uses]])),
+      suspensions: this.#suspensions,
+    };
+    this.#folder.replace(PEOPLE_FILE, checkedJson(PEOPLE_FILE, peopleSchema, MAX_BYTES, file));
+    this.#uses = all;
+  }
+}
+
+/**
+ * Appends a first use, and drops the oldest uses if a limit is exceeded. Uninvited uses are dropped first.
+ * Otherwise a signed-in approver could enrol many uninvited passkeys, and so push out the invited passkeys of
+ * others.
+ */
+function withUse(before: readonly FirstUse[], use: FirstUse): readonly FirstUse[] {
+  const kept = [...before];
+  while (kept.length >= MAX_USES || JSON.stringify([...kept, use]).length > MAX_USES_BYTES) {
+    const uninvited = kept.findIndex(({ invited }) => !invited);
+    kept.splice(Math.max(uninvited, 0), 1);
+  }
+  return [...kept, use];
+}
+
+const HINT =
+  'restore the file; without it new passkeys have to be offered again, and suspensions of earlier versions are lost';
+
+function readFile(text: string, folder: string): PeopleFile {
+  const path = `${folder}/${PEOPLE_FILE}`;
+  const json = jsonIn(text, path);
+  const file = z.union([peopleSchema, secondVersion, firstVersion]).safeParse(json);
+  if (file.success) return file.data;
+  if (Number((json as { version?: unknown } | undefined)?.version) > 3) throw newerVersion(path);
+  throw new MpcError('FILE', `${path} is damaged`, { hint: HINT });
+}

@@ -1,0 +1,44 @@
+/**
+ * The users of the console: the approvers in `people`, and the viewers and clerks in `viewers`. Whatever
+ * decides on requests, freezes or suspensions looks only at `people`, so viewers and clerks never count.
+ */
+import { memoized } from '../../core/memoized.js';
+import type { Payment } from '../../core/payment.js';
+import type { ApprovalPolicy, Passkey, Viewer } from '../policy.js';
+
+export type Role = 'approver' | Viewer['role'];
+
+export interface ConsoleUser {
+  readonly role: Role;
+  readonly passkeys: readonly Passkey[];
+}
+
+/** Everybody who can sign in, by name, with the approvers first. */
+export const usersOf = memoized(
+  ({ people, viewers }: ApprovalPolicy): ReadonlyMap<string, ConsoleUser> =>
+    new Map<string, ConsoleUser>([
+      ...Array.from(people, ([name, { passkeys }]) => [name, { role: 'approver', passkeys }] as const),
+      ...viewers,
+    ]),
+);
+
+export const userOf = (policy: ApprovalPolicy | undefined, name: string): ConsoleUser | undefined =>
+  policy && usersOf(policy).get(name);
+
+/** The field of the policy file that lists the users with this role. */
+export const fieldOfRole = (role: Role): 'people' | 'viewers' => (role === 'approver' ? 'people' : 'viewers');
+
+export const ABILITIES: Readonly<Record<Viewer['role'], string>> = {
+  viewer: 'can read and export at the consoles, and cannot send or approve',
+  clerk: 'can read, export and send payments at the consoles, and cannot approve',
+};
+
+/**
+ * Whether a user may speed up or cancel a payment. A clerk changes only their own payments, because
+ * cancelling somebody else's would amount to a rejection.
+ */
+export const mayChangePayment = (
+  policy: ApprovalPolicy,
+  person: string,
+  { by }: Pick<Payment, 'by'>,
+): boolean => policy.people.has(person) || by === person;

@@ -1,0 +1,120 @@
+/**
+ * The conditions of an approval rule that set limits per request, day or month. They limit amounts, fees and
+ * the *attached coin*, which is the native coin (such as ETH) that is sent along with a contract call.
+ */
+import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
+import type { Catalog } from '../../content/catalog.js';
+import { coinName } from '../../content/ethereum/assets.js';
+import { amount, timeZone } from '../fields.js';
+import { hasCoin, isForCoin, type RuleViewFields, type SummedField } from '../parts.js';
+import type { Period } from '../spending/limits.js';
+import { word } from '../wording.js';
+import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
+
+const TITLES: Readonly<Record<SummedField, string>> = {
+  amount: 'amount',
+  fee: 'fee',
+  value: 'attached coin',
+};
+
+/** Returns the unit in which the amounts, the fees or the attached coin of a rule are given. */
+export const unitOf = (rule: RuleViewFields, catalog: Pick<Catalog, 'chains'>, sum: SummedField): string =>
+  sum !== 'amount' && rule.chain !== undefined ? coinName(rule.chain, catalog) : word(rule.asset ?? 'coins');
+
+export const periodText = (
+  period: Period,
+  { monthZone = 'UTC' }: { monthZone?: string | undefined },
+): string => (period === 'day' ? 'in 24 hours' : `in this month (${monthZone})`);
+
+export function withUnit(units: bigint, sum: SummedField, judged: ConditionContext): string {
+  const { asset, chain = judged.parts[0]?.facts.chain } = judged.rule;
+  return `${decimal(units, MAX_DECIMALS)} ${unitOf({ asset, chain }, judged, sum)}`;
+}
+
+const coversAmount = (wide: string | undefined, narrow: string | undefined): boolean =>
+  wide === undefined || (narrow !== undefined && unitsOf(narrow) <= unitsOf(wide));
+
+function* mustNotExceed(
+  fact: SummedField,
+  limit: string | undefined,
+  judged: ConditionContext,
+): Generator<string> {
+  if (limit === undefined) return;
+  const sum = judged.totals()[fact];
+  if (sum === undefined) yield `the ${TITLES[fact]} is not known`;
+  else if (sum > unitsOf(limit))
+    yield `the ${TITLES[fact]} ${withUnit(sum, fact, judged)} exceeds the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
+}
+
+/** Defines a condition that limits the total amount or fee of one request. */
+export const limitedSum = <K extends TotalName>(fact: K, description: string) => ({
+  fact,
+  example: amount.optional(),
+  ...condition({
+    schema: amount.optional().describe(description),
+    refusals: (limit, judged) => mustNotExceed(fact, limit, judged),
+    covers: coversAmount,
+  }),
+});
+
+/** Defines a condition that limits the total amount or fee over a period. */
+export const periodSum = (fact: TotalName, period: Period, description: string) =>
+  condition({
+    schema: amount.optional().describe(description),
+    *refusals(limit, judged) {
+      if (limit === undefined) return;
+      const { rule, totals, spent } = judged;
+      const { [fact]: sum, counted } = totals();
+      if (sum === undefined) return yield `the ${fact} is not known`;
+      // The request may replace transactions that `spent` includes. If it adds nothing, even a limit that was
+      // lowered below its total lets it pass.
+      const raise = sum - counted[fact];
+      const total = raise + unitsOf(spent(rule.name, fact, period));
+      if (raise > 0n && total > unitsOf(limit))
+        yield `the ${fact} ${withUnit(sum, fact, judged)} would make ${withUnit(total, fact, judged)} ${periodText(period, rule)}, above the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
+    },
+    // `covers` says whether one rule allows everything that a second rule allows. `wide` is the first rule's
+    // limit. With any such limit the answer is no: the second rule counts its spending separately, and
+    // can still allow requests after that limit is used up.
+    covers: (wide) => wide === undefined,
+  });
+
+/** `monthZone` refuses nothing by itself. It says when the months of `perMonth` begin. */
+export const monthZone = condition({
+  schema: timeZone
+    .optional()
+    .describe('time zone of the months of `perMonth`, such as `Europe/Zurich`. Default: UTC'),
+  refusals: () => [],
+  covers: () => true,
+});
+
+/**
+ * The `value` condition, which limits the attached coin. In a rule for a token, `amount` and `perDay` count
+ * only that token, so they would not limit the attached coin. Such a rule therefore allows no attached coin
+ * unless `value` sets a maximum.
+ */
+export const attachedCoin = {
+  fact: 'value' as const,
+  example: amount.optional(),
+  ...condition({
+    schema: amount
+      .optional()
+      .describe(
+        'maximum amount of native coin that one request may attach to its calls. Default in a rule for a token: none',
+      ),
+    *refusals(limit, judged) {
+      const { rule } = judged;
+      yield* mustNotExceed('value', limit, judged);
+      if (limit === undefined && rule.asset !== undefined && !isForCoin(rule, judged))
+        yield* ofEach(judged, ({ facts }) =>
+          facts.asset === rule.asset && hasCoin(facts)
+            ? [`the call has coin attached beside ${rule.asset}, and the rule has no value`]
+            : [],
+        );
+    },
+    covers: (wide, narrow, rules) =>
+      wide === undefined
+        ? narrow === undefined || rules.wide.asset === undefined
+        : coversAmount(wide, narrow),
+  }),
+};

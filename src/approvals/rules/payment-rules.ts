@@ -1,0 +1,50 @@
+import { memoized } from '../../core/memoized.js';
+import type { Rule } from '../policy.js';
+
+/**
+ * A payment request is judged without hours, and without limits per day or month. Those judge each signing,
+ * so an approved row waits for them.
+ */
+export const withoutLimits = memoized(
+  (rule: Rule): Rule => ({
+    ...rule,
+    hours: undefined,
+    perDay: undefined,
+    perMonth: undefined,
+    feesPerDay: undefined,
+  }),
+);
+
+/** Among the rules that a payment request leaves out, this stands for all that need no approvals. */
+export const AUTOMATIC_RULES = '*';
+
+export const isLeftOut = ({ name, approvals }: Rule, without: readonly string[]): boolean =>
+  without.includes(name) || (approvals === 0 && without.includes(AUTOMATIC_RULES));
+
+/**
+ * Returns the rule for a replacement of a transaction that `rule` has allowed. A cancellation pays nobody,
+ * so it meets only the conditions on its requester and its fee. A speed-up adds no amount.
+ */
+export function forReplacement(
+  rule: Rule,
+  { isApproved, isCancellation }: { readonly isApproved: boolean; readonly isCancellation: boolean },
+): Rule {
+  const { name, operation, from, client, key, hours, path, chain, fee, feesPerDay } = rule;
+  const { approvals, of, including, consoles, amount, value, perDay, perMonth, ...conditions } = rule;
+  const kept = { name, operation, from, client, key, hours, path, chain, fee, feesPerDay, ca: false };
+  return {
+    ...(isCancellation ? kept : conditions),
+    ...(isApproved ? { approvals: 0 } : { approvals, of, including, consoles }),
+  };
+}
+
+/** One rule must allow all rows of a payment request that have the same result here, with their sum. */
+export const assetNameOf = ({
+  chain,
+  asset,
+  contract,
+}: {
+  readonly chain?: unknown;
+  readonly asset?: unknown;
+  readonly contract?: unknown;
+}): string => `${chain} ${contract ?? ''} ${asset}`;

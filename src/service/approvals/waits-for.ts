@@ -1,0 +1,39 @@
+/**
+ * Implements the command `waits-for`, which reports the approvers and parties that an open request waits for.
+ */
+
+import type { CommandParams, CommandResult } from '../../api/schemas.js';
+import type { PublicContext } from '../../daemon/context.js';
+import type { Daemon } from '../../daemon/daemon.js';
+import { notOpenError } from '../../daemon/statements/decisions.js';
+import { approvalRequest } from '../../daemon/validate-request.js';
+import { findRequest, waitReasonOf } from '../open-requests.js';
+
+/** Throws `USAGE` if no open request has this id. */
+export function waitsFor(
+  { context, daemon }: { readonly context: PublicContext; readonly daemon: Daemon },
+  { id, limits }: CommandParams<'waits-for'>,
+): CommandResult<'waits-for'> {
+  const { self, policyApprovals, isUp } = context;
+  const listed = findRequest(daemon, self, id);
+  if (listed === undefined) throw notOpenError();
+  const { valid, waitingFor, keyTakenBy } = listed;
+  const waitsForApprovers = valid !== undefined && policyApprovals.waitsForPeople(valid);
+  const verdicts = waitsForApprovers ? policyApprovals.judge(approvalRequest(valid)).verdicts : [];
+  return {
+    event: 'waits-for',
+    party: self,
+    id,
+    rules: verdicts.flatMap(({ rule, state, reasons }) =>
+      state === 'waits' ? [{ rule, reasons: [...reasons] }] : [],
+    ),
+    parties: waitingFor.map((name) => ({
+      name,
+      up: name === self || isUp(name),
+      otherVersion: limits ? context.otherVersionOf?.(name) : undefined,
+      hasPolicy: name === self ? waitsForApprovers : Boolean(daemon.exchange.greetingOf(name)?.policy),
+    })),
+    keyTakenBy,
+    waitsBecause: limits ? waitReasonOf(context, listed) : undefined,
+  };
+}

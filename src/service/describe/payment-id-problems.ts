@@ -1,0 +1,66 @@
+/** Describes for `status` what keeps payment ids from working normally, and what the operator can do. */
+
+import type { CommandParams, CommandResult, Status } from '../../api/schemas.js';
+import type { Copies } from '../../daemon/claims/copies.js';
+import type { PublicContext } from '../../daemon/context.js';
+import { chooseKey, storedName } from '../../party/choose-key.js';
+import { printId } from '../../protocol/key-share.js';
+import type { PublicParts } from '../parts.js';
+
+const IGNORE = 'ecdsa-mpc approvals ignore-totals';
+
+export function lostIdsText(
+  { self, store }: Pick<PublicContext, 'self' | 'store'>,
+  key: string,
+  lostBefore: number,
+): string {
+  const name = storedName(store, key) ?? key;
+  return `payment ids of the key ${name} from before ${new Date(lostBefore).toISOString()} may be lost, so a repeated payment could be paid again. An operator must cancel the waiting payments that are on the chain, and then run \`ecdsa-mpc payments confirm-ids --key ${name} --self ${self}\``;
+}
+
+/** Lets payments go on at this party after a loss of ids. Without `key`, it does so for all keys. */
+export function confirmPaymentIds(
+  { context: { self, store, record, sync }, daemon }: Pick<PublicParts, 'context' | 'daemon'>,
+  params: CommandParams<'confirm-payment-ids'>,
+): CommandResult<'confirm-payment-ids'> {
+  const { copies } = daemon.claims;
+  const wanted = params.key === undefined ? undefined : printId(chooseKey(store, params.key).keyId);
+  const keys = copies.troubled().flatMap(({ listed, lostBefore }) => {
+    const key = printId(listed.keyId);
+    if (lostBefore === 0 || key !== (wanted ?? key)) return [];
+    // The record comes first, so that no payment goes on without it.
+    record({ event: 'payment-ids-confirmed', key, lostBefore: new Date(lostBefore).toISOString() });
+    sync();
+    copies.confirmLoss(key, lostBefore);
+    return key;
+  });
+  return { event: 'payment-ids-confirmed', party: self, keys };
+}
+
+export function paymentIdProblems(
+  context: Pick<PublicContext, 'self' | 'store' | 'limits'>,
+  copies: Pick<Copies, 'troubled'>,
+): NonNullable<Status['paymentIdProblems']> {
+  const { self, limits } = context;
+  const problems: NonNullable<Status['paymentIdProblems']> = limits.ignored.map((peer) => ({
+    kind: 'ignored',
+    message: `${self} ignores ${peer}: it takes no part in payments that are submitted there, and disregards its payment ids. To undo this: ${IGNORE} ${peer} --off`,
+  }));
+  for (const { listed, awaited, lostBefore } of copies.troubled()) {
+    const about = { key: printId(listed.keyId), keyName: listed.terms.name ?? undefined };
+    const name = about.keyName ?? about.key;
+    if (lostBefore > 0)
+      problems.push({
+        kind: 'lost',
+        ...about,
+        message: `new payments wait, because ${lostIdsText(context, about.key, lostBefore)}`,
+      });
+    if (awaited.length > 0)
+      problems.push({
+        kind: 'awaited',
+        ...about,
+        message: `${self} takes part in payments of the key ${name} once it has copied the payment ids from ${awaited.join(', ')}. Keep their daemons running. If they have lost the ids too, or you give one up with \`${IGNORE} PARTY\`, new payments wait for your confirmation`,
+      });
+  }
+  return problems;
+}
