@@ -306,8 +306,7 @@ test('a wrong oblivious transfer ends all running calls with its sender, and bar
     using team = new Team([...pair, 'bob']);
     const publicKey = await team.keygen('P-256', 2);
     await team.sign(pair);
-    const start = (name: string, session: string) =>
-      errorOf(team.signAt(name, { session, signers: pair, timeout: 20_000 }));
+    const start = (name: string, session: string) => errorOf(team.signAt(name, { session, signers: pair }));
     const partials = tamper({ from: 'alice', step: 'sign' }, (bytes) => [bytes]);
     team.intercept = firstOf(
       tamper({ from: CHEAT, operation: '2 bad', round: 'commit' }, flipBit('direct.message1.t')),

@@ -280,7 +280,6 @@ test('an asynchronous transport gets one message at a time, and all of them befo
     curve: 'P-256',
     parties: ['alice', 'bob'],
     save() {},
-    timeout: 20_000,
   } as const;
   const atBob = createParty({ self: 'bob', transport: bob }).keygen(options);
   await createParty({ self: 'alice', transport: slow }).keygen(options);

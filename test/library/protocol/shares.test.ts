@@ -77,7 +77,7 @@ test('a call with a damaged share saves nothing, and its peer does not wait for 
   const damaged = team.saved('alice').subarray(0, -1);
   for (const kind of ['signAt', 'refreshAt'] as const) {
     const session = team.newSession();
-    const waiting = errorOf(team[kind]('bob', { session, timeout: 5000 }));
+    const waiting = errorOf(team[kind]('bob', { session }));
     await idle();
     const errors = await Promise.all([waiting, errorOf(team[kind]('alice', { session, share: damaged }))]);
     assert.deepEqual(

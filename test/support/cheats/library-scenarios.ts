@@ -18,6 +18,9 @@ import { CHEAT, type Kept, type Scenario } from './scenarios.js';
 const parties = ['alice', CHEAT, 'bob'];
 const curve = curveByName('P-256');
 
+/** All scenarios share one thread, so a call can take minutes. Only a stalled run may time out. */
+const NEVER_MILLIS = 2 ** 31 - 1;
+
 /** Makes one call at a new party object, which has the network, the randomness and the time of `party`. */
 async function call<T>(party: TestParty, act: (own: Party, options: CallOptions) => Promise<T>): Promise<T> {
   const { network } = party.router;
@@ -28,7 +31,7 @@ async function call<T>(party: TestParty, act: (own: Party, options: CallOptions)
   const stalled = new AbortController();
   whenAborted(party.timeOut, () => stalled.abort(new DOMException('stalled', 'TimeoutError')));
   // The party stays open: it answers peers that come late, as an application's would.
-  return await act(own, { session: 'test', signal: stalled.signal });
+  return await act(own, { session: 'test', signal: stalled.signal, timeout: NEVER_MILLIS });
 }
 
 const saveTo = (kept: Kept, self: PartyName) => (share: Uint8Array) =>
