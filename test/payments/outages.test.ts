@@ -408,3 +408,26 @@ test('a cancellation at a peer that crosses the claim of two rows leaves no gap'
   assert.equal((await cluster.reaches('alice', 'second', 'paid')).nonce, 0);
   assert.equal(ledger.paid.length, 1);
 });
+
+test('among four holders, a leader that comes second passes on the claim that was chosen first', async (t) => {
+  const cluster = await PayingDaemons.start(four);
+  await cluster.pay('alice', 'model');
+  const order = { ...claimAt(cluster, 'alice', 'model')!.order, id: 'raced' };
+  const [ballot, binding] = [{ number: 2, party: 'charlie' }, { closed: 'it was cancelled' }];
+  const claim = {
+    order: { ...order, party: 'charlie' },
+    promised: ballot,
+    accepted: { ballot, binding },
+    isChosen: true,
+  };
+  await cluster.reaches('alice', 'model', 'paid');
+  const { claims } = cluster.daemons.at('alice').daemon;
+  t.mock.method(claims.calls, 'make', async ({ step }: { step: string }, own: object[]) => {
+    const votes = [{ agrees: true, isLeading: false, claim: step === 'accept' ? claim : undefined }];
+    return new Map(Object.entries({ alice: own, charlie: votes, dave: votes }));
+  });
+  await claims.decide([{ order, binding }]);
+  t.mock.restoreAll();
+  await cluster.passUntil(() => claimAt(cluster, 'bob', 'raced') !== undefined, 'the copy');
+  assert.equal(claimAt(cluster, 'bob', 'raced')!.order.party, 'charlie');
+});

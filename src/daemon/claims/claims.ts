@@ -260,10 +260,11 @@ export class Claims implements Disposable {
         const votes = await this.#call({ step: 'accept', key, holders, claims }, own, (given) =>
           claims.every((_, at) => hasMajority(given, at, holders)),
         );
-        const chosen = claims.flatMap((claim, at): Claim[] =>
-          hasMajority(votes, at, holders) ? [{ ...claim, isChosen: true }] : [],
-        );
-        for (const claim of chosen) this.store.put(merge(this.store.get(nameOf(claim.order)), claim), self);
+        // A vote may have brought an earlier leader's chosen claim. The peers must then get that one.
+        const chosen = claims
+          .filter((_, at) => hasMajority(votes, at, holders))
+          .map((claim) => merge(this.store.get(nameOf(claim.order)), { ...claim, isChosen: true }));
+        for (const claim of chosen) this.store.put(claim, self);
         if (chosen.length > 0 && majorityOf(holders) > 2)
           for (const peer of holders)
             if (peer !== self && isUp(peer)) post(peer, 'claims', { claims: chosen });
