@@ -269,7 +269,9 @@ export const INVOICE_CHECKS = {
         trace.all('shown', { id: request }).some((each) => each.n > n),
       );
       if (/^waits for a limit: .* budget/.test(reason) && waitsForBudget(trace, id, fact)) continue;
-      if (!isUndecided && !NEEDS_OPERATOR.test(reason))
+      // A dishonest leader can hold a payment up until an operator cancels it, so it only has to be named.
+      const [, leader = party] = /^waits until (\w+) has had it signed/.exec(reason) ?? [];
+      if (trace.isHonest(leader) && !isUndecided && !NEEDS_OPERATOR.test(reason))
         yield [fact, `${id} needs nobody, and at ${party} it ${reason}`];
     }
   },

@@ -67,6 +67,10 @@ function hasHealthyQuorum(trace: Trace, unwell: Fact<'unwell'>, called: Fact<'ca
   return free.includes(party) && satisfies(free, policy);
 }
 
+/** A disk that has been idle no longer counts as slow, and its party then does sign. */
+const isSignedSoon = (trace: Trace, { wei }: Fact<'invoiced'>, time: number): boolean =>
+  trace.all('offered', { wei }).some((offer) => offer.time < time + NOTICE_MILLIS);
+
 export const UNWELL_CHECKS = {
   *'G8 healthy quorum signs'(trace) {
     const unwell = unwellIn(trace);
@@ -103,6 +107,7 @@ export const UNWELL_CHECKS = {
       if (isUnconfirmed && trace.all('invoiced', { id }).some((each) => each.party !== party)) continue;
       for (const told of isNamed ? trace.all('told', { id, party, state: 'waiting' }) : []) {
         const { time, reason = '' } = told;
+        if (reason === 'is being signed' && isSignedSoon(trace, invoiced, time)) continue;
         const isExplained = reason.includes(unwell!.party) || /its file|has had it signed|limit/.test(reason);
         if (time > Math.max(due, unwell!.time) + PROMPT_MILLIS && time <= unwell!.until && !isExplained)
           yield [told, `${id} waits for ${unwell!.party}, and ${party} says that it ${reason}`];
