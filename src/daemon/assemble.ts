@@ -137,10 +137,7 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     },
   });
   const record = (asked: AuditEvent): void => {
-    // Whatever ends a payment request, it has taken effect if one of its rows has passed the gate (G4).
-    const isFailure =
-      asked.event === 'failed' || (asked.event === 'decided' && asked.decision === 'rejected');
-    const event: AuditEvent = isFailure && rows.isUsed(asked.id) ? { event: 'done', id: asked.id } : asked;
+    const event = rows.corrected(asked);
     parts.recording?.(event);
     recorder.record(event);
     if (assembled !== undefined) rememberDecision(event, assembled.context, assembled.daemon);

@@ -18,6 +18,7 @@ import { quoted } from '../../core/untrusted.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { DecodedItem } from '../../party/operation.js';
 import { refused } from '../../party/request-fields.js';
+import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
@@ -91,14 +92,17 @@ const refusing = (reason: string, type: 'check' | 'nonce' = 'check'): PaymentBas
 export class PaymentRows {
   readonly #context: RowsContext;
   readonly #rows: JournalTable<StoredRow>;
-  /** The payment requests of which this party has signed a row. */
-  readonly #used: JournalTable<true>;
+  /**
+   * The payment requests of which a row has passed this party's gate, each with whether a row is known to be
+   * signed. Only the requester gets all partial signatures, so the other signers need its report for that.
+   */
+  readonly #used: JournalTable<boolean>;
   readonly #folders: JournalTable<string>;
 
   constructor(context: RowsContext) {
     this.#context = context;
     this.#rows = context.journal.table('signed rows', storedRowSchema);
-    this.#used = context.journal.table('used payment requests', z.literal(true));
+    this.#used = context.journal.table('used payment requests', z.boolean());
     this.#folders = context.journal.table('folder ids', z.string());
   }
 
@@ -116,6 +120,31 @@ export class PaymentRows {
   /** Whether a row of the payment request `id` has passed this party's gate. */
   isUsed(id: string): boolean {
     return this.#used.has(id);
+  }
+
+  /**
+   * Returns the final state of the payment request `id` if a row has passed this party's gate. The request
+   * cannot fail from then on, whatever ends it (G4).
+   */
+  endOf(id: string): 'done' | 'undecided' | undefined {
+    if (!this.isUsed(id)) return undefined;
+    return this.#used.getIfIntact(id) ? 'done' : 'undecided';
+  }
+
+  /** Replaces the record of a failure if {@link endOf} rules a failure out. */
+  corrected(event: AuditEvent): AuditEvent {
+    if (event.event !== 'failed' && (event.event !== 'decided' || event.decision !== 'rejected'))
+      return event;
+    const { id, reason = 'rejected' } = event;
+    const end = this.endOf(id);
+    if (end === undefined) return event;
+    return end === 'done' ? { event: end, id } : { event: end, id, reason };
+  }
+
+  /** Takes the requester's word that a row of the payment request `id` is signed. */
+  noteSigned(id: string): void {
+    if (this.endOf(id) === 'undecided')
+      this.#used.put(id, true, boundsOf(this.#context.clock).latest + KEPT_MILLIS);
   }
 
   /** Returns the nonce with which this party has signed a row, and the signers. */
@@ -171,7 +200,8 @@ export class PaymentRows {
     return (rules) => {
       const until = boundsOf(this.#context.clock).latest + KEPT_MILLIS;
       for (const [key, { at, of, ...row }] of rows) {
-        if (of !== undefined && !this.#used.has(of)) this.#used.put(of, true, until);
+        if (of !== undefined && !this.#used.has(of))
+          this.#used.put(of, requests[at]!.from === this.#context.self, until);
         this.#rows.put(key, { ...row, rule: rules[at] }, until);
       }
     };

@@ -10,6 +10,7 @@
  *   stay open here, and its other requests end.
  */
 
+import { paymentRequestIdOf } from '../../approvals/audit/recorded-rows.js';
 import type { PasskeyApproval } from '../../approvals/people/assertion.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -193,6 +194,7 @@ export class Participant implements Disposable {
   end(from: PartyName, id: string, report: ControlBody<'end'>): string | undefined {
     for (const listener of this.endListeners) listener.reported(from, id, report);
     const open = this.#requests.of(from, id);
+    if (report.state === 'done') this.#noteSignedRows(from, id);
     if (report.state === 'cancelled' && open?.isDurable !== false) this.cancellations.add(from, id);
     if (open === undefined) {
       const key = this.dormant.find(id)?.request.key;
@@ -206,6 +208,13 @@ export class Participant implements Disposable {
     if (mayRun) this.#requests.endAfterAttempt(open, reportedEnding(from, report));
     else this.#requests.end(open, reportedEnding(from, report));
     return open.request.facts.key;
+  }
+
+  /** `id` may be a payment request of `from`, or a signing of its rows. */
+  #noteSignedRows(from: PartyName, id: string): void {
+    const { audit, rows } = this.#context;
+    const logged = audit.unfinished().get(id)?.request;
+    if (logged?.from === from) rows.noteSigned(paymentRequestIdOf(logged) ?? id);
   }
 
   /**

@@ -140,8 +140,10 @@ export class PeerRequests {
     if (!isLogged || (open.isDurable && ending.state === undefined)) this.remove(open);
     else if (report?.state === 'done' && open.isApproved && isBatchOperation(request.operation.name))
       this.close(open, 'done', { event: 'done', id: request.id });
-    else if (this.#context.rows.isUsed(request.id))
+    else if (this.#context.rows.endOf(request.id) === 'done')
       this.close(open, 'done', { event: 'done', id: request.id });
+    else if (this.#context.rows.isUsed(request.id))
+      this.close(open, 'undecided', failureRecord(request.id, ending.error, 'undecided'), ending.error);
     else if (hasTakenEffect(this.#context, request.id, request.content))
       this.close(open, 'done', effectRecord(request.id, open.commitState));
     else if (open.partialSignature === 'released') this.#closeReleased(open, ending.error);

@@ -314,8 +314,8 @@ export class RequestTracker {
     if (!('id' in event)) return;
     if (event.event === 'signing') for (const name of presignaturesOf(event)) this.#presignatures.add(name);
     const open = this.#unfinished.get(event.id);
-    if (event.event === 'undecided' && !event.unneeded && open?.request.operation === SIGN)
-      this.#undecided += 1;
+    const isSigning = open?.request.operation === SIGN && open.request.paymentRequest === undefined;
+    if (event.event === 'undecided' && !event.unneeded && isSigning) this.#undecided += 1;
     if (event.event === 'requested' || event.event === 'carried') this.#open(event);
     else if (event.event === 'rejection') this.#markRejected(event, event);
     else if (open !== undefined) this.#takeWithin(event, open);

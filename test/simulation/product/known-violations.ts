@@ -21,10 +21,4 @@ export interface KnownViolation {
 }
 
 /** A violation gets the name of the first entry that matches it. */
-export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
-  'a signer that has released its partial signature calls a rejected payment request done': {
-    symptoms: { 'G4 last word': /on sign \w+ is "done", although it has failed/ },
-    after: [['invoice'], ['reject']],
-    seed: 3_006_180,
-  },
-};
+export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {};

@@ -35,7 +35,7 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'ethereum transactions': storedSchema,
   'folder ids': z.string(),
   'signed rows': storedRowSchema,
-  'used payment requests': z.literal(true),
+  'used payment requests': z.boolean(),
   'finished claims': z.int(),
   'kept requests': keptSchema,
   'key labels': labelsSchema,

@@ -13,7 +13,7 @@ import { assertNothingNew } from '../findings.js';
 import { simulate } from '../history.js';
 import { paymentsIn } from '../model/invoice-guarantees.js';
 import { at, TWO_OF_THREE } from '../pinned-plans.js';
-import type { Plan, Step } from '../plan.js';
+import { type Plan, planOf, type Step } from '../plan.js';
 import { FIRST_INVOICE_SEED } from './draws.js';
 import { FIRST_MOVE_SEED } from './moves.js';
 
@@ -44,6 +44,14 @@ test('a payment that was counted for a nonce which it has lost is planned with t
   assertNothingNew(1_010_728));
 
 test('an approved payment says that its key is frozen at a named signer', () => assertNothingNew(1_006_102));
+
+test('a signer does not call a payment request done if a rejection has stopped its signing', async () => {
+  const { violations, trace } = await simulate(planOf(3_006_180));
+  assert.deepEqual(violations, []);
+  const { id, party } = trace.last('requested', { role: 'payment request' })!;
+  const lastWords = [party, 'bob'].map((each) => trace.last('posted', { id, party: each })!.says);
+  assert.deepEqual(lastWords, ['rejected', 'undecided']);
+});
 
 test('a history in which the key moves among five parties shows no violation', () =>
   assertNothingNew(FIRST_MOVE_SEED));
