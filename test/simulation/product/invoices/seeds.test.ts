@@ -48,8 +48,8 @@ test('an approved payment says that its key is frozen at a named signer', () => 
 test('a signer does not call a payment request done if a rejection has stopped its signing', async () => {
   const { violations, trace } = await simulate(planOf(3_006_180));
   assert.deepEqual(violations, []);
-  const { id, party } = trace.last('requested', { role: 'payment request' })!;
-  const lastWords = [party, 'bob'].map((each) => trace.last('posted', { id, party: each })!.says);
+  const { subject: id } = trace.all('prohibited', { what: 'rejection' })[0]!;
+  const lastWords = ['dave', 'bob'].map((party) => trace.last('posted', { id, party })!.says);
   assert.deepEqual(lastWords, ['rejected', 'undecided']);
 });
 
