@@ -69,7 +69,9 @@ export const trackedOf = (
     .withNonce(accountOf(order), BigInt(nonce))
     .findLast(({ head }) => head.paymentId === order.id);
 
-/** The present names of what payments refer to. One list looks each up once, which saves it a fifth. */
+/**
+ * The present names of keys, tokens and payees. A list looks each up once, which saves a fifth of its time.
+ */
 export interface Names {
   readonly tokens: ClusterConfig['tokens'];
   readonly addresses: ReadonlyMap<string, string> | undefined;

@@ -29,13 +29,13 @@ import { confirmedIn, hashesOf, outcomeFrom, outcomeOf, provisional } from './ou
 import { nodeOf, type PaymentParts, waitsForText } from './parts.js';
 
 /**
- * The pause between two rounds grows from the first to the second of these after an account's latest payment.
- * It is the third after a minute, or once all are mined. Final blocks are asked for at that pace, too.
+ * The pause between two rounds is `FIRST_MILLIS` after a new payment, and grows to `QUICK_MILLIS`. It is
+ * `SLOW_MILLIS` after a minute, or once all payments are mined. Final blocks are checked at the slow pace.
  */
 const [FIRST_MILLIS, QUICK_MILLIS, SLOW_MILLIS] = [500, 3_000, 15_000];
 const [MINUTE_MILLIS, HOUR_MILLIS] = [60_000, 3_600_000];
 
-/** A payment that the node cannot settle waits for this part of the time for which that has been so. */
+/** If the node cannot tell a payment's outcome, the next try waits this fraction of the time so far. */
 const BACKOFF = 1 / 8;
 
 /** Few calls at a time leave the node to new payments, even while a recovered party reads thousands. */
@@ -52,7 +52,7 @@ interface Followed {
   readonly changed: number;
   /** The block in which this party's node has shown it. */
   block: number | undefined;
-  /** Set while reading it does not settle it. */
+  /** Set while the node cannot tell its outcome: since when, and when to ask again. */
   retry?: { readonly since: number; readonly at: number } | undefined;
   remark?: string | undefined;
 }
@@ -61,7 +61,7 @@ interface FollowedAccount {
   /** One of its orders, which names the key, the chain and the address. */
   readonly order: Order;
   readonly payments: Set<Followed>;
-  /** No later block is known to be final. */
+  /** The number of the latest block that is known to be final. */
   final: number;
   /** Why the node has not answered. */
   trouble?: string | undefined;
@@ -97,7 +97,7 @@ export class Follower {
   readonly #events: FollowerEvents;
   readonly #payments = new Map<string, Followed>();
   readonly #accounts = new Map<string, FollowedAccount>();
-  /** Its one entry is the time up to which all changed claims are finished. A start reads only later ones. */
+  /** Has one entry, a time. All claims that last changed before then are final, so a restart skips them. */
   readonly #finished: JournalTable<number>;
   #latestChange = 0;
   /** Cleared until the claims are read at the start, and while the entry waits to be written. */
@@ -423,7 +423,7 @@ export class Follower {
     const { claims } = this.#parts;
     const { mined: before, reports = [] } = claims.store.progressOf(payment.name) ?? {};
     const taken = outcomeFrom(reports, claims.copies.holdersOf(payment.account.order.key));
-    // A node that is away may yet tell, so the payment is neither in doubt nor finished.
+    // While the node is down, only a final report is stored, and the payment is checked again later.
     if (taken !== undefined && (taken.final || node !== undefined))
       await this.#store(payment, before, taken, taken.final === true && node !== undefined);
   }

@@ -37,11 +37,13 @@ const submittedSchema = z.strictObject({
   gas: z.string().optional(),
   maxFee: z.string().optional(),
   tip: z.string().optional(),
-  /** When the payment expires without a payment request, unless that is `requestTimeout` after `since`. */
+  /** When the payment expires if it has no payment request. The default is `requestTimeout` after `since`. */
   until: z.int().optional(),
   /** Set if it has had a payment request, at whichever party. */
   needsApprovers: z.literal(true).optional(),
-  /** Set if such a payment of the same call has failed, and the call has not been repeated since. */
+  /**
+   * Set if another payment of the same call needed approvers and has failed. Repeating the call clears it.
+   */
   isWithdrawn: z.literal(true).optional(),
   /** The ids of its earlier requests, and the peers that have refused one. */
   predecessors: z.array(z.string()).optional(),
@@ -108,16 +110,17 @@ export class Job {
   isClear = false;
   /** The time before which this party does not work on the payment again. */
   pausedUntil = 0;
-  /** When it was first found not to be ready, and when its first failed signing has begun. */
+  /** When the payment was first found not to be payable. */
   waitsSince: number | undefined;
+  /** When the first of its failed signings began. */
   triedAt: number | undefined;
   /** When a peer was last seen to lead the payment. */
   followedAt: number | undefined;
-  /** The ballot of the payment's latest leader, when this party has found that nobody works on it. */
+  /** The ballot of a leader that has stopped working on the payment. Any later ballot means a new leader. */
   seen: Ballot | undefined;
   /** Set once this party has taken the payment back from a peer that was working on it. */
   hasOusted = false;
-  /** Set once the first attempt to lead the payment has had an outcome, which the caller then gets. */
+  /** Set once `pay` can answer: the holders have recorded the payment, or it has a reason to wait. */
   isPlaced = false;
   /** Set if the id has turned out to belong to another order. */
   error: MpcError | undefined;
@@ -221,8 +224,8 @@ export class Jobs {
     // A caller may still cancel the payment by a request that the daemon has given up.
     const left = grantOf(before) && (!grantOf(state) || requestOf(state) !== requestOf(before));
     const request = left ? requestOf(before) : undefined;
-    // A request that has ended by itself is no predecessor, because signers refuse the successors of those
-    // that they have refused.
+    // Only a request that the daemon withdraws is listed as a predecessor. One that has already ended may
+    // have been refused, and a signer refuses every request that names such a predecessor.
     const isOpen = request !== undefined && this.#parts.service.daemon.durable.isOpen(request);
     const { predecessors = [] } = job.stored;
     const more = isOpen ? { predecessors: [...predecessors, request].slice(-MAX_PREDECESSORS) } : {};
@@ -290,7 +293,6 @@ export function pause(job: Job, reason: string | undefined, until: number): void
   [job.reason, job.pausedUntil, job.isPlaced] = [reason, until, true];
 }
 
-/** Returns the tag of a job's transaction. */
 export function tagOf({ stored, order }: Job, request?: string): Draft['tag'] {
   return { by: stored.by ?? order.by, request };
 }

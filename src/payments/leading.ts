@@ -41,7 +41,8 @@ export class Leading {
       else if (job.isClear) this.#jobs.move(job, { is: 'taken over' });
     }
     for (const job of known) job.isClear = false;
-    // A read waits for the party with the highest ballot. That may have failed to oust the real leader.
+    // A read normally waits only for the party with the highest ballot. If that party has failed to take the
+    // payment over, another one is the real leader, so all holders must be heard.
     const ofAll = known.some(
       ({ state, name }) => state.is === 'watching' && state.leader !== claims.store.get(name)!.promised.party,
     );
@@ -113,7 +114,7 @@ export class Leading {
         this.disagree(job, leadership);
       }
     }
-    // The binding that these jobs adopt takes the place of the given one.
+    // An earlier leader may have had a binding chosen. `decide` then proposes that one, and ignores `closed`.
     const bound = jobs.filter((job, at) => each[at] === 'bound' && claims.hasBallot(job.name));
     await this.decide(new Map(bound.map((job) => [job, { closed: 'it has not been signed' }])));
     return each.filter((leadership) => leadership === 'leading').length === wanted.length;

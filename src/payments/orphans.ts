@@ -7,7 +7,7 @@ import { bindsOrder } from '../daemon/claims/votes.js';
 import { transactionsOf } from '../service/ethereum/transaction-store.js';
 import { ORPHAN_TEXT } from './describe.js';
 import type { Jobs } from './jobs.js';
-import { idText, type PaymentParts } from './parts.js';
+import { groupsOf, idText, type PaymentParts } from './parts.js';
 
 const PERIOD_MILLIS = 60_000;
 
@@ -64,7 +64,7 @@ export class Orphans {
   async #check(): Promise<void> {
     const { claims, service } = this.#parts;
     const { self, isUp } = service.context;
-    const byKey = new Map<string, Order[]>();
+    const open: Order[] = [];
     for (const name of this.#waiting) {
       const claim = claims.store.get(name);
       const isOpen = claim !== undefined && !claim.isChosen && bindsOrder(claim);
@@ -77,10 +77,11 @@ export class Orphans {
       } = claim!;
       // A holder that is down continues its payments when it is back.
       if (party !== self && !isUp(party) && holders.includes(party)) continue;
-      if (!byKey.has(order.key)) byKey.set(order.key, []);
-      byKey.get(order.key)!.push(order);
+      open.push(order);
     }
-    const orphans = await Promise.all([...byKey.values()].map((orders) => this.#orphansOf(orders)));
+    const orphans = await Promise.all(
+      groupsOf(open, ({ key }) => key).map((orders) => this.#orphansOf(orders)),
+    );
     showProblem(this.#parts, 'orphaned payments', orphans.flat()[0], ORPHAN_TEXT);
   }
 

@@ -1,19 +1,9 @@
 /**
  * This folder makes payments on Ethereum and its chains: each id is paid at most once, at whichever parties
- * it is submitted (docs/develop/payments.md). Payments are signed by ordinary durable requests, and sent by
- * the outbox of `../ethereum`. The holders of the key agree on each id through daemon/claims.
- *
- * - This file has the commands. `payer.ts` checks the caller's permissions, and `describe.ts` builds answers.
- * - `submission.ts` checks new payments, with `orders.ts` and `funds.ts`, and `jobs.ts` stores them.
- * - `queues.ts` gives them to a `queue.ts`, which takes them through the states of `state.ts` to a chosen
- *   binding. `leading.ts` settles which party does that.
- * - `asking.ts` gets their approvals, with `plan.ts` and `signers.ts`. An approval names no nonce.
- * - `signing.ts` has those signed that `ready.ts` finds payable.
- * - `requests.ts` builds the requests for both, with the estimates of `fees.ts`.
- * - `tracker.ts` sends and reports them. `follower.ts` follows them on the chain, with `outcome.ts`.
- * - `changes.ts` cancels them or speeds them up, with `replacements.ts`.
- * - `orphans.ts` looks after the waiting payments of parties that are gone.
- * - `lookup.ts` finds payments for a caller, and `files.ts` adds up the rows of a file.
+ * it is submitted (docs/develop/payments.md). A payment is checked, approved without a nonce, and signed by
+ * an ordinary durable request. The holders of the key then record its transaction (daemon/claims), the outbox
+ * sends it (service/ethereum), and every holder follows it to a final block. docs/reference/glossary.md
+ * explains the terms.
  */
 
 import type { PaymentCommand, PaymentParams, PaymentResult } from '../api/payment-schemas.js';

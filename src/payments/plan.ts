@@ -64,8 +64,9 @@ export const assetKeyOf = ({ order }: { readonly order: Order }): string => `${o
 export const isDenied = ({ verdict }: Piece<Row>): boolean => verdict?.is === 'deny';
 
 /**
- * Throws the errors that a signing call would get before any rule is applied. If approvers have had the rows
- * before, no used-up budget or limit of their rules denies one, because an approved row waits for room.
+ * Throws the errors that a signing call would get before any rule is applied. `wereAsked` says that the rows
+ * have had a payment request before. Budgets, and the limits of rules with approvers, are then ignored,
+ * because an approved row waits for room instead of failing.
  */
 export async function planPieces<R extends Row>(
   parts: PaymentParts,
@@ -146,8 +147,9 @@ const rulesOf = ({ judgement }: Verdict): string =>
   judgement.verdicts.flatMap(({ rule, state }) => (state === 'refuses' ? [] : `${state} ${rule}`)).join();
 
 /**
- * Returns the fees with which a row pays its share of a rule's `fee`, for a piece with this much `gas`. A
- * generous rule must not put a warning on every small invoice, so the share ends where that would begin.
+ * Returns the fees at a row's ceiling. The rows of a piece share the rule's `fee` in proportion to their gas,
+ * of which `gas` is the total. A large share is lowered to where approvers get no warning of a high fee, but
+ * not below the default ceiling.
  */
 function ceilingOf(row: Row, least: Fees, fee: string | undefined, gas: bigint): Fees {
   const ample = DEFAULT_CEILING * priceOf(row.usual, row.tip);
@@ -178,8 +180,9 @@ export function requestsFor<R extends Row>(
 }
 
 /**
- * Returns the rules that have refused all these pieces, and that might allow their payment request. That is
- * judged without limits and budgets, and `isPart` says that it lacks rows of the pieces.
+ * Returns the rules that a payment request must leave out. They have refused all its pieces, but could allow
+ * the request, which is judged without limits, budgets and hours. With `isPart`, the request has only some of
+ * the rows, so a rule could also allow its smaller sum.
  */
 export function refusingRules(
   { service }: PaymentParts,

@@ -7,12 +7,13 @@ import { boundsOf } from '../core/clock.js';
 import { legible } from '../core/untrusted.js';
 import { type Binding, boundOf, isSameOrder } from '../daemon/claims/claim.js';
 import { MAX_REASON } from '../daemon/control-messages.js';
-import { accountOf, transactionsOf } from '../service/ethereum/transaction-store.js';
+import { accountOf } from '../service/ethereum/transaction-store.js';
 import type { Asking } from './asking.js';
 import { behindText, obstacleOf, peerRequests, REST_OF_FILE_TEXT, WITHDRAWN_TEXT } from './describe.js';
 import { type Job, type Jobs, unlessFailing } from './jobs.js';
 import type { Leading } from './leading.js';
 import { whyPaymentsWait } from './lost-ids.js';
+import { showProblem } from './orphans.js';
 import {
   type ChainAccount,
   groupsOf,
@@ -50,7 +51,7 @@ export class Queue {
   readonly #jobs = new Set<Job>();
   #isRunning = false;
   #isDue = false;
-  /** Why the latest round has signed nothing of this key. */
+  /** Why no payment of this key could be signed in the latest round. */
   #held: string | undefined;
   #timer: Disposable | undefined;
   /** The monotonic times of the latest poll of the node, and until which new jobs are gathered. */
@@ -135,7 +136,7 @@ export class Queue {
     if (held !== this.#held)
       for (const job of this.#open()) if (job.reason === this.#held) job.reason = undefined;
     this.#held = held;
-    // A held payment may have been made before, so it must not fail by expiring.
+    // While ids may be lost, a payment may already have been made, so it must not expire.
     if (held === undefined) await this.#signer.readResults(this.#open());
     await this.#finishChosen();
     if (held === undefined) this.#review();
@@ -254,15 +255,13 @@ export class Queue {
   #showProblem(jobs: readonly Job[]): void {
     const { parts } = this.#with;
     const { context } = parts.service;
-    const { problems } = transactionsOf(context);
     const name = `payments ${accountOf(this.#account)}`;
     for (const job of jobs) {
       const isOld = context.clock.now().getTime() >= job.stored.since + PROBLEM_MILLIS;
       const reason = isOld && job.state.is !== 'watching' ? obstacleOf(parts, job) : undefined;
-      if (reason === undefined || reason === REST_OF_FILE_TEXT) continue;
-      const { from, chain, id } = job.order;
-      return void problems.set(name, `${from} on chain ${chain}: the payment ${idText(id)} ${reason}`);
+      if (reason !== undefined && reason !== REST_OF_FILE_TEXT)
+        return void showProblem(parts, name, job.order, reason);
     }
-    problems.delete(name);
+    showProblem(parts, name, undefined, '');
   }
 }

@@ -21,7 +21,9 @@ import { clientOf, isAllowed, largestFitting, requestFor, verdictOn } from './re
 import { hasHook, isByPeople } from './signers.js';
 import { grantOf } from './state.js';
 
-/** For this long, a payment that needs nobody is signed by what the node has said at its submission. */
+/**
+ * For this long, a payment without approvers reuses the balances and fees that were read at its submission.
+ */
 const QUOTE_MILLIS = 5_000;
 /** The time between two new tries of waiting rows. A thousand of them must not use up a provider's quota. */
 const SLOT_MILLIS = 250;

@@ -26,7 +26,10 @@ import { grantOf, requestOf, type State } from './state.js';
 const MAX_UNMINED = 64;
 /** A turn that has waited this long is prepared again. An open signing renews its reservation this often. */
 const RENEWAL_MILLIS = RESERVATION_MILLIS / 3;
-/** A signing that is older than a reservation gets this long after its latest progress, as for a restart. */
+/**
+ * A signing that has outlasted its reservation is given up after this long without progress. That is enough
+ * for a signer to restart.
+ */
 const GRACE_MILLIS = 10_000;
 /** While the account has as many unmined payments as it may have, the node is asked this often. */
 const FULL_MILLIS = 1_000;
@@ -48,15 +51,15 @@ export class Signer {
   readonly #account: ChainAccount;
   /** The turn that has its nonces, and waits for a peer's lower ones. */
   #turn: { readonly signings: readonly Prepared[]; readonly since: number } | undefined;
-  /** Calls take turns. This has, for each job, the number of the latest turn of its call. */
+  /** For each job, the latest turn in which its call was served. The call that has waited longest is next. */
   readonly #served = new WeakMap<Job, number>();
   #turns = 0;
-  /** For each signing or signed job, the monotonic times at which it was first seen, and last got on. */
+  /** For each signing, the monotonic times at which it was first seen, and at which it last made progress. */
   readonly #progress = new WeakMap<State, { readonly since: number; at: number }>();
   #renewedAt = 0;
   /** The account's transaction count in the node's latest answer, with those that are not mined. */
   #pending: number | undefined;
-  /** The count without those, when it was last read. */
+  /** The account's count of mined transactions, when it was last read. */
   #latest = Infinity;
 
   constructor(parts: PaymentParts, jobs: Jobs, leading: Leading, asking: Asking, account: ChainAccount) {
@@ -69,7 +72,7 @@ export class Signer {
     this.#account = account;
   }
 
-  /** Takes the results of the signings that have ended, and gives up those that do not get on. */
+  /** Takes the results of the signings that have ended, and gives up those that make no progress. */
   async readResults(jobs: readonly Job[]): Promise<void> {
     const { claims, service } = this.#parts;
     const open = jobs.filter(isSigning).filter(({ signed }) => signed === undefined);
@@ -249,8 +252,8 @@ export class Signer {
       return run;
     }
     if (others.length === 0) return due.filter(isAlike);
-    // If a signing fails, the later ones of its turn are signed behind a gap. So a turn has several only if
-    // they need nobody, and no hook can refuse one.
+    // A failed signing leaves a gap before the later nonces of its turn. So a turn has several signings only
+    // if none is likely to fail: they need no approvers, and no hook can refuse them.
     const isSure = (job: Job): boolean => !grantOf(job.state)!.asked;
     const room = Math.min(...[...tried.keys()].filter((nonce) => nonce > first)) - first;
     return others.filter(isSure(head) && !hasHook(parts, head.order.key) ? isSure : isAlike).slice(0, room);
@@ -345,8 +348,8 @@ export class Signer {
   }
 
   /**
-   * Ends a signing that has stalled. An approved row has named signers. If one keeps failing, the row lets
-   * the other payments pass. If one is away, the row is not due, and must be first in line when that is back.
+   * Ends a signing that has stalled. If a named signer keeps failing, the rows pause, so that other payments
+   * can pass. If a named signer is disconnected, they do not pause, so that they are first when it returns.
    */
   #giveUp(jobs: readonly SigningJob[], request: string): void {
     const { asked } = jobs[0]!.state.grant;

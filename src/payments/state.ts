@@ -8,7 +8,7 @@
  */
 import { z } from 'zod';
 
-/** What lets a payment be signed. */
+/** The permission to sign a payment: its fee ceiling, and the payment request if people must approve it. */
 const grantSchema = z.strictObject({
   /** The most that a transaction may pay in fees, in wei. Missing if version 0.5 has chosen the fees. */
   ceiling: z.string().optional(),
@@ -67,7 +67,7 @@ export type Change =
     }
   /** The signing has given no transaction that can be sent. */
   | { readonly is: 'interrupted' }
-  /** The grant does not hold any more. */
+  /** The approval or the fee ceiling no longer applies, so the payment must be planned again. */
   | { readonly is: 'void'; readonly mustAsk?: true }
   | { readonly is: 'followed'; readonly leader: string }
   | { readonly is: 'taken over' }

@@ -41,8 +41,8 @@ const [ARCHIVED_AT_ONCE, PAUSE_MILLIS] = [256, 20];
 const NEW_MILLIS = 2_000;
 
 /**
- * `returns` says how often the chain has come back to this hash after another one was announced. `file` is
- * given if all rows of the payment's file have ended.
+ * `returns` counts the reorganisations that have brought this hash back after another one was announced.
+ * `file` is given if all rows of the payment's file have ended.
  */
 export type EndListener = (
   payment: Payment,
@@ -105,7 +105,7 @@ export class Tracker {
     });
   }
 
-  /** Archives the payments that had ended before this start, and are not there, as after an upgrade. */
+  /** Archives the final payments that the archive lacks, as after an upgrade. */
   async #archiveRest(): Promise<void> {
     const { indexes, service, warn } = this.#parts;
     const { clock, signal } = service.context;
@@ -277,7 +277,10 @@ export class Tracker {
     if (isOver) await archive(this.#parts, name);
   }
 
-  /** Sends the payments from the account's next nonce on if it stays unused, and names a stopped one. */
+  /**
+   * If the account's next nonce stays unused, sends the payments from that nonce on. If its payment is
+   * stopped, `status` says so instead.
+   */
   async #reached(order: Order, next: number | undefined): Promise<void> {
     const { claims, service } = this.#parts;
     const [account, now] = [`${order.key} ${accountOf(order)}`, service.context.clock.millis()];

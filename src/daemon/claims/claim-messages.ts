@@ -8,10 +8,8 @@ import { outcomeSchema } from './progress.js';
 /** The maximum number of payments in one message. */
 export const MAX_BATCH = 64;
 
-/** The maximum number of keys in one message. */
 export const MAX_KEYS = 1_000;
 
-/** The maximum number of nonces in one message. */
 export const MAX_NONCES = 1_000;
 
 /** The maximum number of resharings of a key in a row after which a holder has not finished copying. */

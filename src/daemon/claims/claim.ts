@@ -76,13 +76,13 @@ const nonceBindingSchema = z.strictObject({
   /** How often the transaction has been replaced, and the hashes of the latest replaced ones. */
   revision: z.int().min(0),
   earlier: z.array(hashField).max(MAX_EARLIER),
-  /** Set if no party may send this transaction any more, to how often it was stopped. */
+  /** How often the transaction was stopped. While this is set, no party may send it. */
   stops: z.int().min(1).optional(),
   /** Set if another payment may be bound to the same nonce. The chain then decides. */
   isContested: z.literal(true).optional(),
   /**
-   * The id of that payment, if it has equal content. The chain cannot tell them apart, so this one is never
-   * `paid`.
+   * The id of the other payment with this nonce, if both have the same content. The chain cannot tell them
+   * apart, so this one is never `paid`.
    */
   twin: paymentIdField.optional(),
 });

@@ -10,12 +10,6 @@
  * A transaction is sent, and a failure is reported, only once that is chosen. A holder accepts at most one id
  * for each nonce, so one transaction never counts for two ids.
  *
- * - `claim.ts` defines what a holder stores, `claim-store.ts` stores it, and `votes.ts` has the rules.
- *   `progress.ts` defines what a party stores beside a claim, such as the outcome.
- * - `calls.ts` collects votes, with the messages of `claim-messages.ts`. `proof.ts` checks transactions.
- * - `copies.ts` and `standing.ts` bring a holder up to date, after an outage, a loss or a resharing.
- * - `other-nonces.ts` keeps payments off the nonces of the holders' other transactions.
- *
  * This file has both roles, that of a leader and that of a voter. src/payments decides what to propose.
  */
 import { isDeepStrictEqual } from 'node:util';
@@ -90,7 +84,7 @@ export class Claims implements Disposable {
   readonly copies: Copies;
   readonly calls: Calls;
   readonly otherNonces: OtherNonces;
-  /** The payments on which this party works, each with the monotonic time until which peers heed that. */
+  /** The payments that this party works on, each with the monotonic time from which peers may take over. */
   readonly led = new Map<string, number>();
   /** Called when an approver has rejected a request of the peer `from` for this payment. */
   rejected: (payment: PaymentRef, from: PartyName, reason: string) => void = () => {};
@@ -98,7 +92,9 @@ export class Claims implements Disposable {
   /** The ballots that a majority has promised, and under which this party has not proposed anything yet. */
   readonly #unused = new Map<string, { readonly ballot: Ballot; readonly adopted: Binding | undefined }>();
 
-  /** The monotonic time at which a peer has last heeded a leader that this party is not connected to. */
+  /**
+   * For each leader that this party cannot reach, the monotonic time at which a peer last said that it can.
+   */
   readonly #seenAt = new Map<PartyName, number>();
 
   /** By the name of a payment: its reservation, as this party has seen it since its start. */

@@ -117,7 +117,7 @@ export class Copies implements Disposable {
       lostBefore: isIncomplete ? Math.max(clock.now().getTime(), own.lostBefore + 1) : own.lostBefore,
     });
     this.#copied.delete(key);
-    // The other holders must hold their payments, too. They ask back, and so get this party's standing.
+    // Payments must wait at the other holders, too. This message makes them ask, and so learn of the loss.
     for (const peer of isIncomplete ? this.#connected : [])
       this.#context.post(peer, 'claims-held', { keys: [key] });
     return [];
@@ -185,8 +185,8 @@ export class Copies implements Disposable {
   }
 
   /**
-   * Returns no party once this one has copied a majority of a key's holders since the monotonic time `since`,
-   * and so knows every payment from before. Until then, it asks the other holders, and returns them.
+   * Asks the holders whose claims this party has not copied since the monotonic time `since`, and returns
+   * them. Returns none once it has copied a majority, because it then knows every earlier payment.
    */
   uncopied(key: string, since: number): PartyName[] {
     const { self, isUp } = this.#context;

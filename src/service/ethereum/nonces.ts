@@ -6,10 +6,10 @@ import { holdsNonce, isOpen, type TrackedTransaction, type TransactionHead } fro
 
 /**
  * How long a new transaction waits at most for an earlier one to be signed or refused (see
- * {@link giveHeadStart}). That is enough for automatic approval, but is not meant to be enough for human
+ * {@link awaitEarlier}). That is enough for automatic approval, but is not meant to be enough for human
  * approvers.
  */
-export const HEAD_START_MILLIS = 2_000;
+export const EARLIER_MILLIS = 2_000;
 
 /**
  * Throws `USAGE` if `nonce` is below `next`, the account's next nonce on the chain. Such a transaction can
@@ -66,16 +66,16 @@ export function checkReplacement(
  * Without the wait, two transactions could get the nonces 5 and 6. If the approval rules then refused the
  * first and allowed the second, the second would be stuck behind the unused nonce 5.
  */
-export async function giveHeadStart(
+export async function awaitEarlier(
   all: readonly TrackedTransaction[],
   clock: Clock,
   ending: AbortSignal,
 ): Promise<void> {
   const oldest = all.find(isOpen);
   if (oldest === undefined) return;
-  const left = Math.min(oldest.head.since + HEAD_START_MILLIS - clock.now().getTime(), HEAD_START_MILLIS);
+  const left = Math.min(oldest.head.since + EARLIER_MILLIS - clock.now().getTime(), EARLIER_MILLIS);
   if (left <= 0) return;
   using patience = anyOf(ending);
-  using _timer = clock.after(left, () => patience.abort(new MpcError('TIMEOUT', 'the head start is over')));
+  using _timer = clock.after(left, () => patience.abort(new MpcError('TIMEOUT', 'the wait is over')));
   await oldest.news.until(() => !isOpen(oldest), patience.signal).catch(() => {});
 }

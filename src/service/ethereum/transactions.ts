@@ -6,15 +6,7 @@
  * continues even if all its callers disconnect. It also survives a restart, because it is written to the
  * journal (the daemon's database on disk) before its durable signing request is created.
  *
- * This folder contains the logic behind the Ethereum JSON-RPC endpoint:
- *
- * - `accounts.ts` maps addresses to keys.
- * - `retries.ts` distinguishes retries from new payments.
- * - `nonce-table.ts` and `fill.ts` fill in the nonce, gas and fees, and `nonces.ts` checks a given nonce.
- * - `signing.ts` waits for the signature.
- * - `outbox.ts` sends signed transactions and watches them, using `stuck.ts` and `inner-failure.ts`.
- * - `transaction-store.ts` keeps the state in the journal.
- * - `chain-node.ts` and `chain-queries.ts` call the chain's node.
+ * This folder contains the logic behind the Ethereum JSON-RPC endpoint.
  */
 
 import { createHash, randomUUID } from 'node:crypto';
@@ -33,7 +25,7 @@ import type { ChainNode, SharedNode } from './chain-node.js';
 import { transactionCountOf } from './chain-queries.js';
 import { feesOf, gasOf, nodeFor, type TransactionParams } from './fill.js';
 import { NonceTable } from './nonce-table.js';
-import { checkReplacement, giveHeadStart } from './nonces.js';
+import { awaitEarlier, checkReplacement } from './nonces.js';
 import { type NonceUse, TICK_MILLIS, TransactionOutbox } from './outbox.js';
 import { type PaymentIdentity, type RetryDecision, RetryDetector, wasRefused } from './retries.js';
 import { RequestError, signCallParams, signedBy, stillOpen, stillQueued } from './signing.js';
@@ -314,7 +306,7 @@ export class Transactions {
       const rivals = params.nonce === undefined ? [] : this.#store.withNonce(account, fixed);
       checkReplacement(asked, fixed, rivals, this.nonces.paymentWith(asked, fixed) !== undefined);
     }
-    if (fixed === undefined) await giveHeadStart(all, clock, signal);
+    if (fixed === undefined) await awaitEarlier(all, clock, signal);
     const [nonce, gas, fees] = await Promise.all([
       fixed ?? this.#freeNonce(nodeFor('nonce', node), asked),
       gasOf(params, from, node),

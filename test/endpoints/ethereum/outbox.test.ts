@@ -10,7 +10,7 @@ import { historyDetailsOf } from '#src/endpoints/console/sections/history-story.
 import { NodeGroup } from '#src/endpoints/http/ethereum/node-group.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isDefinite } from '#src/service/ethereum/chain-queries.js';
-import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
+import { EARLIER_MILLIS } from '#src/service/ethereum/nonces.js';
 import { TICK_MILLIS } from '#src/service/ethereum/outbox.js';
 import { MAX_REFUSALS, PROMPT_MILLIS } from '#src/service/ethereum/retries.js';
 import { storedSchema, transactionsOf } from '#src/service/ethereum/transaction-store.js';
@@ -69,7 +69,7 @@ const timers = new Set<() => void>();
 const { clock } = pair.alice.context;
 const { after: plan } = clock;
 clock.after = (millis, act) => {
-  if (millis !== TICK_MILLIS) return plan(millis === HEAD_START_MILLIS ? 0 : millis, act);
+  if (millis !== TICK_MILLIS) return plan(millis === EARLIER_MILLIS ? 0 : millis, act);
   timers.add(act);
   return { [Symbol.dispose]: () => timers.delete(act) };
 };

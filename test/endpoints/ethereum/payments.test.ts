@@ -8,7 +8,7 @@ import { NodeGroup } from '#src/endpoints/http/ethereum/node-group.js';
 import { NodeRateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { FOUNDRY_MILLIS } from '#src/endpoints/http/ethereum.js';
 import { ClientSession } from '#src/service/clients/session.js';
-import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
+import { EARLIER_MILLIS } from '#src/service/ethereum/nonces.js';
 import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { nobody } from '../../support/daemons/daemons.js';
 import { APPROVED } from '../../support/daemons/durable.js';
@@ -40,7 +40,7 @@ clock.after = (millis, act) => {
 
 beforeEach(async () => {
   lengths.clear();
-  lengths.set(HEAD_START_MILLIS, 0);
+  lengths.set(EARLIER_MILLIS, 0);
   endpoint.decision = undefined;
   node.instead = undefined;
   node.baseFee = 100;
@@ -134,14 +134,14 @@ test('Foundry is told to retry before it disconnects, with a pause that grows ov
 test('a payment that is rejected within its head start leaves its nonce to a concurrent payment', async (t) => {
   // The clock is set back below, so that the whole head start remains however slowly the test runs.
   t.after(() => Object.assign(pair, { ahead: 0 }));
-  lengths.set(HEAD_START_MILLIS, 60_000);
+  lengths.set(EARLIER_MILLIS, 60_000);
   const first = pay(1);
   const [id] = await endpoint.open(1);
   pair.ahead = -20_000;
   endpoint.decision = APPROVED;
   asks.clear();
   const second = pay(2);
-  await until(() => asks.has(HEAD_START_MILLIS), 'the second payment waits');
+  await until(() => asks.has(EARLIER_MILLIS), 'the second payment waits');
   endpoint.decide(id, REJECTED);
   await Promise.all([first, second]);
   assert.deepEqual(paid(), ['0: 2']);

@@ -4,7 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
-import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
+import { EARLIER_MILLIS } from '#src/service/ethereum/nonces.js';
 import { PROMPT_MILLIS, RetryDetector } from '#src/service/ethereum/retries.js';
 import { TransactionStore } from '#src/service/ethereum/transaction-store.js';
 import { APPROVED } from '../../support/daemons/durable.js';
@@ -24,7 +24,7 @@ let account: { readonly from: string; readonly at: string };
 
 const { clock } = pair.alice.context;
 const { after } = clock;
-clock.after = (millis, act) => after(millis === HEAD_START_MILLIS ? 0 : millis, act);
+clock.after = (millis, act) => after(millis === EARLIER_MILLIS ? 0 : millis, act);
 endpoint.holdTime();
 
 beforeEach(async () => {
@@ -217,7 +217,7 @@ test('a call with different gas is a second payment even if the first one in its
   using _restore = { [Symbol.dispose]: () => void Object.assign(clock, { after }) };
   // Lengthen the head start, so that the second call waits until the first is sent, and the third waits
   // behind the second.
-  clock.after = (millis, act) => after(millis <= HEAD_START_MILLIS && millis > 1_000 ? 60_000 : millis, act);
+  clock.after = (millis, act) => after(millis <= EARLIER_MILLIS && millis > 1_000 ? 60_000 : millis, act);
   await endpoint.post(JSON.stringify(batch), account);
   assert.deepEqual(paid().sort(), ['0: 1', '1: 2', '2: 1']);
 });
