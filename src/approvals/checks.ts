@@ -320,7 +320,6 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
     };
 }
 
-/** The conditions that may refer to a list. */
 const LIST_CONDITIONS = CONTENT_ROWS.filter(({ lists }) => lists !== undefined).map(({ field }) => field);
 const ADDRESSES = CONTENT_ROWS.filter(({ lists }) => lists === 'addresses').map(({ field }) => field);
 

@@ -9,7 +9,6 @@ import { isDisplayText } from '../core/display-name.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/attributes.js';
 
-/** Returns the schema of a string for which `isValid` must return true. */
 export const textField = (isValid: (text: string) => boolean, error: string, hint: string) =>
   z.string().refine(isValid, rule(error, hint));
 

@@ -14,7 +14,6 @@ import type { AuditRecord } from '../storage/audit/record.js';
 
 export { gateRecords as gateRecordsSchema } from '../storage/audit/fields.js';
 
-/** Returns the digest that a party signs in its gate record for the request `id`. */
 export const gateDigest = (id: string): Uint8Array => hash('gate record', [id]);
 
 /**

@@ -14,7 +14,6 @@ import type { RiskFlag } from '../content/risk-flags.js';
 import { memoized } from '../core/memoized.js';
 import type { Path } from '../crypto/curve/derivation.js';
 
-/** A decoded message. */
 export interface RuleMessage
   extends Pick<
     DecodedMessage,
@@ -103,7 +102,6 @@ export const partsOf = (
   { allow }: RuleViewFields,
 ): readonly RequestPart[] => viewOf(messages, allow === undefined ? 'basic' : 'whole');
 
-/** Whether the asset of a rule is the native coin of its chain. */
 export const isForCoin = ({ chain, asset }: RuleViewFields, catalog: Pick<Catalog, 'chains'>): boolean =>
   chain !== undefined && asset !== undefined && asset === coinOf(chain, catalog);
 

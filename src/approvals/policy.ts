@@ -254,7 +254,6 @@ export type Budget = Readonly<z.output<typeof budgetSchema>>;
 /** A sample request, with the decision that the rules are expected to reach. */
 export type PolicyTest = Readonly<z.output<typeof testSchema>>;
 
-/** A passkey domain and the consoles in that domain. */
 export type PasskeySite = Pick<ApprovalPolicy, 'rpId' | 'consoles'>;
 
 /** A parsed and validated approval policy. */

@@ -9,7 +9,6 @@ export const word = (text: string): string => (/^[\w.:/*+=$-]+$/.test(text) ? te
 
 export const inQuotes = (value: unknown): string => visible(asciiJson(value));
 
-/** Puts a display name or a title in quotes. */
 export const titled = (name: string): string =>
   isPrintable(name) ? inQuotes(name) : quotedText(name, Number.POSITIVE_INFINITY);
 
@@ -37,7 +36,6 @@ export function someOf(needed: number, names: readonly string[]): string {
 export const counted = (number: number, noun: string): string =>
   `${number} ${noun}${number === 1 ? '' : 's'}`;
 
-/** Adds thousands separators to a decimal number. */
 export const withThousandsSeparators = (amount: string): string =>
   amount.replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 

@@ -119,7 +119,6 @@ export function makeBundles(cluster: ClusterConfig, folder = '.', pin: PinType =
   return { bundles: files.map(({ path }) => path), missing, clusterHash };
 }
 
-/** Whether the file holds a bundle, and not a certificate. */
 export const isBundle = (file: string): boolean => readText(file).trimStart().startsWith('{');
 
 function readBundle(file: string): z.output<typeof bundleSchema> {
@@ -127,7 +126,6 @@ function readBundle(file: string): z.output<typeof bundleSchema> {
   return parseFields(bundleSchema, parseJson(readText(file), shown), shown, errorTexts);
 }
 
-/** Whether this very file has been installed for `self` before. */
 export const wasInstalled = (cluster: ClusterConfig, self: PartyName, file: string): boolean =>
   installedBundles(cluster, self).some(({ hash }) => hash === sha256(readText(file)));
 

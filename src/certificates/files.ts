@@ -93,7 +93,6 @@ const replaceHint = (cluster: ClusterConfig, path: string): string =>
     ? `delete ${displayPath(path)} and run ${invocation(cluster, 'certs')} on the machine that holds the CA's key`
     : `have ${invocation(cluster, 'certs sign')} issue another on the machine that holds the CA's key`;
 
-/** Returns a hint on how the party `name` can renew its certificate. */
 export const renewHint = (cluster: ClusterConfig, name: PartyName): string =>
   `renew the certificate: ${invocation(cluster, `certs request --self ${name}`)} here, \`certs sign\` on the machine that holds the CA's key, \`certs install\` here`;
 

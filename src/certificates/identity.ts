@@ -6,16 +6,7 @@
  * name of a party in the cluster. The common name and the party's host are ignored, so a party that moves to
  * another host keeps its certificate.
  *
- * This folder creates, checks and installs the TLS certificates of the parties:
- *
- * - files.ts reads and checks the files.
- * - issue.ts builds certificates and certificate signing requests (CSRs).
- * - cluster-changes.ts describes what a bundle changes in the cluster file.
- * - installed-bundles.ts remembers which bundles a party has installed.
- * - restored.ts marks a cluster file that comes from a backup.
- * - trial-ca.ts creates all keys and certificates on one machine.
- * - csr.ts, bundle.ts and install.ts are the alternative to trial-ca.ts: each party creates its key on its
- *   own machine, and the key stays there.
+ * This folder creates, checks and installs the TLS certificates of the parties.
  */
 
 import type { X509Certificate } from 'node:crypto';
@@ -50,7 +41,6 @@ export interface LoadedIdentity {
   readonly caFingerprint: string;
   /** SHA-256 of this party's certificate (DER), lower-case hex. */
   readonly fingerprint: string;
-  /** When the certificate expires. */
   readonly expires: Date;
   readonly authority: X509Certificate;
   readonly sign: PartyIdentity['sign'];

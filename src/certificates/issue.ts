@@ -20,7 +20,6 @@ const CLOCK_SKEW_MILLIS = 60 * 60 * 1_000;
 const P256 = { name: 'ECDSA', namedCurve: 'P-256' } as const;
 const SIGNING = { name: 'ECDSA', hash: 'SHA-256' } as const;
 
-/** A CA: its certificate and its private key. */
 export interface CaSigner {
   readonly certificate: X509Certificate;
   readonly key: KeyObject;
@@ -109,7 +108,6 @@ export async function createCsrPem(name: PartyName, key: KeyObject): Promise<str
   return `${request.toString('pem')}\n`;
 }
 
-/** Builds the extension in which a CSR asks for the name of a party. */
 export const nameExtension = (name: PartyName, x509: X509Library) =>
   new x509.SubjectAlternativeNameExtension([{ type: 'dns', value: name }]);
 

@@ -27,7 +27,6 @@ import { isP256, issueAuthority, issueParty } from './issue.js';
 export interface CertificateFile {
   readonly path: string;
   readonly outcome: 'made' | 'kept' | 'absent';
-  /** The expiry date, if the file is a certificate. */
   readonly validTo?: Date | undefined;
 }
 

@@ -12,7 +12,6 @@ export interface AbiDeclarations {
    * can be copied into the `contracts` list in cluster.json or in the approval policy.
    */
   readonly functions: readonly string[];
-  /** Remarks about the file, to be shown to the user. */
   readonly remarks: readonly string[];
 }
 

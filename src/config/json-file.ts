@@ -15,9 +15,7 @@ export interface ConfigProblem {
   readonly hint: string;
 }
 
-/** The parts of error messages that depend on the type of file. */
 export interface FileErrorTexts {
-  /** Returns the names of the fields that the object at `path` may have. */
   readonly fieldsAt: (path: readonly PropertyKey[]) => readonly string[];
   /** Returns a hint on what to write instead of an unknown field, if the user's intention can be guessed. */
   readonly insteadOf?: (path: readonly PropertyKey[], field: string) => string | undefined;
@@ -109,7 +107,6 @@ function parseJsonSyntax(text: string, shown: string): unknown {
 export const invalidFileError = (shown: string, { what, hint }: ConfigProblem): MpcError =>
   new MpcError('CONFIG', `${shown}: ${escapeKeepingLetters(what)}`, { hint });
 
-/** Returns a `CONFIG` error that puts the name of the file before the message of the given error. */
 export const withFileName = (shown: string, { message, hint, cause }: MpcError): MpcError =>
   new MpcError('CONFIG', `${shown}: ${message}`, { hint, cause });
 

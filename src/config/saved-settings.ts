@@ -41,7 +41,6 @@ export interface SavedSettings {
   readonly omitted: Record<string, unknown>;
 }
 
-/** Splits the JSON of a valid settings file. */
 export function savedSettings(json: Readonly<Record<string, unknown>>): SavedSettings {
   const { settings, omitted }: SavedSettings = { settings: {}, omitted: {} };
   for (const [name, value] of Object.entries(json)) {

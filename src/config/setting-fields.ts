@@ -42,5 +42,4 @@ export const systemText = z
   .string()
   .refine((text) => !text.includes('\0'), rule('holds a zero character', 'remove it'));
 
-/** Returns the schema of a path that is resolved relative to `folder`. */
 export const pathField = (folder: string) => systemText.min(1).transform((path) => resolve(folder, path));

@@ -82,7 +82,6 @@ export interface UserProgram {
 }
 
 export interface SettingsSource {
-  /** The party's state folder. */
   readonly stateFolder: string;
   /** The file that `--settings` names. Default: `settings.json` in the state folder, if there is one. */
   readonly file?: string | undefined;
@@ -388,7 +387,6 @@ function checkRecoveryKey(path: string): void {
   checkUnalterable(path);
 }
 
-/** Parses the JSON of the file at `path`. */
 function settingsOf(json: unknown, path: string, stateFolder: string) {
   const [shown, folder] = [displayPath(path), dirname(path)];
   refuseInlineUrl(json, shown);

@@ -82,7 +82,6 @@ export const tokenList = z
     ),
   );
 
-/** Builds the problem for an address with a wrong checksum in `field` of a file. */
 export const checksumProblem = (field: string, address: string): ConfigProblem => ({
   what: `${field} ${show(address)} has a wrong checksum`,
   hint: 'a character is probably wrong: copy the address again from its source',

@@ -13,7 +13,6 @@ export interface Token {
   /** The address of the token contract (`0x` and 40 hex digits), or of the mint on Solana. */
   readonly address: string;
   readonly symbol: string;
-  /** The number of decimal places of an amount. */
   readonly decimals: number;
 }
 

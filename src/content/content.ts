@@ -10,15 +10,6 @@
  * - `facts`: the decoded values that approval rules evaluate.
  * - `digests`: the hashes to sign, each with the derivation path of its key.
  *
- * The main files are:
- *
- * - `message-type.ts` defines the interface that every message type implements.
- * - `bytes.ts`, `text.ts`, `digest.ts`, `jwt.ts`, `dsse.ts` and `ssh.ts` each implement one message type. The
- *   other types are in the subfolders `bitcoin`, `ethereum`, `solana`, `ssh` and `x509`.
- * - `forms.ts` converts input formats such as hex, and `signed.ts` assembles the signed result.
- * - `catalog.ts` defines the tokens, chains, contracts and wallets that the configuration can list.
- * - `risk-flags.ts` defines the flags that identify high-risk messages.
- *
  * To add a message type, create a file for it and add a line to {@link MESSAGE_TYPES}.
  * docs/reference/message-types.md describes all types.
  */

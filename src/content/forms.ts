@@ -86,7 +86,6 @@ export function formatProblemOf({ texts }: InputFormats, text: string): string |
   return `the message is a text, but not in ${texts.map(({ name }) => name).join(' or ')}`;
 }
 
-/** Whether `message` is UTF-8 that matches `pattern`. */
 export const matches = (message: Uint8Array, pattern: RegExp): boolean =>
   message.length <= MAX_INPUT_BYTES && pattern.test(utf8(message) ?? '');
 

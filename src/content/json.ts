@@ -55,7 +55,6 @@ export function parseStrictJson(
   return value;
 }
 
-/** Like {@link parseStrictJson}, for an object. */
 export function parseStrictObject(
   text: string,
   what: string,

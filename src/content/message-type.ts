@@ -283,7 +283,6 @@ export interface TextFormat {
   readonly decode: (text: string) => Uint8Array | undefined;
 }
 
-/** The input formats that a message type accepts. */
 export interface InputFormats {
   /**
    * Whether raw bytes look like a message of this type, with or without a signature. Must return false for a
@@ -397,7 +396,6 @@ export function publicKeyOf({ key, path = [] }: DecoderContext): Uint8Array {
 export const utf8 = (message: Uint8Array): string | undefined =>
   isUtf8(message) ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(message) : undefined;
 
-/** Returns the beginning of a text, quoted and escaped, for a summary. */
 export const excerpt = (text: string): string => quoted(text, 60);
 
 export const countOf = (count: number, unit: string): string => `${count} ${unit}${count === 1 ? '' : 's'}`;

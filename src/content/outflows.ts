@@ -122,7 +122,6 @@ export function feeWarning(fee: bigint, paid: bigint, coin: string, decimals: nu
   return isHigh ? `a fee of up to ${marked('amount', decimal(fee, decimals))} ${coin}` : undefined;
 }
 
-/** Returns the lowest fee that gets a {@link feeWarning}. */
 export function lowestHighFee(paid: bigint, decimals: number): bigint {
   const high = 10n ** BigInt(decimals - 1);
   if (paid === 0n || paid >= high) return high;

@@ -32,7 +32,6 @@ export function fromHex(text: string): Uint8Array | undefined {
   return platform.parseHex(text);
 }
 
-/** Returns a `DataView` of `bytes`, for reading and writing integers. */
 export const viewOf = ({ buffer, byteOffset, length }: Uint8Array): DataView =>
   new DataView(buffer, byteOffset, length);
 
@@ -119,7 +118,6 @@ export class Secret implements Disposable {
     return new Secret(bytes);
   }
 
-  /** `length` random bytes. */
   static random(length: number): Secret {
     return new Secret(randomBytes(length));
   }

@@ -72,10 +72,8 @@ export function decodeOwn({ buffer, byteOffset, length }: Uint8Array): unknown {
   });
 }
 
-/** A byte string of any length. */
 export const byteString = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a byte string');
 
-/** A byte string of exactly `length` bytes. */
 export const bytesField = (length: number) =>
   byteString.refine((value) => value.length === length, `not ${length} bytes long`);
 

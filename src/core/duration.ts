@@ -25,7 +25,6 @@ export const DAY_MILLIS = 24 * UNIT_MILLIS.h;
 /** The maximum number of days for which a replaced secret of a client stays valid. */
 export const MAX_KEEP_DAYS = 90;
 
-/** The maximum retention period in days. */
 export const MAX_PERIOD_DAYS = 36_500;
 
 /**

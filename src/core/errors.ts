@@ -7,14 +7,7 @@
  * - A peer lies or disagrees.
  * - ecdsa-mpc has a bug.
  *
- * This folder holds the basic utilities that all other layers use. Its main files are:
- *
- * - Bytes and encodings: bytes.ts (including wipeable secrets), codec.ts (canonical CBOR), der.ts and
- *   json.ts.
- * - Hashing for the protocols: transcript.ts.
- * - Time and concurrency: clock.ts, duration.ts, condition.ts and abort-signal.ts.
- * - Safe display of untrusted text: untrusted.ts and display-name.ts.
- * - Tolerant reading of files that users have saved: saved-text.ts, saved-pem.ts and saved-passphrase.ts.
+ * This folder holds the basic utilities that all other layers use.
  */
 
 /** A party's name, as in `cluster.json`. */
@@ -71,7 +64,6 @@ export const UNDECIDED_PAYMENT = {
 
 export type ErrorCode = keyof typeof ERROR_CODES;
 
-/** Exit status of the process for an error code. */
 export const exitStatus = (code: ErrorCode): number => ERROR_CODES[code].exit;
 
 export interface MpcErrorDetails {
@@ -149,7 +141,6 @@ export const describeError = (error: MpcError): ErrorDescription => ({
   ...(error.requestId !== undefined && { request: error.requestId }),
 });
 
-/** Throws the signal's reason when the signal is aborted. */
 export function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw asMpcError(signal.reason);
 }

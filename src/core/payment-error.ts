@@ -62,7 +62,6 @@ export function unpaidError(payments: readonly Payment[]): PaymentError | undefi
   return undefined;
 }
 
-/** Returns the error for a caller that stops following open payments, for the given `reason`. */
 export function stillOpenError(
   code: MpcError['code'],
   reason: string,

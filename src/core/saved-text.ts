@@ -172,7 +172,6 @@ function fromUtf16(saved: Uint8Array, isLittle: boolean): Uint8Array {
  */
 const FIRST_BYTE = [0x00, 0xc0, 0xe0, 0xf0];
 
-/** A copy of the first `length` bytes. Wipes `bytes`. */
 function copyPrefixAndWipe(bytes: Uint8Array, length: number): Uint8Array {
   const first = bytes.slice(0, length);
   bytes.fill(0);

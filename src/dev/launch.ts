@@ -3,14 +3,7 @@
  * is killed, the other one deletes the cluster's files, and the daemons end. This file installs no signal
  * handlers, because it may run inside an application's process.
  *
- * This folder implements the throw-away cluster of `ecdsa-mpc dev` and `ecdsa-mpc/testing`:
- *
- * - `testing.ts` is the public API.
- * - `supervisor.ts` runs the daemons. Its process begins in `src/cli/dev-main.ts`.
- * - `provision.ts` creates their files and keys.
- * - `chains.ts` finds the chains of its nodes, and `anvil.ts` starts a node for the tour.
- * - `rules.ts` puts an approval policy in force. `approvers.ts` and `passkey.ts` play its approvers.
- * - `tour.ts` is the guided tour of `dev --people`.
+ * This folder implements the throw-away cluster of `ecdsa-mpc dev` and `ecdsa-mpc/testing`.
  */
 import { spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';

@@ -20,7 +20,6 @@ import { PARTIES, socketIn } from './folder.js';
 import type { PlanWithChains } from './messages.js';
 import { enforce, install } from './rules.js';
 
-/** A sign-in link for the console of each party. */
 type SignInLinks = Record<string, string>;
 
 export interface Tour {
@@ -61,7 +60,6 @@ const LARGE: Invoice = { id: 'invoice-1043', note: 'Meeting table', at: 'charlie
 /** A node of the user may mine slowly or not at all, which must not hold up the tour. */
 const MINING_MILLIS = 10_000;
 
-/** Returns the rules for payments in the coin of a chain. */
 function paymentRules(chain: number, index: number): object[] {
   const [asset, suffix] = [coinOf(chain) ?? LISTED_COIN, index === 0 ? '' : ` on chain ${chain}`];
   const payment = {

@@ -8,9 +8,7 @@
  * `secret` belongs to an API client (docs/develop/clients.md). An operator's script can connect to the
  * control socket instead, by passing `{ socket }`.
  *
- * This folder is the SDK. `https.ts` and `socket.ts` are its two transports, and `endpoint.ts` defines their
- * common interface. `failover.ts` combines several parties, and `payments.ts` makes payments. `viem.ts`,
- * `ethers.ts`, `bitcoinjs.ts`, `solana.ts` and `x509.ts` are adapters for other libraries.
+ * This folder is the SDK.
  */
 
 import { fromHex } from '../core/bytes.js';

@@ -99,7 +99,6 @@ export const matchesPin = (certificate: X509Certificate, { fingerprint, publicKe
   (fingerprint === undefined || plainFingerprint(fingerprint) === fingerprintOf(certificate)) &&
   (publicKey === undefined || publicKey === keyFingerprint(certificate.publicKey));
 
-/** Returns the pin of `party`, of either type. */
 export const pinOf = ({ publicKey, fingerprint }: KnownParty): string | undefined => publicKey ?? fingerprint;
 
 /**

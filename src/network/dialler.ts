@@ -14,7 +14,6 @@ import type { TransportLimits } from './limits.js';
 import type { Link } from './link.js';
 import { formatAddress, type ListenAddress } from './listener.js';
 
-/** The address of a peer, and the TLS options for dialling it. */
 export interface DialTarget extends ListenAddress {
   readonly tls: ConnectionOptions;
 }

@@ -39,7 +39,6 @@ import {
   refusalOfPeer,
 } from './refusal.js';
 
-/** The information about the cluster that a handshake needs. */
 export interface HandshakeCluster {
   readonly self: PartyName;
   readonly parties: readonly KnownParty[];
@@ -146,7 +145,6 @@ function callerOf(
   throw refused(verdict.refusal);
 }
 
-/** Exchanges hellos with the party that has dialled. */
 async function exchangeHellos(cluster: HandshakeCluster, link: Link, connection: Connection): Promise<void> {
   const hello = await receiveHello(cluster, link, connection);
   // A hello from the earlier name never replaces a connection, because its sender may have abandoned it for

@@ -44,7 +44,6 @@ const number = z
   .min(0)
   .max(2 ** 48 - 1);
 
-/** The hello of this transport version. */
 export const helloSchema = z.strictObject({
   version: z.literal(TRANSPORT_VERSION),
   from: name,

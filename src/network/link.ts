@@ -60,7 +60,6 @@ export interface LinkEvents {
   changed(): void;
 }
 
-/** The details of a link's current connection. */
 interface ConnectionDetails {
   readonly since: Date;
   readonly certificate: PresentedCertificate;
@@ -123,7 +122,6 @@ export class Link {
     return this.#connection !== undefined;
   }
 
-  /** Resolves when the link has no connection. */
   async whenDown(): Promise<void> {
     while (this.#connection !== undefined) await this.#connection.closed;
   }
@@ -418,7 +416,6 @@ export class Link {
     this.note('the peer has ended');
   }
 
-  /** Forgets the current connection, and returns it. */
   #release(): Connection | undefined {
     const connection = this.#connection;
     this.#connection = undefined;

@@ -5,7 +5,6 @@
 import { BlockList, isIP } from 'node:net';
 
 export interface ProxyAddress {
-  /** Whether the connection to the proxy itself uses TLS. */
   readonly isTls: boolean;
   /** A name or an IP address, without brackets. */
   readonly host: string;

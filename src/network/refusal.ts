@@ -43,7 +43,6 @@ export function decodeRefusal(body: Uint8Array): ConnectionRefusal | undefined {
   return Object.hasOwn(REFUSALS, text) ? (text as ConnectionRefusal) : undefined;
 }
 
-/** Returns the text that this party shows when it refuses a peer. */
 export const refusalOfPeer = (refusal: ConnectionRefusal): string => textsOf('its certificate')[refusal];
 
 /** Returns the text that this party shows when a peer refuses it. */

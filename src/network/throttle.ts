@@ -17,7 +17,6 @@ interface ThrottleWindow<T> {
   written: number;
   /** The latest item that was held back. */
   latest?: T;
-  /** The number of items that were held back. */
   held: number;
 }
 

@@ -7,16 +7,7 @@
  * Every party listens. If it is started twice by mistake, the second process fails, because the address is in
  * use.
  *
- * This folder contains the transport between parties:
- *
- * - `dialler.ts` and `listener.ts` open connections.
- * - `handshake.ts` authenticates them, using `certificate.ts` and `hello.ts`.
- * - `connection.ts` and `frame.ts` send data over one connection.
- * - `link.ts` and `outbox.ts` deliver messages reliably across reconnections. There is one `Link` for each
- *   peer.
- * - `party-signature.ts` signs data with the party's TLS key.
- * - The other files include helpers for logging and for limiting connections. The daemon's servers for
- *   clients use them too.
+ * This folder contains the transport between parties.
  */
 import { constants, X509Certificate } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
@@ -62,7 +53,6 @@ export interface TransportOptions extends TlsFiles {
   readonly limits?: Partial<TransportLimits>;
 }
 
-/** The current state of the connection to one peer. */
 export interface PeerConnectionState {
   readonly up: boolean;
   /** The reason why the peer is not connected. Undefined while it is connected. */
@@ -129,7 +119,6 @@ export class TlsTransport implements Network {
     return this.#parties.map(({ name }) => name);
   }
 
-  /** The port on which this party listens. */
   get port(): number {
     return this.#listener.port;
   }

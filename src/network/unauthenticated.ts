@@ -19,7 +19,6 @@ interface UnauthenticatedConnection {
 }
 
 export interface UnauthenticatedConnectionsOptions {
-  /** The maximum number of unauthenticated connections. */
   readonly most: number;
   /** How long a connection may take to authenticate. */
   readonly millis: number;

@@ -14,7 +14,6 @@ import type { AnyRound, HeldSharing, Run } from './session/run.js';
 import { broadcastRound } from './session/run.js';
 import { confirmShare, shareProofRound } from './share-proof.js';
 
-/** A sharing that this party has stored. */
 export interface StoredSharing extends HeldSharing {
   /** All parties of the key under this sharing. */
   readonly parties: readonly PartyName[];

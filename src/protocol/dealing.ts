@@ -55,7 +55,6 @@ const isRandom = ({ step }: Pick<DealingParams, 'step'>): boolean => step === 'k
 const withConstant = (params: DealingParams, dealer: PartyName, F: readonly Point[]): readonly Point[] =>
   isRandom(params) ? F : [params.constants?.get(dealer) ?? params.curve.identity, ...F];
 
-/** The rounds of a dealing, in order. */
 export const dealingRounds = (params: DealingParams) =>
   roundsOf(params.curve, params.step, coefficientCount(params.policy));
 

@@ -23,7 +23,6 @@ import { nextEpoch } from './succession.js';
 export interface ImportParams {
   readonly curve: Curve;
   readonly policy: Policy;
-  /** The party that has the private key. */
   readonly importer: PartyName;
   /** X. */
   readonly publicKey: Point;
@@ -33,7 +32,6 @@ export interface ImportParams {
   readonly network?: NetworkName | undefined;
 }
 
-/** This party's own input to an import. */
 export interface ImportInput {
   /** The private key x, which only the importer provides. The caller keeps ownership of it. */
   readonly privateKey?: Secret | undefined;
@@ -61,7 +59,6 @@ const dealingOf = ({ curve, policy, importer, publicKey }: ImportParams): Dealin
   constants: new Map([[importer, publicKey]]),
 });
 
-/** All rounds, in order. */
 export function importRounds(params: ImportParams): readonly AnyRound[] {
   const { known, confirm } = roundsOf(params.curve);
   return [known, ...Object.values(dealingRounds(dealingOf(params))), confirm];

@@ -2,17 +2,7 @@
  * A sharing of a key and one party's share. Key generation creates them and a refresh replaces them
  * (docs/security/protocol.md §5, §9).
  *
- * This folder has the multi-party protocols that docs/security/protocol.md specifies:
- *
- * - `dkg.ts`, `import.ts`, `refresh.ts` and `reshare.ts` create sharings, all by means of `dealing.ts`.
- *   `share-proof.ts` confirms a new sharing, and `succession.ts` has the rules for replacing an old one.
- * - `agree-on-sharing.ts` chooses the stored sharing for an operation, and `pending.ts` completes an
- *   interrupted key generation.
- * - `setup.ts`, `presign.ts` and `sign.ts` create pairwise setups, presignatures and ECDSA signatures.
- *   `sign-schnorr.ts` creates Schnorr signatures. Both schemes end with `deliver-partials.ts`.
- * - `stored-sharing.ts` and `partial-signature.ts` encode sharings and partial signatures for storage.
- * - The subfolders have the sessions in which the protocols run, the two-party multiplication, the worker
- *   threads, and backups.
+ * This folder has the multi-party protocols that docs/security/protocol.md specifies.
  */
 
 import type { TestNetwork } from '../core/bitcoin-networks.js';
@@ -88,7 +78,6 @@ export interface KeyShare extends Disposable {
   readonly confirmation?: Confirmation | undefined;
 }
 
-/** A new sharing, with its identifiers. */
 export function makeSharing(
   parts: Omit<Sharing, 'parties' | 'keyId' | 'shid' | 'history'>,
   history: SharingHistory,
@@ -120,5 +109,4 @@ export function makeKeyShare(sharing: Sharing, self: PartyName, x: Secret): KeyS
   return { sharing, self, x, [Symbol.dispose]: () => x.dispose() };
 }
 
-/** A key id or shid as text: hex. */
 export const printId = (id: Uint8Array): string => toHex(id);

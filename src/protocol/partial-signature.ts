@@ -24,7 +24,6 @@ const schnorrPartial = z.strictObject({
 });
 type StoredPartial = z.output<typeof ecdsaPartial | typeof schnorrPartial>;
 
-/** The schema of a stored partial signature with further `fields`. */
 export const storedPartialField = <Fields extends z.ZodRawShape>(fields: Fields) =>
   z.union([ecdsaPartial.extend(fields), schnorrPartial.extend(fields)]);
 

@@ -87,7 +87,6 @@ const step = 'presign';
 /** Maximum number of presignatures made in one session. */
 export const MAX_PRESIGNATURES = 64;
 
-/** The rounds of a session that makes `count` presignatures. */
 export const presignRounds = memoized((multiplication: Multiplication, count: number) => {
   const { curve } = multiplication;
   const { message1, message2, maxBytes } = multiplication.messages(count);
@@ -140,7 +139,6 @@ export const additiveShare = (
   zeta: bigint,
 ): bigint => curve.mod(curve.mod(lambda * first + zeta) + lambda * second);
 
-/** Leaves out the peers without a value. */
 const present = <T>(values: PeerMap<T | undefined>): PeerMap<T> =>
   new Map([...values].filter((entry): entry is [PartyName, T] => entry[1] !== undefined));
 

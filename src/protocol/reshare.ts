@@ -35,7 +35,6 @@ export interface ReshareSteps {
   readonly beforeDealing: () => Promise<void>;
   /** Records the new sharing, without a share. Called before any party has stored a share of it. */
   readonly note: (sharing: Sharing) => void | Promise<void>;
-  /** Stores this party's new share. */
   readonly store: (share: KeyShare) => Promise<void>;
   /** Called when all new shares are stored and proved. Erases the older shares. */
   readonly confirm: (sharing: Sharing, confirmation: Confirmation) => void;
@@ -72,7 +71,6 @@ const roundsOf = memoized((curve: Curve) => ({
   confirmed: confirmRound(step, 'confirmed'),
 }));
 
-/** All rounds, in order. */
 export function reshareRounds({ old: { curve }, policy }: Succession): readonly AnyRound[] {
   const { known, old, noted, confirm, confirmed } = roundsOf(curve);
   return [

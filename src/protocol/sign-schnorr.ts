@@ -92,7 +92,6 @@ const roundsOf = memoized((curve: Curve, count: number) => ({
   answer: answerRound(step),
 }));
 
-/** The rounds of a session that makes `count` signatures. */
 export const schnorrRounds = (curve: Curve, count: number): readonly AnyRound[] =>
   Object.values(roundsOf(curve, count));
 

@@ -151,7 +151,6 @@ const signRoundsOf = memoized((curve: Curve, count: number) => ({
   answer: answerRound(step),
 }));
 
-/** The rounds of a session that makes `count` signatures. */
 export const signRounds = (curve: Curve, count: number): readonly AnyRound[] =>
   Object.values(signRoundsOf(curve, count));
 

@@ -73,7 +73,6 @@ const recordSchema = z.strictObject({
  */
 export const RECORD_MAX_BYTES = 16 * 1024;
 
-/** The record of a sharing, as bytes. */
 export const recordOf = (sharing: Sharing): Uint8Array =>
   encodeAs(recordSchema, {
     curve: sharing.curve.name,

@@ -19,7 +19,6 @@ export interface KnownSharing {
 
 /** How the parties of a key change. */
 export interface Succession {
-  /** The current sharing, which is to be replaced. */
   readonly old: Sharing;
   /** The new signing policy. Its parties will hold the key. */
   readonly policy: Policy;

@@ -263,7 +263,6 @@ const SECTIONS = {
   ),
 } satisfies Record<PolicySection, SectionComparison>;
 
-/** A difference, together with the section of the policy in which it occurs. */
 export interface PolicySectionChange extends ItemDifference {
   readonly section: PolicySection | 'file';
 }

@@ -97,7 +97,6 @@ function checkPossible(before: ApprovalPolicy, after: ApprovalPolicy): void {
   );
 }
 
-/** Removes from the array at `path` the items for which `shouldRemove` returns true. */
 const without = <T>(
   text: string,
   path: JsonEditPath,
@@ -113,7 +112,6 @@ const without = <T>(
 
 export interface NewApprover {
   readonly name: string;
-  /** The passkeys that the approver has enrolled. */
   readonly passkeys: readonly Passkey[];
   /** By default, a known user keeps their role, and a new one becomes an approver. */
   readonly role?: Role | undefined;
@@ -489,7 +487,6 @@ export const addParty: PolicyTextEdit<{ readonly name: PartyName; readonly conso
   },
 );
 
-/** Removes the console of a party. */
 export const removeParty: PolicyTextEdit<{ readonly name: PartyName }> = edit((policy, { name }) => {
   checkParty(policy, name);
   return removeAt(policy.text, ['consoles', name]);

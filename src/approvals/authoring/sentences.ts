@@ -30,7 +30,6 @@ import {
   word,
 } from '../wording.js';
 
-/** A rule together with the policy that contains it. */
 interface RuleInPolicy {
   readonly rule: Rule;
   readonly policy: ApprovalPolicy;
@@ -222,7 +221,6 @@ const CLAUSES = {
   >]: ConditionWording<K>;
 };
 
-/** Returns the wording of each condition in `table` that the rule has. */
 const wordsIn = (
   table: { readonly [K in ConditionName]?: ConditionWording<K> },
   context: RuleInPolicy,
@@ -255,7 +253,6 @@ function peopleOf({ rule, policy }: RuleInPolicy, hasMembers: boolean): string {
 const actionOf = ({ operation, asset }: Rule): string =>
   operation === 'sign' && asset !== undefined ? 'spending' : ACTIONS[operation];
 
-/** A rule in words. */
 export interface RuleDescription {
   /** The main sentence, which says what the rule is about and who must approve. */
   readonly sentence: string;

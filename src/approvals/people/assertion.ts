@@ -160,7 +160,6 @@ export function checkAssertion(policy: Signers, approval: Assertion, challenge: 
 export const checkRejection = (policy: ApprovalPolicy, id: string, rejection: PasskeyApproval): PartyName =>
   checkPasskeyApproval({ ...policy, hash: rejection.policy }, id, rejection);
 
-/** The error for a passkey assertion that fails verification. */
 export class InvalidAssertion extends MpcError {
   constructor(
     person: string,

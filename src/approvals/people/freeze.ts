@@ -87,7 +87,6 @@ export function unfreezeItem(name: FreezeName): string {
   return `unfreeze ${hashOfContent(text)} ${text.length}`;
 }
 
-/** Computes the id of the request that lifted the freeze. */
 export const requestIdOf = (lifting: FreezeLifting): string =>
   requestId({
     from: lifting.from,
@@ -99,7 +98,6 @@ export const requestIdOf = (lifting: FreezeLifting): string =>
     noteHash: lifting.noteHash ?? undefined,
   });
 
-/** A verified approval of a lifting. */
 export interface VerifiedLiftingApproval extends VerifiedApproval {
   readonly until: number;
   readonly policy: string;
@@ -124,7 +122,6 @@ export function approvalsOf(
   });
 }
 
-/** The result of `check`, or `undefined` if it throws `FORBIDDEN`. */
 function unlessForbidden<T>(check: () => T): T | undefined {
   try {
     return check();

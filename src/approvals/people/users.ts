@@ -25,7 +25,6 @@ export const usersOf = memoized(
 export const userOf = (policy: ApprovalPolicy | undefined, name: string): ConsoleUser | undefined =>
   policy && usersOf(policy).get(name);
 
-/** The field of the policy file that lists the users with this role. */
 export const fieldOfRole = (role: Role): 'people' | 'viewers' => (role === 'approver' ? 'people' : 'viewers');
 
 export const ABILITIES: Readonly<Record<Viewer['role'], string>> = {

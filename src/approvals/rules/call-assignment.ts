@@ -21,7 +21,6 @@ import { type ConditionFailure, contentRefusals, isEmpty } from './refusals.js';
 export type EvaluationContext = Omit<ConditionContext, 'rule' | 'parts' | 'totals'>;
 
 export interface CallAssignment {
-  /** The parts that are assigned to each rule. */
   readonly shares: ReadonlyMap<Rule, readonly RequestPart[]>;
   /**
    * Set if some part could not be assigned to any rule. `part` is the first such part, and `reasons` returns

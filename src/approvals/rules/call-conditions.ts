@@ -161,7 +161,6 @@ const values = z.preprocess(
   z.array(z.string().max(1000)).min(1).max(1000),
 );
 
-/** The allowed values of an argument: a list or a range. */
 type AllowedArgumentValues = string[] | z.output<typeof rangeSchema>;
 
 const range = rangeSchema

@@ -21,7 +21,6 @@ export interface NamedLists extends ReadonlyMap<string, readonly string[]> {
   readonly now?: Date | undefined;
 }
 
-/** Returns the lists for evaluating a request at the time `now`. */
 export const listsAt = (lists: NamedLists, now: Date | undefined): NamedLists =>
   lists.holds === undefined || now === undefined ? lists : copiesAt(now)(lists);
 
@@ -156,7 +155,6 @@ function allowedBy(
 
 const patternsOf = memoized((texts: ReadonlySet<string>) => new NamePatterns(texts));
 
-/** Whether one of the values of a condition allows `value`. */
 export function allows(
   condition: readonly string[],
   value: string,
@@ -315,7 +313,6 @@ function formatterOf(zone: string): Intl.DateTimeFormat {
   return formatter;
 }
 
-/** Whether `now` is within the given days and hours, in their time zone. */
 export function isWithin({ days, from, to, zone }: Hours, now: Date): boolean {
   const parts = new Map(
     formatterOf(zone)

@@ -28,7 +28,6 @@ import {
   type ValueComparison,
 } from './comparisons.js';
 
-/** The properties of a request that conditions evaluate. */
 export interface ConditionRequest {
   readonly from: PartyName;
   readonly client?: string | undefined;

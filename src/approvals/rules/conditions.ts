@@ -313,13 +313,11 @@ type ConditionTable = Readonly<Record<string, RuleCondition<unknown>>>;
 type ContentConditionTable = typeof CONTENT_CONDITIONS;
 export type ConditionName = keyof typeof REQUEST_CONDITIONS | keyof ContentConditionTable;
 
-/** Returns the rows of a table, each with the name of its field. */
 const rowsOf = (
   table: ConditionTable,
 ): readonly (RuleCondition<unknown> & { readonly field: ConditionName })[] =>
   Object.entries(table).map(([field, row]) => ({ ...row, field: field as ConditionName }));
 
-/** Converts a table of conditions into fields for the schema of a rule. */
 export const ruleShapeOf = <T extends ConditionTable>(table: T) =>
   Object.fromEntries(rowsOf(table).map(({ field, schema }) => [field, schema])) as {
     [K in keyof T]: T[K]['schema'];

@@ -65,7 +65,6 @@ export function unfillableText(seats: readonly Seat[]): string | undefined {
   return countEmpty(seats) === 0 ? undefined : entriesText(openSeats(seats).map(({ entry }) => entry));
 }
 
-/** The seats that a request is waiting for. */
 export interface AwaitedSeats {
   readonly count: number;
   /** The approvers whose approval would fill one of these seats. */

@@ -12,7 +12,6 @@ import type { ApprovalPolicy, Rule } from '../policy.js';
 type StoredKeyName = KeyAttributes['name'];
 
 export interface KeyNames {
-  /** The key name against which rules are matched. */
   readonly keyName: string | undefined;
   /** The names that the key gains or loses through the request. */
   readonly names: readonly string[];

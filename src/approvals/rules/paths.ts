@@ -35,5 +35,4 @@ export const isAtPath = (patterns: readonly string[], path: Path): boolean =>
 
 export const pathText = (path: Path): string => path.join('/') || ROOT;
 
-/** Converts a pattern that contains no `*` into a path. */
 export const pathOf = (pattern: string): Path => stepsOf(pattern).map(Number);

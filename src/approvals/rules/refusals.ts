@@ -39,7 +39,6 @@ export function* requestRefusals(rule: Rule, judged: ConditionContext): Generato
     for (const reason of refusals(rule[field], judged)) yield { field, reason };
 }
 
-/** Yields the failed conditions on the content that is signed. */
 export function* contentRefusals(
   rule: Rule,
   judged: ConditionContext,

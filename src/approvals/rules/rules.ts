@@ -104,14 +104,12 @@ export interface PolicyEvaluation {
   readonly people: readonly string[];
 }
 
-/** A request together with all the input for evaluating it. */
 interface EvaluationCase extends EvaluationInputs {
   readonly policy: ApprovalPolicy;
   readonly request: RuleRequest;
   readonly given: readonly VerifiedApproval[];
 }
 
-/** The input for deciding whether a rule has enough approvals. */
 interface ApprovalsCase extends Pick<EvaluationCase, 'policy' | 'given' | 'suspended'> {
   readonly request: Pick<RuleRequest, 'from' | 'parties'>;
 }
@@ -387,7 +385,6 @@ export const evaluationContextOf = ({
   spent,
 });
 
-/** Yields the failed conditions of `rule`. */
 function* refusals(rule: Rule, asked: EvaluationCase): Generator<ConditionFailure> {
   const judged = conditionContextOf(rule, evaluationContextOf(asked));
   yield* requestRefusals(rule, judged);

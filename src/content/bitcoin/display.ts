@@ -16,7 +16,6 @@ import type { DecodedInput } from './inputs.js';
 import type { MultisigWallet } from './multisig.js';
 import { type ClassifiedOutputs, isFindable, type PaymentOutput, type RecipientWallet } from './outputs.js';
 
-/** A decoded transaction. */
 export interface DecodedBitcoinTransaction extends ClassifiedOutputs {
   readonly inputs: readonly DecodedInput[];
   readonly fee: bigint;

@@ -20,7 +20,6 @@ import {
   multisigScript,
 } from './scripts.js';
 
-/** One address of a multisig wallet. */
 export interface MultisigAddress {
   readonly lock: LockingScript;
   readonly index: number;

@@ -6,13 +6,7 @@
  * whole transaction (SIGHASH_ALL). A BIP-340 key signs only Taproot inputs that are spent with a key, and not
  * with a script.
  *
- * This folder decodes and signs Bitcoin transactions and messages:
- *
- * - `decode.ts` decodes a PSBT, using `transaction.ts`, `inputs.ts` and `outputs.ts`.
- * - `own-keys.ts` and `multisig.ts` determine which scripts belong to the key or to a configured wallet.
- * - `display.ts` writes the summary and the fields that approvers see.
- * - `signed.ts` inserts the signatures into the PSBT.
- * - `message.ts` is the message type `bitcoin-message`.
+ * This folder decodes and signs Bitcoin transactions and messages.
  */
 
 import { equalBytes } from '../../core/bytes.js';

@@ -12,7 +12,6 @@ import { targetOf } from '../../crypto/schnorr/target.js';
 import { type Derivations, isTaproot, type LockingScript } from './scripts.js';
 import type { Coin, PsbtInput } from './transaction.js';
 
-/** The x coordinate of a compressed key. */
 export const xOnly = (publicKey: Uint8Array): Uint8Array => publicKey.subarray(-32);
 
 /**
@@ -36,7 +35,6 @@ export function lockOfInternalKey(internalKey: Uint8Array, script: Uint8Array): 
   return lock !== undefined && equalBytes(lock.script, script) ? lock : undefined;
 }
 
-/** The PSBT fields of an input or an output. */
 type PsbtFields = PsbtInput & Pick<ReturnType<Transaction['getOutput']>, 'tapTree'>;
 
 /**

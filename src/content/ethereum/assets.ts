@@ -94,7 +94,6 @@ export function evmChainNamed(text: string, listing?: ChainCatalog): number {
   throw new MpcError('USAGE', 'Solana cannot be used here', { hint: 'name Ethereum, or one of its chains' });
 }
 
-/** Returns the built-in chains whose coin has this symbol. */
 export const chainsWithCoin = (symbol: string): number[] =>
   Object.entries(CHAINS).flatMap(([id, [, coin]]) => (coin === symbol ? Number(id) : []));
 
@@ -147,7 +146,6 @@ const byChainAndAddress = memoized(
     new Map(list.toReversed().map((item) => [keyOf(item.chain, item.address), item])),
 );
 
-/** Returns the item of `list` that has this chain and address. */
 const itemAt = <T extends Token | Contract>(list: readonly T[] | undefined, chain: number, address: string) =>
   list && (byChainAndAddress(list).get(keyOf(chain, address)) as T | undefined);
 
@@ -187,7 +185,6 @@ export const tokens = ({ symbol, decimals }: AssetUnit, value: bigint): string =
  */
 export const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';
 
-/** Returns the name of a listed or built-in contract. */
 export const contractName = (
   contracts: readonly Contract[] | undefined,
   chain: number,

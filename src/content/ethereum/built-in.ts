@@ -55,7 +55,6 @@ const APPROVE_ALL = { abi: 'setApprovalForAll(address operator, bool approved)' 
 const TRANSFER_ITEM = { abi: 'transferFrom(address from, address to, uint256 tokenId)' };
 const APPROVE_ITEM = { abi: 'approve(address to, uint256 tokenId)' };
 
-/** Returns the built-in functions that apply to the called contract. */
 export function builtInsOf(
   call: EthereumCall,
   callee: Callee,

@@ -58,7 +58,6 @@ const nameOf = (address: string, addressContext: AddressContext): string | undef
   catalogName(address, addressContext) ??
   (address === addressContext.signer ? 'this key' : undefined);
 
-/** Formats an address for a summary, with its name if it has one. */
 export const addressInSummary = (address: string, addressContext: AddressContext): string =>
   labelled(address, nameOf(address, addressContext));
 

@@ -26,7 +26,6 @@ export const signatureOf = memoized(({ abi }: ListedFunction): FunctionSignature
  */
 export type UnitSource = AssetUnit | { readonly selection: ArgumentSelection };
 
-/** The roles that a catalog entry assigns to the arguments of its function. */
 export interface ArgumentRoles {
   readonly asset: UnitSource | undefined;
   /**

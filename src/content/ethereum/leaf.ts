@@ -28,7 +28,6 @@ const SAFE_ABI_BY_SELECTOR = new Map(
   [...SAFE_FUNCTIONS, APPROVE_HASH].map((abi) => [parseSignature(abi).selector, abi]),
 );
 
-/** Returns the signature of the function that the catalog lists for `contract` under this selector. */
 export const listedSignature = (
   contract: Contract | undefined,
   selector: string,

@@ -23,7 +23,6 @@ const RECEIVER = /(^|\.)_?(to|dst|onBehalfOf)$|receiver|recipient|beneficiar|spe
 
 export const isLikelyReceiver = ({ name }: Pick<ArgumentLeaf, 'name'>): boolean => RECEIVER.test(name);
 
-/** Whether the name of a numeric argument suggests that it is a time. */
 export const isLikelyTime = ({ name, type }: ArgumentLeaf): boolean =>
   type?.startsWith('uint') === true && /(^|\.)(deadline|expiry|expiration)$/.test(name);
 

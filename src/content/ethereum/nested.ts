@@ -21,7 +21,6 @@ import { decodeInnermostCall, isSelfCall, listedSignature } from './leaf.js';
 import { MAX_CALLS, MAX_DEPTH, type RawCall, type WrapperContents } from './raw-call.js';
 import { type CallWrapper, WRAPPERS } from './wrappers.js';
 
-/** The position of a call in the nesting of the message. */
 interface CallNesting {
   /** The number of wrappers around the call. */
   readonly depth: number;
@@ -93,7 +92,6 @@ export class CallDecoder {
     return wrapper?.signature.name;
   }
 
-  /** Decodes the inner calls of a wrapper. */
   decodeContents(
     { fields, moves, hasRefund }: WrapperContents,
     { depth, riskFlags, purse }: CallNesting = TOP,

@@ -46,7 +46,6 @@ interface Permit2Permission {
   readonly grants: readonly TokenGrant[];
   readonly spender: string;
   readonly deadline: bigint;
-  /** The amount that means "unlimited". */
   readonly unlimited: bigint;
 }
 

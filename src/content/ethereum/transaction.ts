@@ -3,18 +3,7 @@
  * transaction may be of type 2 (EIP-1559), type 1 (EIP-2930), type 4 (EIP-7702), or legacy with a chain id
  * (EIP-155). It either deploys a contract or makes one call. That call may contain inner calls.
  *
- * This folder decodes the four Ethereum message types. The other three are in `typed-data.ts`, `message.ts`
- * and `authorization.ts`.
- *
- * - `decode-transaction.ts` decodes a transaction.
- * - `wrappers.ts` defines the calls that contain other calls, such as batches. `nested.ts` takes out their
- *   inner calls.
- * - `leaf.ts` and `call.ts` decode each innermost call, using `payment.ts`, `listed-call.ts` and
- *   `built-in.ts`.
- * - `signature.ts`, `function-entry.ts` and `abi.ts` parse function declarations and decode arguments.
- * - `call-summary.ts` and `display.ts` write the text that approvers see.
- * - `typed-json.ts` and `typed-values.ts` parse and hash typed data (EIP-712).
- * - `permits.ts`, `permit2.ts`, `orders.ts` and `signed-calls.ts` decode well-known types of typed data.
+ * This folder decodes the four Ethereum message types.
  */
 
 import { bytesToBigint } from '../../core/bytes.js';

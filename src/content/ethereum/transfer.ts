@@ -36,7 +36,6 @@ export const contentOf = ({ token, to, units }: Transfer): TransactionContent =>
 export const isSameContent = (a: TransactionContent, b: TransactionContent): boolean =>
   a.to === b.to && a.value === b.value && a.data === b.data;
 
-/** The selector of `decimals()`. */
 export const DECIMALS_CALL = '0x313ce567';
 
 export const balanceCallOf = (owner: string): string => `${BALANCE_OF}${wordOf(owner)}`;

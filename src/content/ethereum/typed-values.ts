@@ -26,7 +26,6 @@ export interface Struct {
   readonly [member: string]: TypedValue;
 }
 
-/** A value that contains no other values. */
 export interface TypedLeaf {
   /** The path of the value, such as `message.orders[0].price`. */
   readonly name: string;

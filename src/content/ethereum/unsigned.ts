@@ -77,7 +77,6 @@ export async function unsignedTransaction(fields: TransactionFields): Promise<Ui
   }
 }
 
-/** Returns a copy of an unsigned transaction with a different nonce. */
 export async function withNonce(message: Uint8Array, nonce: bigint): Promise<Uint8Array> {
   const { Transaction } = await loadEthSigner();
   const { type, raw } = Transaction.fromBytes(message);

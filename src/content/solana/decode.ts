@@ -35,7 +35,6 @@ import { parseMessage, type SolanaMessage } from './message.js';
 
 const SOL = { symbol: 'SOL', decimals: 9 };
 
-/** The total amount and all recipients of one asset. */
 interface AssetTotal {
   readonly asset: string;
   readonly to: readonly string[];

@@ -3,9 +3,7 @@
  * The formats "legacy" and "version 0" are supported. Ed25519 signs the whole message, and not a hash of it.
  * docs/integrations/solana.md lists the supported instructions.
  *
- * This folder decodes Solana messages. `message.ts` parses the wire format, and `instructions.ts` decodes the
- * instructions. `token-accounts.ts` finds the owners of token accounts, and `costs.ts` computes the fee.
- * `decode.ts` combines their results for approval rules and approvers.
+ * This folder decodes Solana messages.
  */
 import { onDemand } from '../../core/on-demand.js';
 import { unwrapped } from '../../core/saved-text.js';

@@ -2,13 +2,7 @@
  * The message type `ssh-certificate`: an SSH user or host certificate without its signature, as `ssh-keygen
  * -s -U` passes it to an agent.
  *
- * This folder decodes SSH certificates and logins:
- *
- * - `certificate-fields.ts`, `options.ts` and `keys.ts` parse the parts of a certificate.
- * - `login.ts` decodes a login for the message type `ssh`.
- * - `server.ts` and `host-names.ts` identify the server of a login, and `verify.ts` verifies the signatures
- *   of servers and CAs.
- * - `wire.ts` implements SSH's binary encoding.
+ * This folder decodes SSH certificates and logins.
  */
 import { concatBytes, equalBytes } from '../../core/bytes.js';
 import { savedBase64 } from '../../core/saved-text.js';

@@ -14,7 +14,6 @@ import type { DecoderContext } from '../message-type.js';
 
 export type KnownHosts = NonNullable<DecoderContext['hosts']>;
 
-/** The names of one server. */
 export type ServerNames = readonly string[];
 
 /** Whether a name is hashed, in the format `|1|SALT|HASH` that `ssh-keygen -H` and `HashKnownHosts` write. */

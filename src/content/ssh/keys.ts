@@ -41,7 +41,6 @@ const TYPES: readonly SshKeyType[] = [
   { name: 'sk-ecdsa-sha2-nistp256@openssh.com', fields: [...onCurve(256), isApplication] },
 ];
 
-/** The suffix of every certificate type name. */
 export const CERTIFICATE_SUFFIX = '-cert-v01@openssh.com';
 
 /** The key types, keyed by the name of their certificate type. */

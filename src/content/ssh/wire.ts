@@ -70,7 +70,6 @@ export class SshCursor {
     private readonly fault: () => Error = unreadableMessageError,
   ) {}
 
-  /** The number of unread bytes. */
   get left(): number {
     return this.rest.length;
   }

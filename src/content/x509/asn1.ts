@@ -10,7 +10,6 @@ import { notDerError } from './values.js';
 
 export const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 
-/** The library for ASN.1 and X.509. */
 export type Asn1 = typeof import('@peculiar/asn1-schema') & typeof import('@peculiar/asn1-x509');
 
 /** Loads the ASN.1 library when it is first needed: loading takes a quarter of a second. */

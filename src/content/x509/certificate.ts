@@ -2,14 +2,7 @@
  * The message type `certificate`: a certificate without its signature (TBSCertificate, RFC 5280 §4.1), which
  * a CA signs with ECDSA and SHA-256.
  *
- * This folder decodes the four X.509 message types. The other three are in `certificate-request.ts`, `crl.ts`
- * and `ocsp.ts`.
- *
- * - `holder.ts` collects the names and permissions of a certificate's subject, using `names.ts`,
- *   `purposes.ts` and the table in `extensions.ts`.
- * - `revocation.ts` has the parts that CRLs and OCSP responses have in common.
- * - `asn1.ts`, `values.ts` and `cursor.ts` parse DER.
- * - `forms.ts` defines the accepted input formats, such as PEM, and assembles the signed results.
+ * This folder decodes the four X.509 message types.
  */
 import type { TBSCertificate } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';

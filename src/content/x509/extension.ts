@@ -9,7 +9,6 @@ import { type Asn1, parseExactly } from './asn1.js';
 import { nameIn, plainName } from './names.js';
 import { derText, textIn } from './values.js';
 
-/** The decoded content of an extension, or of a CSR attribute. */
 export interface ExtensionContent {
   readonly fields: readonly DisplayField[];
   /** The names that the extension gives the certificate's subject. See `DecodedFields.names`. */
@@ -32,7 +31,6 @@ export interface ExtensionContent {
   readonly isOther?: boolean;
 }
 
-/** The input of a decoder: the value of an extension or attribute. */
 export interface ExtensionInput {
   readonly asn1: Asn1;
   readonly der: Uint8Array;

@@ -38,7 +38,6 @@ export const ATTRIBUTES: ReadonlyMap<string, string> = new Map([
   ['1.3.6.1.4.1.311.60.2.1.3', 'jurisdictionC'],
 ]);
 
-/** The attributes that describe a location and not an identity. */
 export const LOCATION_ATTRIBUTES: readonly string[] = [
   ...['C', 'L', 'ST', 'street', 'postalAddress', 'postalCode', 'postOfficeBox'],
   ...['jurisdictionC', 'jurisdictionL', 'jurisdictionST'],

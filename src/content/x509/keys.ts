@@ -89,7 +89,6 @@ function weaknessOf({ asymmetricKeyType: type, asymmetricKeyDetails = {} }: KeyO
   return publicExponent < 3n || publicExponent % 2n === 0n ? 'the exponent is 1 or even' : undefined;
 }
 
-/** Whether `key` is the key that signs this message. */
 function isSigningKey(key: KeyObject, context: DecoderContext): boolean {
   const names: Readonly<Record<string, string>> = { prime256v1: 'P-256', secp256k1: 'secp256k1' };
   if (names[key.asymmetricKeyDetails?.namedCurve ?? ''] !== context.key.curve) return false;

@@ -13,7 +13,6 @@ import { type DisplayField, excerpt, refusal } from '../message-type.js';
 import { ATTRIBUTES, LOCATION_ATTRIBUTES, OTHER_NAMES } from './identifiers.js';
 import { derText, elementOf, stringOf, textIn } from './values.js';
 
-/** One attribute of a distinguished name. */
 interface NameAttribute {
   /**
    * The attribute's usual name, or its object identifier if it has none. `;DER` is appended if the value is
@@ -56,7 +55,6 @@ function attributeOf({ type: id, value: given }: AttributeTypeAndValue, at: numb
 
 const EMPTY_LEVEL: NameAttribute = { type: 'emptyLevel', value: '', isJoined: false };
 
-/** The attributes of a name, in their order. */
 const attributesOf = (name: Name): readonly NameAttribute[] =>
   Array.from(name).flatMap((level) => (level.length === 0 ? EMPTY_LEVEL : Array.from(level, attributeOf)));
 
@@ -94,7 +92,6 @@ export const namesInSubject = (subject: Name): readonly string[] =>
     .filter(({ type }) => !LOCATION_ATTRIBUTES.includes(type.replace(';DER', '')))
     .map(({ type, value }) => (type === 'CN' && !value.includes('=') ? value : `${type}=${value}`));
 
-/** A decoded general name, such as a subject alternative name. */
 export interface DecodedGeneralName {
   /** The display name of its type, such as "DNS name". */
   readonly title: string;

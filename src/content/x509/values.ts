@@ -36,7 +36,6 @@ const MAX_NUMBER_BYTES = 128;
 export const notDerError = (what: string): MpcError =>
   refusal(`${what} is not encoded in DER as X.509 describes it`, 'use an X.509 library for the encoding');
 
-/** Parses `bytes` as a series of consecutive elements. */
 export function elementsIn(bytes: Uint8Array, what: string): readonly DerElement[] {
   const elements = sequenceOf(element(TAGS.sequence, bytes));
   if (elements === undefined || elements.some(({ tag }) => tag === 0 || (tag & NUMBER) === NUMBER))
@@ -71,7 +70,6 @@ export function stringOf({ tag, content }: DerElement): string | undefined {
   return isText ? latin1(content) : undefined;
 }
 
-/** Parses `der` as exactly one string element, and returns its text. */
 export function textIn(der: Uint8Array, what: string): string {
   const text = stringOf(elementOf(der, what));
   if (text === undefined) throw notDerError(what);

@@ -9,8 +9,7 @@
  *   "carol"]]`
  * - text for users: `Threshold(2, Leaf(alice), And(Leaf(bob), Leaf(carol)))`
  *
- * This folder defines these policies and shares secrets according to them. `sharing.ts` and `polynomials.ts`
- * implement the secret sharing, and `policy-words.ts` describes a policy in words.
+ * This folder defines these policies and shares secrets according to them.
  */
 
 import { encode, type PlainData, UndecodableError } from '../../core/codec.js';
@@ -118,7 +117,6 @@ export function formatPolicy(node: PolicyNode): string {
 export const leaves = (node: PolicyNode): PartyName[] =>
   node.kind === 'leaf' ? [node.name] : node.children.flatMap(leaves);
 
-/** Whether the parties in `present` satisfy the policy. */
 export const isSatisfied = (node: PolicyNode, present: ReadonlySet<PartyName>): boolean =>
   node.kind === 'leaf'
     ? present.has(node.name)

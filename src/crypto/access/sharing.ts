@@ -13,7 +13,6 @@ import type { Curve, Point } from '../curve/curve.js';
 import { chosenChildren, type Gate, leaves, type Policy, type PolicyNode } from './policy.js';
 import { coefficientCount, shareWith } from './polynomials.js';
 
-/** The result of sharing a value. */
 export interface SharedValue {
   /** The share of each party, in [0, q). Secret. */
   readonly shares: ReadonlyMap<PartyName, bigint>;

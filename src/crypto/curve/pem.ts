@@ -19,7 +19,6 @@ export function publicKeyObject({ name }: Curve, X: Point): KeyObject {
   return createPublicKey({ key: { ...key, crv: groupNameOf(name) }, format: 'jwk' });
 }
 
-/** `X` as PEM of its SubjectPublicKeyInfo. */
 export const publicKeyPem = (curve: Curve, X: Point): string =>
   publicKeyObject(curve, X).export({ type: 'spki', format: 'pem' }) as string;
 

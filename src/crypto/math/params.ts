@@ -6,7 +6,6 @@
 /** Security of the Paillier modulus, in bits of a symmetric key (NIST SP 800-57 part 1, table 2). */
 export type SecurityBits = 112 | 128;
 
-/** A level and the sizes that it requires. */
 export interface SecurityLevel {
   readonly bits: SecurityBits;
   /** Exact bit length of a Paillier (and ring-Pedersen) modulus. */

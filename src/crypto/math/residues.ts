@@ -43,7 +43,6 @@ function reduce(x: bigint, n: bigint, folds: readonly Fold[]): bigint {
   return folded % n;
 }
 
-/** The residues modulo n. */
 export function residues(n: bigint): Ring<bigint> {
   const folds = foldsOf(n);
   return {

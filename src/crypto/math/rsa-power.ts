@@ -55,7 +55,6 @@ export class RsaEngine {
     this.#encrypt = power;
   }
 
-  /** See {@link rsaPower}. */
   power(base: bigint, exponent: bigint, modulus: bigint): bigint | undefined {
     const bits = bitLength(modulus);
     if (modulus % 2n !== 1n || bits < MIN_BITS || bits > MAX_BITS) return undefined;

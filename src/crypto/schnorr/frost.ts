@@ -2,9 +2,7 @@
  * The arithmetic of FROST (RFC 9591 §4, §5), with the symbols of docs/security/protocol.md §8, Schnorr
  * signatures.
  *
- * This folder has the computations for Schnorr signatures, on Ed25519 and BIP-340. `suites.ts` defines the
- * two cipher suites, `target.ts` computes the key under which a signature verifies, `signature.ts` represents
- * a finished signature, and `seed.ts` converts Ed25519 private keys for an import. The rounds of the protocol
+ * This folder has the computations for Schnorr signatures, on Ed25519 and BIP-340. The rounds of the protocol
  * are in src/protocol/sign-schnorr.ts.
  */
 import { concatBytes, type Secret } from '../../core/bytes.js';

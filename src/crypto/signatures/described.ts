@@ -1,7 +1,7 @@
 /**
  * Converts signatures of both schemes, ECDSA and Schnorr, to and from JSON.
  *
- * This folder defines the JSON form of a signature. Its schema is in `fields.ts`, which loads no curve.
+ * This folder defines the JSON form of a signature.
  */
 import { fromHex, toHex } from '../../core/bytes.js';
 import { Signature } from '../curve/ecdsa.js';

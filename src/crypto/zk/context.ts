@@ -2,15 +2,7 @@
  * The context that every proof is bound to (`ctx` in docs/security/protocol.md §0). A proof is valid only in
  * one session and step, on one curve, and for one prover and verifier, so it cannot be replayed elsewhere.
  *
- * This folder has the non-interactive zero-knowledge proofs (docs/security/protocol.md §3), one in each file:
- *
- * - `dlog.ts` proves knowledge of a discrete logarithm.
- * - `prm.ts`, `mod.ts` and `fac.ts` prove that ring-Pedersen parameters and a Paillier modulus are well
- *   formed.
- * - `enc.ts` and `aff.ts` are the range proofs of the Paillier multiplication.
- *
- * `ranges.ts` has the shared range checks, and `schemas.ts` the message schemas of the proofs about Paillier
- * keys and ciphertexts.
+ * This folder has the non-interactive zero-knowledge proofs (docs/security/protocol.md §3), one in each file.
  */
 import type { PartyName } from '../../core/errors.js';
 import type { HashField } from '../../core/transcript.js';
@@ -29,7 +21,6 @@ export interface ProofContext {
   readonly extra?: Uint8Array | undefined;
 }
 
-/** The context of a proof in the session or presignature `sid`. */
 export const proofContext = (
   { sid }: Pick<ProofContext, 'sid'>,
   { step, curve }: { readonly step: string; readonly curve: Curve },

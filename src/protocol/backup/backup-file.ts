@@ -58,7 +58,6 @@ export interface Backup {
   readonly subject: BackupSubject;
   readonly recipient: Recipient;
   readonly ciphertext: Ciphertext;
-  /** Version of the file format. */
   readonly version: number;
   /** Length of the binary form. */
   readonly bytes: number;
@@ -178,7 +177,6 @@ function fileSchemaFor(curve: Curve, scheme: Scheme): FileSchema {
 
 // Writing
 
-/** The binary form of a backup. */
 export function encodeBackup(
   subject: BackupSubject,
   recipient: Recipient,
@@ -207,7 +205,6 @@ export function encodeBackup(
   });
 }
 
-/** The form of a backup on disk. */
 export const backupToText = (bytes: Uint8Array): string => `${toHex(bytes)}\n`;
 
 // Reading
@@ -265,7 +262,6 @@ function decodeBackup(bytes: Uint8Array): Backup {
 
 const kindSchema = z.tuple([z.enum(CURVE_NAMES), z.enum([...SCHEMES, ...TRUSTEE_SCHEMES])]);
 
-/** The fields of a file of any version. */
 function decodeFields(bytes: Uint8Array): z.output<FileSchema> {
   const plain = decode(bytes, MAX_BYTES);
   const { format, version, curve, scheme } = (plain ?? {}) as { readonly [key: string]: PlainData };

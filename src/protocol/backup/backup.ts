@@ -1,14 +1,7 @@
 /**
  * Creates, verifies and opens backups of shares (docs/security/protocol.md §10).
  *
- * This folder implements backups by publicly verifiable encryption:
- *
- * - `pve.ts` has the encryption and its proof, and `backup-file.ts` the file format.
- * - `recipient.ts` and `hpke.ts` encrypt to a single recovery key. `recovery-key-job.ts` generates the
- *   ceremony's.
- * - `trustees.ts` and `trustees-file.ts` encrypt to a group of trustees, and `opening.ts` opens such a
- *   backup.
- * - `whole-key.ts` rebuilds the private key from the backups of a quorum.
+ * This folder implements backups by publicly verifiable encryption.
  */
 import { equalBytes, type Secret, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
@@ -21,7 +14,6 @@ import { type Backup, type BackupSubject, encodeBackup, isLabel } from './backup
 import { decrypt, encryptJob, type Statement, statementToPlain, verifyJob } from './pve.js';
 import { fingerprint, type Recipient, type RecipientPrivateKey } from './recipient.js';
 
-/** The statement that the proof in a backup of `subject` proves. */
 export function statementOf(subject: BackupSubject, recipient: Recipient): Statement {
   const { curve, label, keyId, shid, epoch, party, publicKey, publicShares, policy, history } = subject;
   const shares = leaves(policy).map((name) => publicShares.get(name)!.toBytes());

@@ -24,7 +24,6 @@ import {
 } from './recipient.js';
 import { isTrustees, partOf, type Trustees } from './trustees.js';
 
-/** A backup that is encrypted to trustees. */
 export type TrusteeBackup = Backup & { readonly recipient: Trustees };
 
 export const isTrusteeBackup = (backup: Backup): backup is TrusteeBackup => isTrustees(backup.recipient);
@@ -201,6 +200,5 @@ function* quorumsOf({ policy }: Trustees, present: readonly PartyName[]): Genera
   }
 }
 
-/** Whether these trustees satisfy the policy of the backup. */
 export const areEnough = ({ recipient }: TrusteeBackup, present: ReadonlySet<PartyName>): boolean =>
   isSatisfied(recipient.policy, present);

@@ -107,7 +107,6 @@ export function challenge(info: Uint8Array, { R, c }: FirstMessage, cut = CUTS['
 
 export const SEED_BYTES = 16;
 const ROOT = 1;
-/** Returns seed k from a concatenation of seeds. */
 export const seedAt = (seeds: Uint8Array, k: number): Uint8Array =>
   seeds.subarray(k * SEED_BYTES, (k + 1) * SEED_BYTES);
 
@@ -270,7 +269,6 @@ export function unmask({ curve, Q }: Statement, z: bigint, r: bigint): Secret | 
 // Jobs for worker threads. This module must not load the file format: its libraries take longer to load in a
 // new thread than a job takes to run.
 
-/** A {@link Statement} as plain data. */
 export const statementToPlain = ({ curve, label, Q, recipient, subject }: Statement) => ({
   curve: curve.name,
   label,

@@ -49,7 +49,6 @@ export const RSA_BITS = 3072;
 const RSA_BYTES = RSA_BITS / 8;
 const RSA_EXPONENT = 65537;
 
-/** Length of every ciphertext of a scheme. */
 export const CIPHERTEXT_BYTES: Readonly<Record<Scheme, number>> = {
   'rsa-oaep': RSA_BYTES,
   'hpke-p256': NENC + PLAINTEXT_BYTES + NT,
@@ -62,9 +61,7 @@ export interface Recipient {
   readonly scheme: Scheme | TrusteeScheme;
   /** Identifies the recipient in hashes: the key as SubjectPublicKeyInfo, DER, or the trustees as CBOR. */
   readonly encoded: Uint8Array;
-  /** Length of every ciphertext. */
   readonly ciphertextBytes: number;
-  /** Length of the coins of one encryption. */
   readonly coinsBytes: number;
   /** Encryption of a scalar of `curve`, 32 bytes, bound to `info`. The same inputs give the same output. */
   encryptor(info: Uint8Array, curve: Curve): (plaintext: Uint8Array, coins: Uint8Array) => Uint8Array;
@@ -76,7 +73,6 @@ export interface RecoveryKeyRecipient extends Recipient {
   encryptor(info: Uint8Array): (plaintext: Uint8Array, coins: Uint8Array) => Uint8Array;
 }
 
-/** The private half of a recovery key. */
 export interface RecipientPrivateKey {
   readonly recipient: RecoveryKeyRecipient;
   /** The 32 bytes in `ciphertext`, or `undefined` when it was not encrypted to this key under `info`. */
@@ -91,7 +87,6 @@ export interface RecipientPrivateKey {
  */
 export type PrivateOperation = (input: Uint8Array) => Uint8Array;
 
-/** Returns a recovery key whose private-key operation is performed by `operate`. */
 export const recoveryKeyOf = (
   recipient: RecoveryKeyRecipient,
   operate: PrivateOperation,

@@ -129,7 +129,6 @@ export function partOf({ keys }: Trustees, c: Uint8Array, trustee: PartyName): U
 
 // Between threads
 
-/** A recipient as plain data. */
 export type PlainRecipient =
   | { readonly spki: Uint8Array }
   | {

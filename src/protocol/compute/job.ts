@@ -2,9 +2,7 @@
  * Registers jobs by name. A module defines its jobs when it is imported; a worker thread imports the module
  * to run one.
  *
- * This folder runs expensive computations, called jobs, on worker threads. `pool.ts` manages the threads,
- * `entry.cts` and `worker.ts` run inside a thread, and `secrets.ts` passes secrets between threads so that
- * every copy can be wiped. `inline.ts` runs jobs without threads, for tests.
+ * This folder runs expensive computations, called jobs, on worker threads.
  */
 import { invariant } from '../../core/errors.js';
 import type { Job, JobContext } from '../session/run.js';

@@ -45,7 +45,6 @@ function mapSecrets<T>(value: T, change: (secret: Uint8Array) => Uint8Array, sec
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, copy(key, item)])) as T;
 }
 
-/** Overwrites every secret in `value`. */
 export function wipeSecrets(value: unknown): void {
   for (const bytes of secretsIn(value)) bytes.fill(0);
 }

@@ -2,10 +2,8 @@
  * Two-party multiplication (docs/security/protocol.md §7). The receiver has a random χ, the sender two inputs
  * a_0 and a_1. They end with additive shares c_l + d_l = a_l·χ mod q.
  *
- * This folder has the interface, in this file, and two implementations: paillier.ts, and ot.ts, which uses
- * oblivious transfer. Their arithmetic runs on worker threads, through paillier-jobs.ts and ot-jobs.ts. No
- * code outside the folder may depend on which implementation runs. Keys for Schnorr signatures need no
- * multiplication, and use none.ts.
+ * This folder implements it twice: with Paillier encryption, and with oblivious transfer. No code outside the
+ * folder may depend on which implementation runs.
  */
 import type { z } from 'zod';
 import { whenAborted } from '../../core/abort-signal.js';
@@ -146,7 +144,6 @@ export interface Multiplication {
   readonly curve: Curve;
   /** Whether something can be gained by preparing its uses. */
   readonly worksAhead: boolean;
-  /** The rounds of the pairwise setup, in order. */
   readonly setupRounds: readonly AnyRound[];
   /** Schemas of the two messages of a use for `count` presignatures. */
   messages(count: number): Messages;

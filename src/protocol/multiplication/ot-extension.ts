@@ -49,7 +49,6 @@ export const ROWS_BYTES = TRANSFERS * ROW_BYTES;
 export const SUM_BITS_BYTES = SUMS / 8;
 export const SUMS_BYTES = SUMS * ROW_BYTES;
 
-/** Length of a column for `count` multiplications. */
 const columnBytes = (count: number): number => count * CHOICE_BYTES + SUMS / 8;
 /** Length of all u_i for `count` multiplications. */
 export const columnsBytes = (count: number): number => BASE_TRANSFERS * columnBytes(count);

@@ -239,7 +239,6 @@ function writeWords(rows: DataView, blocks: DataView, words: Int32Array): void {
     }
 }
 
-/** Wipes `secrets` when it is disposed. */
 const wiped = (...secrets: readonly (Uint8Array | Int32Array)[]): Disposable => ({
   [Symbol.dispose]: () => {
     for (const secret of secrets) secret.fill(0);

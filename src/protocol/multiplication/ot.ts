@@ -59,7 +59,6 @@ import { CORRECTIONS, type Correction } from './ot-products.js';
 
 const step = 'ot';
 
-/** The rounds of the pairwise setup. */
 const rounds = {
   choose: directRound({
     step,
@@ -229,7 +228,6 @@ const voidError = (peer: PartyName, failure: MpcError | undefined): MpcError =>
 
 const savedNames = z.array(z.string());
 
-/** Restores a setup that {@link OtSetup.save} has saved. */
 function restore(curve: Curve, { bytes }: Secret): OtSetup {
   const count = Math.floor(bytes.length / PEER_BYTES);
   try {

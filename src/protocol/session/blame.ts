@@ -106,7 +106,6 @@ const SHARED = new Set<ErrorCode>([
 export const toldOf = (error: MpcError, max: number): string =>
   legible(SHARED.has(error.code) ? error.message : ERROR_CODES[error.code].meaning, max);
 
-/** The abort frame for `error`. */
 export const abortFrame = (operation: string, error: MpcError): AbortFrame => ({
   kind: 'abort',
   operation,

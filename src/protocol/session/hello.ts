@@ -13,7 +13,6 @@ import { type HeldSharing, ofPeer, type PeerMap, peerMap } from './run.js';
 const SHOWN_DIFFERENCES = 5;
 const HINT = 'start every party with the same version, configuration, key and message';
 
-/** The error for a peer that runs another version of the protocol. */
 export const versionsDiffer = (peer: PartyName, theirs: number): MpcError =>
   new MpcError(
     'DISAGREEMENT',

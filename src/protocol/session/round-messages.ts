@@ -58,7 +58,6 @@ export class RoundMessages {
     this.#current = position;
   }
 
-  /** The name of the current round, for error messages. */
   get currentPlace(): string {
     const round = this.#rounds[this.#current];
     return round ? placeOf(round) : 'the opening';

@@ -10,11 +10,9 @@ import { invariant, type MpcError, type PartyName } from '../../core/errors.js';
 /** One value for each peer, in the order of their names. */
 export type PeerMap<T> = ReadonlyMap<PartyName, T>;
 
-/** Maps every peer to `value(peer)`, in the order of `peers`. */
 export const peerMap = <T>(peers: Iterable<PartyName>, value: (peer: PartyName) => T): PeerMap<T> =>
   new Map(Array.from(peers, (peer) => [peer, value(peer)]));
 
-/** The same `message` for each of `peers`. */
 export const toEach = <T>(peers: Iterable<PartyName>, message: T): PeerMap<T> =>
   peerMap(peers, () => message);
 

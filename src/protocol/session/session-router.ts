@@ -303,7 +303,6 @@ export class SessionRouter {
   }
 }
 
-/** Decodes a kept frame. */
 function decodeKept(bytes: Uint8Array): OperationFrame {
   const frame = decodeFrame(bytes);
   invariant(frame.kind !== 'control', 'a control message was kept for an operation');

@@ -2,14 +2,7 @@
  * Opens a session: the participants exchange hellos, check that they agree, and derive the session's
  * identifier.
  *
- * This folder implements the sessions in which all protocols run (docs/security/protocol.md §1):
- *
- * - `run.ts` is the interface that protocol code uses, and `session-run.ts` implements it.
- * - `session-router.ts` routes frames from the network (`network.ts`) to the open operations, and `frames.ts`
- *   encodes them.
- * - `channel.ts` exchanges the frames of one operation, with `hello.ts`, `round-messages.ts` and
- *   `pending-receives.ts`.
- * - `blame.ts` creates the errors that name the parties that caused a failure.
+ * This folder implements the sessions in which all protocols run (docs/security/protocol.md §1).
  */
 
 import { whenAborted } from '../../core/abort-signal.js';

@@ -8,7 +8,6 @@
  */
 import { type AuditEventOf, FAILED_STATES, MAX_REJECTIONS } from './record.js';
 
-/** An approver's signed rejection of a request. */
 export type SignedRejection = Omit<AuditEventOf<'approval'>, 'event' | 'id'>;
 
 /**

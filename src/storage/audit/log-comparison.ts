@@ -34,7 +34,6 @@ export interface MissingRecords {
   readonly until: string;
 }
 
-/** Counts of the signatures that the logs record. */
 export interface SignatureCounts {
   readonly made: number;
   /** The number of signatures that appear in the logs of all their signers. */
@@ -46,7 +45,6 @@ export interface SignatureCounts {
   readonly undecided: readonly string[];
 }
 
-/** The location of a record. */
 export interface RecordLocation {
   readonly file: string;
   readonly line: number;
@@ -109,7 +107,6 @@ export class LogComparison {
   readonly faults: LogProblem[] = [];
   readonly #gaps = new Map<PartyName, { count: number; id: string; since: string; until: string }>();
   readonly #requests = new Map<string, LoggedRequest>();
-  /** Maps each presignature to the id of the request that used it. */
   readonly #requestByPresignature = new Map<string, string>();
 
   /**
@@ -363,7 +360,6 @@ const hasAnyPartyReleased = ({ parts }: LoggedRequest): boolean =>
 
 const namesIn = (list: string | undefined): readonly PartyName[] => list?.split(',') ?? [];
 
-/** Returns the recorded fields of each attempt. */
 const attemptsOf = (logged: LoggedRequest): readonly ComparedFields[] =>
   (logged.attempts ?? [logged]).map(({ facts }) => facts);
 

@@ -345,7 +345,6 @@ export const recordSchema = z.discriminatedUnion('event', [
   record('terms', {
     key,
     name: keyName.optional(),
-    /** The previous name of the key. */
     formerName: keyName.optional(),
     kinds: words,
     state: words.element,

@@ -37,7 +37,6 @@ const NAMES = Object.keys(COMPARED_FIELDS) as ComparedField[];
 
 export type ComparedFields = Partial<Record<ComparedField, string>>;
 
-/** Returns the fields of {@link COMPARED_FIELDS} that an event contains, as strings. */
 export function comparedFieldsOf(event: AuditEvent): ComparedFields {
   // Skip these events, because their `signature` is an approver's, not the result of the request.
   if (event.event === 'approval' || event.event === 'rejection') return {};
@@ -64,7 +63,6 @@ export const presignaturesOf = ({
 }: AuditEventOf<'signing'>): readonly string[] =>
   presignatures ?? (presignature === undefined ? [] : [presignature]);
 
-/** A request that has not ended. */
 export interface UnfinishedRequest {
   /** The request. Its `quorum` and `receivers` are those of the latest proposal. */
   readonly request: AuditEventOf<'requested' | 'carried'>;

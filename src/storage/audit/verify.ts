@@ -192,7 +192,6 @@ interface CarriedRequest
 const goesBack = (before: number, format: number): boolean => before >= FORMAT_WITH_IDS && format < before;
 const GOES_BACK = 'goes back to an earlier format, which no daemon does';
 
-/** Verifies one file, and collects its report. */
 class LogFileVerifier {
   readonly faults: LogProblem[] = [];
   readonly chain = new HashChainChecker();

@@ -121,7 +121,6 @@ const syncData = promisify(fs.fdatasync);
 
 const HINT = 'free up disk space, check that this user may write there, and start again';
 
-/** Returns the temporary path of the file that will replace the one at `path`. */
 const replacementPathOf = (path: string): string => `${path}.next`;
 
 /**

@@ -36,7 +36,6 @@ export class BlockFile implements Disposable {
     this.size = size;
   }
 
-  /** Reads at most `length` bytes, starting at offset `start`. */
   read(start: number, length: number): Buffer {
     const wanted = Math.max(0, Math.min(length, this.size - start));
     if (this.#buffer.length < wanted) this.#buffer = Buffer.allocUnsafe(wanted);

@@ -1,12 +1,5 @@
 /**
- * This folder holds the file system helpers that the stores and commands share:
- *
- * - This file reads and writes whole files.
- * - together.ts replaces several files, or none of them.
- * - private.ts checks owners and permissions.
- * - append.ts handles append-only files, and blocks.ts reads large files.
- * - folder.ts accesses the files of the key store.
- * - growing-folder.ts accesses the files of the journal, which stores the daemon's other state.
+ * This folder holds the file system helpers that the stores and commands share.
  *
  * A file is written under a temporary name, synced, and then renamed, so that a crash or a full disk never
  * leaves half a file. A secret file is unreadable for other users from the moment it is created.
@@ -199,7 +192,6 @@ export function syncFolder(path: string): void {
   }
 }
 
-/** Returns a unique temporary name for a file that will replace the one at `path`. */
 export const temporaryName = (path: string): string => `.${basename(path)}.${randomUUID()}.tmp`;
 const TEMPORARY = /^\..+\.[0-9a-f-]{36}\.tmp$/;
 

@@ -13,7 +13,6 @@ import { eraseFile, readPrivate } from './private.js';
 export interface SecretFolder {
   /** The name of the folder in error messages. */
   readonly path: string;
-  /** Names of the files. */
   list(): readonly string[];
   has(name: string): boolean;
   /** Reads a file of at most `maxBytes`. Returns undefined if it does not exist. */

@@ -38,7 +38,6 @@ export interface StagedFile extends Disposable {
 export interface GrowingFolder {
   /** The name of the folder in error messages. */
   readonly path: string;
-  /** Names of the files. */
   list(): readonly string[];
   lengthOf(name: string): number;
   /** Reads `length` bytes starting at `offset`, or fewer if the file ends earlier. */

@@ -24,7 +24,6 @@ export class JournalIndex {
   /** No entry expires before this time. */
   #firstExpiry = Number.POSITIVE_INFINITY;
 
-  /** Whether any entry may have an expiry time. */
   get mayExpire(): boolean {
     return this.#firstExpiry !== Number.POSITIVE_INFINITY;
   }

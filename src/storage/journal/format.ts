@@ -70,7 +70,6 @@ export interface ChangeList extends FileContinuation {
   readonly changes: readonly JournalChange[];
 }
 
-/** The position of a frame. */
 export interface FramePosition {
   readonly file: string;
   readonly offset: number;

@@ -46,7 +46,6 @@ export class JournalFiles implements Disposable {
   constructor(
     readonly folder: GrowingFolder,
     readonly seals: JournalCipher,
-    /** The size at which a file is full and the next one is started. */
     readonly fullBytes: number,
   ) {
     const { used, replaced } = findSegments(folder);

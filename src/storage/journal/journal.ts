@@ -2,10 +2,7 @@
  * This folder implements the journal: an encrypted key-value store for the state that a daemon needs after a
  * restart, such as durable requests. Key shares and the audit log are stored elsewhere.
  *
- * - This file is the journal's interface.
- * - The values are in files in the state folder (format.ts, segment.ts), which journal-files.ts writes.
- * - Memory holds only an index of the values' positions (entries.ts).
- * - A "compaction" rewrites the files without the obsolete values (compaction.ts).
+ * The values are in files in the state folder. Memory holds only an index of their positions.
  *
  * A change is visible at once, and is durable after the next sync. Changes reach the disk in the order in
  * which they were made. A journal that was never changed has no files.

@@ -43,7 +43,6 @@ const HOLE = new Uint8Array(12);
 
 const padded = (number: number): string => String(number).padStart(8, '0');
 
-/** A file of the journal. */
 export class Segment {
   readonly name: string;
   length = 0;
@@ -59,7 +58,6 @@ export class Segment {
   }
 }
 
-/** A frame that was read. */
 export interface JournalFrame extends ChangeList {
   /** The offset of its first value in the file. */
   readonly values: number;

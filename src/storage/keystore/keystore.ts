@@ -1,8 +1,6 @@
 /**
  * This folder implements the key store: one party's shares and pairwise setups in its state folder, encrypted
- * under a passphrase. This file is its interface. key-files.ts makes every change atomic, sealed.ts encrypts
- * the files, opening.ts creates and unlocks the folder, and staging.ts makes a passphrase change safe against
- * crashes. Presignatures are never stored (docs/security/protocol.md §8).
+ * under a passphrase. Presignatures are never stored (docs/security/protocol.md §8).
  *
  *     keystore.json             how to derive the file encryption key from the passphrase: header.ts
  *     KEY.key                   the manifest, which lists what is stored for a key: manifest.ts
@@ -139,7 +137,6 @@ export class Keystore implements Disposable {
   readonly #files: KeyFiles;
 
   private constructor(
-    /** Path of the folder. */
     readonly folder: string,
     readonly party: PartyName,
     files: KeyFiles,
@@ -593,7 +590,6 @@ function storedKeyOf<S extends ListedSharing>(
   return { keyId, curve, terms: attributes, sharings, successors, backups };
 }
 
-/** Returns the manifest with the pairwise setups of one sharing replaced. */
 const withSetups = (manifest: KeyManifest, info: SharingInfo, setups: readonly SetupInfo[]): KeyManifest => ({
   ...manifest,
   sharings: manifest.sharings.map((each) => (each === info ? { ...info, setups } : each)),

@@ -145,7 +145,6 @@ export interface ListedSharing extends Pick<SharingInfo, 'confirmed' | 'origin' 
   readonly sharing: Pick<Sharing, 'shid' | 'epoch' | 'parties'>;
 }
 
-/** Returns the manifest for a key that is not stored yet. */
 export const emptyManifest = ({ curve, publicKey, keyId }: Sharing): KeyManifest => ({
   curve,
   publicKey,
@@ -381,7 +380,6 @@ export function decodeManifest(
   };
 }
 
-/** Converts the fields of version 1 to those of the newest version. */
 const upgradeFromVersion1 = (fields: z.output<typeof manifestSchema1>): z.output<typeof manifestSchema> => ({
   ...fields,
   terms: DEFAULT_ATTRIBUTES,

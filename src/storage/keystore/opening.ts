@@ -32,7 +32,6 @@ export interface KeystoreOptions {
   readonly scrypt?: ScryptCost;
 }
 
-/** Whether `folder` has the header file of a state folder, `keystore.json`. */
 export const isStateFolder = (folder: string): boolean => exists(join(folder, HEADER_FILE));
 
 const keyFiles = (folder: string): string[] => listFolder(folder).filter(isKeyFile);

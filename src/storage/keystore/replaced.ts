@@ -20,7 +20,6 @@ import type { Sharing } from '../../protocol/key-share.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import type { SharingInfo } from './manifest.js';
 
-/** Returns `records` without the record of `sharing`. */
 export function withoutRecord(records: readonly Uint8Array[], sharing: Sharing): readonly Uint8Array[] {
   const record = recordOf(sharing);
   return records.filter((each) => !equalBytes(each, record));

@@ -92,9 +92,7 @@ export function versionOf(bytes: Uint8Array): number | undefined {
   }
 }
 
-/** A decrypted file. */
 export interface DecryptedFile {
-  /** Format version of the file. */
   readonly version: number;
   readonly content: Secret;
 }

@@ -14,7 +14,6 @@ import { counted, joined, joinedAbridged, titled } from '../../wording.js';
 
 /** What is known about the cluster where a policy is read. Each field is undefined if it is not known. */
 export interface Surroundings {
-  /** The parties of the cluster file. */
   readonly parties?: readonly PartyName[] | undefined;
   /** The approvers whose approvals do not count. */
   readonly suspended?: ReadonlySet<string> | undefined;
@@ -35,7 +34,6 @@ export interface OwnNames {
   readonly clients?: readonly string[] | undefined;
 }
 
-/** Returns all warnings of this file. */
 export const clusterWarningsOf = (policy: ApprovalPolicy, known: Surroundings): string[] => [
   ...lockOutWarnings(policy, known),
   ...nameWarnings(policy, known),

@@ -72,7 +72,6 @@ export function* warningsOf(policy: ApprovalPolicy, known: Surroundings = {}): G
   if (hasApprovers) yield* warningsOfChanges(policy);
 }
 
-/** Warns about approver names that look alike. */
 function* lookAlikeNameWarnings(names: readonly string[]): Generator<string> {
   const seen = new Map<string, string>();
   for (const name of names) {
