@@ -1,6 +1,7 @@
 /**
- * Budgets. A rule permits, and has totals of its own. A *budget* only restricts: it counts every decoded
- * amount of its assets, whichever rule has allowed it. Its totals are kept like those of rules.
+ * Evaluates budgets. A *budget* caps what all rules together may spend, and allows nothing by itself. It
+ * counts every decoded amount of its assets, whichever rule has allowed it. Its totals are kept like those of
+ * rules.
  */
 import { decimal, larger, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import { coinOf } from '../../content/ethereum/assets.js';
@@ -25,13 +26,13 @@ interface Charge {
   readonly units: bigint | undefined;
 }
 
-/** A budget adds its assets at face value, so its unit can be `USDC or USDT`. */
+/** A budget adds up its assets one to one, without exchange rates, so its unit can be `USDC or USDT`. */
 export const unitOfBudget = ({ assets }: Budget): string =>
   [...new Set(assets.map(({ asset }) => word(asset)))].join(' or ');
 
 /**
- * Holds do not matter here, because they would take a payee out of the budget. If a call's recipient is not
- * decoded, any of its arguments could be it.
+ * Whether the call pays a recipient that the budget covers. Recipients on hold are included, since their
+ * payments would otherwise escape the budget. If the recipient is not decoded, any argument could be it.
  */
 function isPaid({ to: wanted }: Budget, facts: DecodedFields, { lists }: ApprovalPolicy): boolean {
   if (wanted === undefined) return true;
@@ -39,11 +40,14 @@ function isPaid({ to: wanted }: Budget, facts: DecodedFields, { lists }: Approva
   return [...recipients, facts.contract ?? []].flat().some((each) => allows(wanted, each, lists, asAddress));
 }
 
-/** This names an asset, but takes a signed payment back. */
+/** Cancelling a signed transfer authorisation names an asset, but pays nothing. */
 const isRevocation = ({ type, function: name }: DecodedFields): boolean =>
   type === 'CancelAuthorization' && name === 'cancelAuthorization';
 
-/** Returns what the parts that share one amount of attached coin pay in `asset`. */
+/**
+ * Returns what these calls pay in `asset`, or undefined if an amount is unknown. They all draw on the same
+ * attached coin, so the result is the larger of that coin and their payments, and not the sum of both.
+ */
 function unitsOfPurse(parts: readonly RequestPart[], asset: string, isCoin: boolean): bigint | undefined {
   let [paid, attached] = [0n, 0n];
   for (const { facts } of parts) {
@@ -55,7 +59,10 @@ function unitsOfPurse(parts: readonly RequestPart[], asset: string, isCoin: bool
   return larger(paid, attached);
 }
 
-/** Typed data of an old Safe names no chain. It counts for one asset of each symbol. */
+/**
+ * Typed data of an old Safe names no chain. So that it counts only once, it is charged to the budget's first
+ * asset with its symbol.
+ */
 const isOn = (chain: DecodedFields['chain'], asset: Asset, { assets }: Budget): boolean =>
   chain === undefined ? assets.find((each) => each.asset === asset.asset) === asset : chain === asset.chain;
 
@@ -85,7 +92,10 @@ function chargesOf(budget: Budget, policy: ApprovalPolicy, request: Judged['requ
   });
 }
 
-/** Of the transactions that replace each other, only the largest counts. */
+/**
+ * Returns what the charges add to the budget's total. Of transactions that replace each other, only the
+ * largest counts.
+ */
 function raiseOf({ name }: Budget, charges: readonly Charge[], { replaced }: Judged): bigint {
   const largest = new Map<ReplacedTotals, Map<string, bigint>>();
   let raise = 0n;
@@ -99,7 +109,7 @@ function raiseOf({ name }: Budget, charges: readonly Charge[], { replaced }: Jud
   return raise;
 }
 
-/** Returns why the budgets do not allow a request. The budget with the least room comes first. */
+/** Returns why the budgets do not allow a request. The budget with the least left comes first. */
 export function budgetFailures(policy: ApprovalPolicy, judged: Judged): ConditionFailure[] {
   const failures: ConditionFailure[] = [];
   for (const budget of policy.budgets) {
@@ -128,7 +138,10 @@ export function budgetFailures(policy: ApprovalPolicy, judged: Judged): Conditio
   return failures.sort(({ left: a = -1n }, { left: b = -1n }) => Number(a - b));
 }
 
-/** Returns what a request adds to the totals of budgets. A transaction with other fees adds nothing. */
+/**
+ * Returns what a request adds to the totals of budgets. A transaction that was signed before, and changes
+ * only its fees, adds nothing.
+ */
 export const budgetCounts = (policy: ApprovalPolicy, request: Judged['request']): SpendCount[] =>
   policy.budgets.flatMap((budget) =>
     chargesOf(budget, policy, request).flatMap(({ message, asset, units = 0n }): SpendCount[] => {

@@ -66,16 +66,15 @@ export const periodSum = (fact: TotalName, period: Period, description: string) 
       const { rule, totals, spent } = judged;
       const { [fact]: sum, counted } = totals();
       if (sum === undefined) return yield `the ${fact} is not known`;
-      // The request may replace transactions that `spent` includes. If it adds nothing, even a limit that was
-      // lowered below its total lets it pass.
+      // `spent` already includes the transactions that this request replaces, so only the increase counts. A
+      // request without an increase passes, even if the total is above a limit that has been lowered.
       const raise = sum - counted[fact];
       const total = raise + unitsOf(spent(rule.name, fact, period));
       if (raise > 0n && total > unitsOf(limit))
         yield `the ${fact} ${withUnit(sum, fact, judged)} would make ${withUnit(total, fact, judged)} ${periodText(period, rule)}, above the limit of ${withUnit(unitsOf(limit), fact, judged)}`;
     },
-    // `covers` says whether one rule allows everything that a second rule allows. `wide` is the first rule's
-    // limit. With any such limit the answer is no: the second rule counts its spending separately, and
-    // can still allow requests after that limit is used up.
+    // A rule with such a limit never allows everything that another rule allows. The other rule has its own
+    // totals, and can still allow requests after this limit is used up.
     covers: (wide) => wide === undefined,
   });
 

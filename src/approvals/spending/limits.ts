@@ -22,7 +22,6 @@ export function limitsOf({ perDay, feesPerDay, perMonth }: LimitFields): readonl
   return limits;
 }
 
-/** Whether the rule has spend totals. */
 export const hasLimit = (rule: LimitFields): boolean => limitsOf(rule).length > 0;
 
 /**

@@ -95,7 +95,7 @@ export function join(group: ReplacementGroup, member: ReplacementMember): void {
     members.unshift({ name: '', entries: countedOf({ members: members.splice(0, 2) }) });
 }
 
-/** Removes the entries of each account that is not counted. Returns undefined if no entry is left. */
+/** Removes the entries that the spend totals no longer include. Returns undefined if none is left. */
 function withoutUncounted(
   group: ReplacementGroup,
   isCounted: (entry: SpendEntry) => boolean,
@@ -192,8 +192,8 @@ export class Replacements {
   }
 
   /**
-   * Stores the groups that the file of the spend totals has kept. That file is written before a transaction
-   * is signed, so only the journal may have the signature.
+   * Stores the groups that were saved in `spending.json`. That file is written before a transaction is
+   * signed, so the journal's value of `signed` takes precedence.
    */
   restore(groups: readonly ReplacementGroup[]): void {
     this.store(groups.map((group) => ({ ...group, signed: this.signedOf(group.key) ?? group.signed })));

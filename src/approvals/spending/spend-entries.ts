@@ -1,6 +1,7 @@
 /**
  * The entries that make up the spend totals. An entry is the amount or fee that one quorum has signed under
- * one rule or budget in one time slot. A total belongs to a name and an asset.
+ * one rule or budget in one time slot. Entries with the same name, asset, period and quorum belong to the
+ * same *account*.
  */
 import { z } from 'zod';
 import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
@@ -29,7 +30,7 @@ export const PERIOD_MILLIS: Readonly<Record<Period, number>> = {
 const AHEAD_MILLIS = 60 * 60 * 1000;
 
 export const entrySchema = z.strictObject({
-  /** The name of the rule or budget, or the one in its field `totals`. */
+  /** The name of the rule or budget. If that has a field `totals`, this is the name given there. */
   rule: z.string(),
   /** See {@link assetIdOf}. Missing in entries from version 1 of `spending.json`, which match every asset. */
   asset: z.string().optional(),
@@ -90,8 +91,8 @@ export const liesInFuture = (entry: SpendEntry, time: number): boolean =>
 /**
  * Whether an entry counts at `time`. Normally it counts until {@link endOf}.
  *
- * If the entry has `noticed`, one of the times `until` and `noticed` came from a wrong clock. Nobody knows
- * which one. So the entry counts twice: for one period from `noticed`, and in the last period before its end.
+ * If the entry has `noticed`, either `until` or `noticed` came from a wrong clock, and nobody knows which. So
+ * the entry counts during two periods: the one that begins at `noticed`, and the last one before its end.
  */
 export const countsAt = (entry: SpendEntry, time: number): boolean =>
   time < endOf(entry) &&
@@ -115,8 +116,12 @@ const kindOf = ({ asset = '' }: SpendEntry): TotalKind =>
   asset.endsWith(SUFFIXES.fee) ? 'fee' : asset.endsWith(SUFFIXES.budget) ? 'budget' : 'amount';
 
 /**
- * Identifies what is counted. For Bitcoin that is the symbol, and for other fees the chain. For other amounts
- * it is the chain with its native coin, or with a token's address, so that a new symbol keeps the totals.
+ * Returns the id under which an asset is counted. Tokens are identified by address, so that renaming one does
+ * not reset its totals. The id consists of:
+ *
+ * - for Bitcoin, the symbol;
+ * - for fees on other chains, the chain;
+ * - for amounts on other chains, the chain and either its native coin or the token's address.
  */
 export function assetIdOf(
   { tokens }: ApprovalPolicy,
@@ -152,7 +157,6 @@ export function accountOf(policy: ApprovalPolicy, name: string, kind: TotalKind)
   return account;
 }
 
-/** Returns the keys of all totals that the policy limits. */
 export const totalKeysOf = memoized((policy: ApprovalPolicy): readonly TotalKey[] =>
   (['amount', 'fee', 'budget'] as const).flatMap((sum) =>
     [...accountsOf(policy, sum)].flatMap(([rule, { limits }]) =>
@@ -168,8 +172,8 @@ const hasAsset = ({ assets }: SpendAccount, { asset }: SpendEntry): boolean =>
   asset === undefined || assets.includes(asset);
 
 /**
- * Whether the entry is from version 0.5 or earlier, and no rule has its totals any more. That version has
- * told the approvers of a renaming that it then counts for every rule of its asset.
+ * Whether the entry was written by version 0.5 or earlier, for a rule that has since been renamed or removed.
+ * Such an entry counts for every rule of its asset, as those versions told the approvers of the change.
  */
 const isOrphan = (entry: SpendEntry, policy: ApprovalPolicy): boolean =>
   (entry.conditions !== undefined || entry.asset === undefined) &&
@@ -182,7 +186,6 @@ const isOrphan = (entry: SpendEntry, policy: ApprovalPolicy): boolean =>
 
 export const unitsIn = memoized(({ amount }: SpendEntry): bigint => unitsOf(amount));
 
-/** Returns the entries that count for a total. */
 export function entriesFor(
   entries: readonly SpendEntry[],
   policy: ApprovalPolicy,
@@ -215,7 +218,7 @@ function withChange(entries: readonly SpendEntry[], change: SpendEntry, sign: bi
   return units > 0n ? [...others, { ...change, amount: decimal(units, MAX_DECIMALS) }] : others;
 }
 
-/** Merges the entries that have the same time slot, and account. */
+/** Merges the entries that have the same time slot and account. */
 export const merged = (entries: readonly SpendEntry[]): readonly SpendEntry[] =>
   entries.reduce<readonly SpendEntry[]>((all, each) => withChange(all, each, 1n), []);
 

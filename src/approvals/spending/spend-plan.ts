@@ -29,12 +29,15 @@ export interface SpendPlan extends SpendChanges {
   readonly additions: readonly SpendAddition[];
   readonly groups: readonly ReplacementGroup[];
   /**
-   * By how much each request raises each total, with the id of the request. Only the largest amount in a
-   * group of replacements counts. So a payment of 5 that replaces a payment of 3 has a part of 2.
+   * Maps each increase of a total to the id of the request that causes it. A payment of 5 that replaces a
+   * payment of 3 is an increase of 2.
    *
-   * A part has a `digest` unless a transaction of the request has more inputs than its group has in common.
-   * Two quorums could then each sign a replacement that uses other inputs, and the chain would accept both.
-   * The same holds in a group with merged members, because it forgets their digests.
+   * An increase with a `digest` is a named part, which counts once even if several quorums sign the request.
+   * For a transaction with several inputs, the digest is left out in two cases:
+   *
+   * - The transaction has inputs that its group does not have in common. Two quorums could then sign
+   *   replacements with different inputs, and the chain would accept both.
+   * - The group has merged its oldest members, and so has forgotten their digests.
    */
   readonly parts: ReadonlyMap<SpendEntry, string>;
 }
@@ -114,12 +117,12 @@ function countedIn(counted: readonly SpendEntry[], entry: SpendEntry): bigint {
 }
 
 /**
- * Lowers the entry of a replacement by what is counted outside of its quorum's figure. `before` is what its
- * group has counted so far. There are two such cases:
+ * Lowers the entry of a replacement by what is already counted elsewhere for the original. `before` is what
+ * its group has counted so far. There are two cases:
  *
- * - The request proves that the same transaction was signed before with other fees. It then raises its group
- *   only by the difference of the fees.
- * - Version 0.4 has counted the original, without a quorum.
+ * - The request proves that the same transaction was signed before with other fees, possibly by another
+ *   quorum. Only the increase of the fee is added.
+ * - Version 0.4 has counted the original, in an entry without a quorum.
  */
 function discounted(entry: SpendEntry, count: RequestSpendCount, before: readonly SpendEntry[]): SpendEntry {
   if (count.signedFee === undefined && before.length === 0) return entry;

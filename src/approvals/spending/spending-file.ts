@@ -13,12 +13,12 @@ const VERSION = 5;
 
 export const folderIdField = z.string().regex(/^[0-9a-f]{16}$/);
 
-/** Tells a state folder from the earlier and later folders of the same party. */
+/** Distinguishes a state folder from the earlier and later folders of the same party. */
 const identitySchema = z.strictObject({
   id: folderIdField,
-  /** The time at which the folder got this id. It knows nothing certain about earlier payments. */
+  /** The time at which the folder got this id. Its totals may lack earlier payments. */
   since: z.int(),
-  /** Set if the folder got this id because it is an old copy. This is the peer that has proved that. */
+  /** The peer that proved this folder to be an old copy, if that is why it got a new id. */
   exposedBy: z.string().optional(),
 });
 export type FolderIdentity = Readonly<z.output<typeof identitySchema>>;

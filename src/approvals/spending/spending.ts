@@ -66,8 +66,8 @@ export interface CountedSpend {
    */
   readonly takeBack: (isKept?: (id: string) => boolean) => void;
   /**
-   * Call this when the session has ended. A request's named parts stay in the totals if `isNamed` returns
-   * true for it, and otherwise vanish with the next write.
+   * Call this when the session has ended. The named parts of a request are kept if `isNamed` returns true for
+   * it. The next write drops the others, but their amounts stay counted.
    */
   readonly ended: (isNamed: (id: string, digest: string) => boolean) => void;
 }
@@ -76,8 +76,9 @@ export interface CountedSpend {
 type Replacing = Pick<RequestSpendCount, 'consumes' | 'signedFee'>;
 
 /**
- * Whether a rule that needs nobody could never have allowed this payment. Such a rule must not speed it up,
- * because that could outbid a cancellation, or pass the fee ceiling, without the payment's approvers.
+ * Whether the rule needs no approvals, and the payment alone exceeds one of its limits. Another rule must
+ * then have allowed the payment, and this one must not raise its fees. Otherwise a requester could outbid a
+ * cancellation, or exceed the fee ceiling, without the payment's approvers.
  */
 function isBeyond({ rules }: ApprovalPolicy, name: string, message: RuleMessage): boolean {
   const rule = rules.find((each) => each.name === name);
@@ -93,7 +94,7 @@ export class Spending {
   /** Called after each write of the file. */
   changed: () => void = () => {};
   readonly replacements: Replacements;
-  /** The number that the totals had when they were loaded. */
+  /** The file's sequence number when it was loaded. */
   readonly numberAtStart: number;
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
   #stored: StoredTotals;
@@ -124,7 +125,7 @@ export class Spending {
     this.numberAtStart = stored.number;
     this.replacements.restore(unsynced);
     const unsigned = unrecorded.filter(({ id }) => isUnsigned(id));
-    // The outcomes of the sessions before the restart are unknown, so their parts keep their names.
+    // Sessions from before the restart may be retried with other signers, so their named parts are kept.
     this.#keptParts = stored.parts.filter((part) => !unsigned.some(({ digest }) => digest === part.digest));
     this.#takeBack(unsigned);
   }
@@ -135,8 +136,8 @@ export class Spending {
   }
 
   /**
-   * Writes the unchanged totals with the next number, and with `identity` if the state folder needs a new
-   * one. Throws `FILE` if the file cannot be written.
+   * Writes the unchanged totals with the next sequence number, and with `identity` if the state folder needs
+   * a new one. Throws `FILE` if the file cannot be written.
    */
   renumber(identity = this.#stored.identity): void {
     this.#write(this.#stored.entries, [], [], identity);
@@ -183,10 +184,13 @@ export class Spending {
   }
 
   /**
-   * Call this before a plan is judged. A replacement may use only some inputs of its group. The group's
-   * earlier transactions then must not count once with those of another quorum any more, because that quorum
-   * could sign a replacement with the other inputs. So they lose their named parts. Returns whether the plan
-   * has such a replacement. Throws `FILE` if that cannot be stored.
+   * Drops the named parts that `plan` makes unsafe. Call this before checking the plan against the limits.
+   *
+   * Suppose two quorums have signed the same Bitcoin transaction, and its named part makes it count once. If
+   * one quorum now signs a replacement with only some of the inputs, the other could sign one with the rest,
+   * and the chain would accept both. So the transaction must count for each quorum again.
+   *
+   * Returns whether the plan has such a replacement. Throws `FILE` if the file cannot be written.
    */
   unname(plan: SpendPlan): boolean {
     const digests = this.#dropPartsNarrowedBy(plan);

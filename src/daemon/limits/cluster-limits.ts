@@ -1,16 +1,9 @@
 /**
  * This folder makes the limits of approval rules hold for the whole cluster (docs/security/protocol.md §12).
- * Each party counts what it helps to sign, by quorum, and reports that to all others. Before a limited
- * payment, its signers ask all parties for their current figures.
+ * Each party counts what it helps to sign, by quorum, and reports that to all others. Before a payment that
+ * counts against a limit, its signers ask all parties for their current totals.
  *
- * - `figures.ts` computes the cluster's total from the figures of its parties, and `cluster-totals.ts` feeds
- *   it.
- * - `limit-exchange.ts` is the protocol between the parties, with the messages of `limit-messages.ts`.
- *   `reservations.ts` computes what a session reserves, and `quorum-labels.ts` how it names its signers.
- * - `report.ts`, `stored-reports.ts` and `report-keeper.ts` sign, store and relay the reports.
- * - `lost-witnesses.ts` says whom a recovered party waits for, and `limit-problems.ts` what `status` shows.
- *
- * This file connects those parts to the daemon.
+ * docs/reference/glossary.md defines the terms: spend report, figure, reservation and named part.
  */
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import {
@@ -45,12 +38,12 @@ import { covers, entriesOf, keysOf } from './reservations.js';
 const SAVE_MILLIS = 2_000;
 
 /**
- * An active party numbers its totals anew this often, even if it signs nothing that counts. Its peers can
- * then expose any copy of its state folder that is older.
+ * A party whose audit log grows raises the sequence number of its totals this often, even if they do not
+ * change. Its peers can then detect that it has been restored from an older copy of its state folder.
  */
 const RENUMBER_MILLIS = 60_000;
 
-/** The maximum number of limited sessions of one initiator. An honest one runs a quarter of that. */
+/** The maximum number of sessions with reservations per initiator. An honest one runs a quarter of that. */
 const MAX_SESSIONS = 16;
 
 export interface LimitsContext extends ReportContext {
@@ -70,8 +63,8 @@ export interface SigningSession {
 /** The amounts of one session. They stay reserved until they are counted, or until this is disposed. */
 export interface Reservation extends Disposable {
   /**
-   * Returns the step that adds the amounts to the spend totals on disk. Call it without an `await` in
-   * between. Throws {@link BusyError} if `counts` need more than was reserved.
+   * Returns a function that adds the amounts to the spend totals on disk. Call that function before the next
+   * `await`. Throws {@link BusyError} if `counts` need more than was reserved.
    */
   readonly prepare: (counts: readonly RequestSpendCount[]) => () => CountedSpend;
 }
@@ -86,12 +79,12 @@ export class ClusterLimits implements Disposable {
   readonly #sessionCounts = new Map<PartyName, number>();
   /** The peers that have sent all their statements, such as freezes. */
   readonly #withStatements = new Set<PartyName>();
-  /** Whether this party has told its peers that it applies rules. That is not so yet when it starts. */
+  /** Whether this party has told its peers that it decides by the approval policy. */
   #isAnnounced = false;
   /** A cache of `awaitedWitnesses`, which reads the list of all keys. */
   #awaited: readonly PartyName[] | undefined;
   #saveTimer: Disposable | undefined;
-  /** When the totals were last numbered anew, and the length of the audit log at that time. */
+  /** When `tick` last raised the sequence number, and the length of the audit log at that time. */
   #renumbered: { readonly millis: number; readonly records: number };
 
   /** `folder` is the state folder. Throws `FILE` if the spend totals or the reports in it cannot be used. */
@@ -122,7 +115,8 @@ export class ClusterLimits implements Disposable {
       time: () => boundsOf(clock).latest,
       send: (peer, message) => context.post(peer, 'limits', message),
       heard: (peer, report) => {
-        // A peer's question can arrive before this party has greeted anybody. The answer needs the report.
+        // A peer's question can arrive before the first `linkUp`, and the answer must carry this party's
+        // report.
         this.followMode();
         if (report !== undefined) this.keeper.stored.put(report);
         this.#noteWitness(peer);
@@ -206,7 +200,7 @@ export class ClusterLimits implements Disposable {
     this.#awaited = undefined;
   }
 
-  /** Tells the peers if this party has begun or ceased to apply rules. */
+  /** Tells the peers when this party starts or stops deciding by the approval policy. */
   followMode(): void {
     const appliesRules = this.#appliesRules;
     // The folder's id must be on the disk before a peer counts anything under it.
@@ -283,7 +277,7 @@ export class ClusterLimits implements Disposable {
       const cause = reservers.length > 0 ? `, with what ${reservers.join(', ')} has reserved` : '';
       return new BusyError(`the request would exceed a limit per ${key.period} of "${key.rule}"${cause}`);
     };
-    // A request has a limited number of attempts. While a peer keeps a limit reserved, begin none.
+    // A request has only so many attempts, so waste none while a peer keeps the rest of a limit reserved.
     const standing =
       initiator === self &&
       this.#problems.isBlocked &&
@@ -343,7 +337,8 @@ export class ClusterLimits implements Disposable {
   }
 
   #reports(): Report[] {
-    // A peer's own latest report is not among the stored ones if one with a higher number is.
+    // A peer that runs on an old copy sends reports with outdated numbers. They are not stored, but must
+    // count.
     const all = new Set([...this.keeper.stored.all, ...this.exchange.reports]);
     return [...all].filter((report) => !this.keeper.stored.isIgnored(report));
   }
@@ -353,7 +348,8 @@ export class ClusterLimits implements Disposable {
       return this.#appliesRules ? this.spending.stored.identity.id : undefined;
     const announced = this.exchange.folderOf(party);
     if (announced !== undefined) return announced ?? undefined;
-    // The report of a lost folder may have been relayed after that of its successor arrived.
+    // Sort by the age of the folder, because the report of a lost folder can arrive after that of the new
+    // one.
     const reports = this.keeper.stored.verified.filter((report) => report.party === party);
     return reports.sort((a, b) => a.since - b.since).at(-1)?.folder;
   }
@@ -393,9 +389,9 @@ export class ClusterLimits implements Disposable {
   }
 
   /**
-   * After a loss, records that `peer` has said all that it knows. A report can overtake the peer's
-   * statements. It must wait for them, because this party believes a former freeze of its own only from a
-   * peer that it has not heard yet.
+   * After this party has lost its state folder, records that `peer` has sent both its report and its
+   * statements. The report alone is not enough: once a peer is recorded, this party no longer accepts its own
+   * earlier freezes from that peer, and those are among the statements.
    */
   #noteWitness(peer: PartyName): void {
     const recovery = recoveryStateOf(this.#context.store);

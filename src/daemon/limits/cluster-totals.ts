@@ -48,9 +48,9 @@ export interface TotalOptions {
   /** Amounts that are not counted yet, by the party that has reserved them. */
   readonly reserved?: ReadonlyMap<PartyName, readonly SpendEntry[]> | undefined;
   /**
-   * The request at hand, and its signers. Its messages may have been counted in an earlier attempt, so they
-   * are taken out of the figures, and the caller adds them once. Only this party's own figure for the same
-   * signers keeps them, because that is the figure to which they would be added.
+   * The request that is being checked, and its signers. An earlier attempt may have counted its messages, so
+   * they are subtracted from the figures, and the caller adds them once. They stay in this party's own figure
+   * for the same signers, because signing again would add them to that figure a second time.
    */
   readonly atHand?: { readonly digest: () => string; readonly signers: readonly PartyName[] | undefined };
 }
@@ -61,7 +61,7 @@ export interface LimitUse {
   readonly used: bigint;
   /** Whether the limit counts as used up, because this party waits for reports after a loss. */
   readonly isUnknown: boolean;
-  /** The next time at which more is left, and by how much `used` has fallen then. */
+  /** The next time at which more of the limit becomes available, and by how much `used` falls until then. */
   readonly next: { readonly at: number; readonly freed: bigint } | undefined;
   readonly quorums: readonly QuorumFigure[];
 }
@@ -102,8 +102,8 @@ export class ClusterTotals {
       (end) => Math.ceil(end / CACHE_MILLIS) * CACHE_MILLIS,
     );
     const limit = limitOf(policy, key);
-    // More than the limit can be used, for example after it was lowered. Then the first amounts that stop
-    // counting free nothing.
+    // `used` can exceed the limit, for example after the limit was lowered. Nothing becomes available until
+    // it has fallen below the limit.
     const at = firstWhere(
       [...new Set(ends)].filter((end) => end > time).sort((a, b) => a - b),
       (end) => this.used(policy, key, end) < (used < limit ? used : limit),

@@ -1,9 +1,9 @@
 /**
  * Computes how much the whole cluster has signed under one limit, from what its parties report.
  *
- * Each party has a *figure* for each quorum in which it has signed. An honest member has counted all that its
- * quorum has signed, but nobody knows which member is honest. So the largest figure of each quorum counts,
- * and the cluster's total is the sum of those.
+ * A *figure* is the amount that one party has counted for one quorum of which it is a member. An honest
+ * member has counted all that its quorum has signed, but nobody knows which member is honest. So the largest
+ * figure of each quorum counts, and the cluster's total is the sum of those.
  */
 
 import { type SpendEntry, unitsIn } from '../../approvals/spending/spend-entries.js';
@@ -71,11 +71,11 @@ function claimsOf(folders: readonly FolderFigures[]): Map<string, Claim[]> {
 }
 
 /**
- * Sums the largest figure of each quorum. Messages that several quorums name are taken out of each figure
- * that names them, and then count once, with their largest amount.
+ * Sums the largest figure of each quorum. Messages that several quorums have signed count once: their named
+ * parts are subtracted from the figures, and the largest of those parts is added to the sum.
  *
- * A party that names messages falsely lowers only its own figure. The figure of an honest member stays. Nor
- * can it raise the total, because the result is at most the sum that takes no notice of names.
+ * False named parts do no harm. They lower only the liar's figure, and not that of an honest member. Nor can
+ * they raise the total, because it is capped at the plain sum of the largest figures.
  */
 function sumOf(quorums: readonly (readonly Figure[])[]): bigint {
   const firstNamedIn = new Map<string, readonly Figure[]>();
@@ -111,7 +111,7 @@ function sumOf(quorums: readonly (readonly Figure[])[]): bigint {
  */
 export const totalOf = (folders: readonly FolderFigures[]): bigint => sumOf([...claimsOf(folders).values()]);
 
-/** Whether `party` has this state folder today, and is heeded. Only then can it contradict a figure. */
+/** Whether `party` still uses this state folder, and is not ignored. Only then can it contradict a figure. */
 export type IsWitness = (party: PartyName, folder: string) => boolean;
 
 /** One quorum's share of the cluster's total. */
@@ -129,7 +129,7 @@ export interface QuorumFigure {
 
 const byUnits = (a: Figure, b: Figure): number => Number(b.units > a.units) - Number(b.units < a.units);
 
-/** Returns the share of each quorum. Of equal figures, this party's own is named. */
+/** Returns what each quorum adds to the total. Among equal figures, this party's own is shown. */
 export function breakdownOf(
   folders: readonly FolderFigures[],
   self: PartyName,

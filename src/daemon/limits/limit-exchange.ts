@@ -26,7 +26,7 @@ export const SILENT_MILLIS = 2_000;
 /** How long a signer waits at its gate for the answers and verdicts of the other signers. */
 const SIGNER_MILLIS = 30_000;
 
-/** How long a changed report, or an answer to a signer, may wait for a message that carries it along. */
+/** How long a changed report, or an answer to a signer, is held back to be sent with the next message. */
 export const DELAY_MILLIS = 250;
 
 export interface ExchangeOptions {
@@ -38,7 +38,7 @@ export interface ExchangeOptions {
   readonly isIgnored: (peer: PartyName) => boolean;
   /** The id of this party's state folder, and its report. Both are undefined if it applies no rules. */
   readonly own: () => { readonly folder: string | undefined; readonly report: Report | undefined };
-  /** The latest time that it could be. */
+  /** An upper bound of the current time. */
   readonly time: () => number;
   readonly send: (peer: PartyName, message: LimitsMessage) => void;
   /** Called with each valid message, before it has any effect on a session. `report` is set if it is new. */
@@ -61,7 +61,7 @@ interface OpenSession extends LimitedSession {
   readonly timer: Disposable;
   /** The session as it is listed for the peers. It has no reserved amounts once it is refused or counted. */
   listed: ListedSession;
-  /** Set once the session waits only for its signers. */
+  /** Set after `SILENT_MILLIS`. From then on, the verdict needs only the answers of the signers. */
   isLate?: boolean;
   refusal?: BusyError | undefined;
 }
@@ -70,7 +70,7 @@ interface OpenSession extends LimitedSession {
 interface Peer {
   /** The peer's latest valid message. */
   latest?: LimitsMessage;
-  /** The latest report that the peer has sent itself. */
+  /** The latest report that came directly from the peer, and was not relayed. */
   report?: Report | undefined;
   /** The report that this party has sent last on the current connection. */
   sent?: Report | undefined;
@@ -92,7 +92,7 @@ export class LimitExchange {
     this.#asked = options.firstQuestion;
   }
 
-  /** The reports that the peers have sent themselves since this party started. */
+  /** The reports that came directly from their authors since this party started. */
   get reports(): Report[] {
     return [...this.#peers.values()].flatMap(({ report }) => report ?? []);
   }
@@ -118,15 +118,14 @@ export class LimitExchange {
     this.#judge();
   }
 
-  /** Sends this party's state to all peers. */
   announce(): void {
     this.#send(this.#options.connectedPeers());
   }
 
   /**
-   * Called when this party's report has changed. No limit depends on sending it soon, because every answer
-   * carries the latest report. The first change after a pause is sent at once, so that all parties show the
-   * new total. While payments follow each other, their questions carry the changes along.
+   * Sends this party's changed report. The first change after a pause goes out at once, so that all parties
+   * show the new total. Further changes wait for the next message, or for the next pause. The delay is safe,
+   * because every answer carries the latest report.
    */
   reportChanged(): void {
     const { clock, connectedPeers, own } = this.#options;
@@ -202,8 +201,8 @@ export class LimitExchange {
   }
 
   /**
-   * Ends the reservation of a session, because its amounts are about to be counted. The peers need no message
-   * for that, nor for {@link close}. They look at reservations only in fresh answers.
+   * Ends the reservation of a session, because its amounts are about to be counted. Neither this nor {@link
+   * close} sends a message: a peer asks for the current reservations before each verdict.
    */
   release(id: string): void {
     const session = this.#sessions.get(id);
@@ -288,8 +287,8 @@ export class LimitExchange {
   }
 
   /**
-   * Returns a peer's reservations, without that for the session `own`, which is added to this party's figure.
-   * The id alone does not identify it: a dishonest initiator can use one id with two quorums.
+   * Returns a peer's reservations. The session `own` is left out, because this party has reserved it too.
+   * Both id and quorum must match, since a dishonest initiator can use one id with two quorums.
    */
   #reservedBy(peer: PartyName, own?: LimitedSession): SpendEntry[] {
     const { sessions = [] } = this.#peer(peer).latest ?? {};

@@ -3,10 +3,10 @@ import type { FolderIdentity } from '../../approvals/spending/spending-file.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 
-/** How long an old copy is reported. That is long enough for an operator to see it after a weekend. */
+/** How long `status` warns of an old copy of the state folder. An operator still sees it after a weekend. */
 const OLD_COPY_MILLIS = 3 * 24 * 60 * 60_000;
 
-/** How long an obstacle is reported after a request has met it. Requests are reviewed every minute. */
+/** How long `status` warns after reservations have blocked a request. Requests are reviewed every minute. */
 const RECENT_MILLIS = 150_000;
 
 /** Honest parties reserve amounts only while they sign, which never blocks a limit for this long. */
@@ -30,7 +30,7 @@ export interface LimitState {
 
 export class LimitProblems {
   readonly #context: ProblemsContext;
-  /** Set while the reservations of peers have made every session fail, between two monotonic times. */
+  /** The current series of sessions that peers' reservations have blocked. The times are monotonic. */
   #blocked:
     | { readonly since: number; readonly latest: number; readonly by: readonly PartyName[] }
     | undefined;
@@ -40,8 +40,8 @@ export class LimitProblems {
   }
 
   /**
-   * Whether the reservations of peers have made every session fail for a long time. This lasts until the next
-   * verdict, because a request that has waited for hours pauses for minutes.
+   * Whether peers' reservations have blocked every session for at least `BLOCKED_MILLIS`. Only the next
+   * verdict resets this. It does not expire, because the attempts of an old request are minutes apart.
    */
   get isBlocked(): boolean {
     const blocked = this.#blocked;

@@ -17,11 +17,11 @@ export const forgottenAt = (lostAt: number, period: Period, zone?: string): numb
   period === 'day' ? lostAt + DAY_MILLIS + SLOT_MILLIS : monthOf(lostAt, zone).end;
 
 /**
- * Suppose that the peers that have not reported form a quorum with this party. That quorum could have signed
- * payments that no report so far includes, so all those peers are awaited.
+ * Returns the peers whose reports this party must wait for. If the peers that have not reported form a quorum
+ * with this party, they could have signed payments that no report so far includes.
  *
- * Nobody is awaited once all peers that were named with `backup recover --trust` have reported. Nor is a
- * party whose reports are `ignored`.
+ * The wait ends early once all peers that were named with `backup recover --trust` have reported. Parties
+ * that are `ignored` count as having reported.
  */
 export function awaitedWitnesses(store: Keystore, ignored: readonly PartyName[]): PartyName[] {
   const { folder: loss, trusted } = recoveryStateOf(store);

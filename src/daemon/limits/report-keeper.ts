@@ -82,8 +82,8 @@ export class ReportKeeper {
   }
 
   /**
-   * Relays the reports that `peer` lacks. A peer gets them once for each connection, as they can be large.
-   * The peer may have to take this party's word for a report, so only its author gets an ignored one.
+   * Relays the reports that `peer` lacks, once per connection because they can be large. A report that this
+   * party ignores goes only to its author: other peers might count it on this party's word.
    */
   serve(peer: PartyName, { held }: HeldReports): void {
     if (this.#served.has(peer)) return;
@@ -97,8 +97,9 @@ export class ReportKeeper {
   }
 
   /**
-   * Handles a report that `peer` has relayed. Only a current certificate verifies it, because a thief may
-   * have the key of a replaced one. Throws `FILE` if the folder is an old copy, and that cannot be recorded.
+   * Handles a report that `peer` has relayed. It counts as verified only under its author's current
+   * certificate, because the key of a replaced one may be stolen. Throws `FILE` if the report proves this
+   * state folder to be an old copy, and that cannot be recorded.
    */
   relayed(peer: PartyName, signed: SignedReport): 'ignored' | 'stored' | 'old copy' {
     const { self, identity, clock, store } = this.#context;
@@ -114,7 +115,8 @@ export class ReportKeeper {
     if (lines === undefined) return 'ignored';
     if (identity.verify(signed.signature, digestOf(signed)) !== 'current') {
       const via = [...signed.via.filter((name) => name !== peer), peer];
-      // Honest parties would otherwise pass an invented entry back and forth, and renew it each time.
+      // Drop expired and future entries. Honest parties would otherwise relay a forged entry back and forth,
+      // and extend its life each time.
       const live = [...lines].filter(
         ([, line]) => isLive(line, settled) && !liesInFuture(line.entry, latest),
       );

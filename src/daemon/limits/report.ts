@@ -46,15 +46,15 @@ export interface Report {
   readonly lines: ReadonlyMap<string, ReportedEntry>;
   /**
    * Empty if the report comes from its author, or if its signature was verified. Otherwise the report is
-   * *unverified*, and these parties have passed it on. Each of them may have invented it, along with the
-   * earlier names. The last is the peer that has sent it.
+   * *unverified*, and these parties have relayed it, in this order. Any of them could have forged the report,
+   * and the names before its own.
    */
   readonly via: readonly PartyName[];
 }
 
 export interface ReportedEntry {
   readonly entry: SpendEntry;
-  /** The entry counts no longer than this, whatever it says itself. */
+  /** The entry stops counting at this time, even if its `until` is later. */
   readonly latestEnd: number;
 }
 
@@ -115,7 +115,7 @@ export const digestOf = ({
     .update(JSON.stringify(['ecdsa-mpc spend report 1', folder, since, number, run, lines.toSorted()]))
     .digest();
 
-/** Maps the digests that a report names to the labels of the quorums that have signed those messages. */
+/** Maps the digest of each named part to the labels of the quorums that have signed its messages. */
 export const quorumsNaming = memoized(({ lines }: Report): ReadonlyMap<string, readonly string[]> => {
   const quorums = new Map<string, string[]>();
   for (const { entry } of lines.values())

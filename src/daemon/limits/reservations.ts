@@ -31,8 +31,9 @@ export function covers(reserved: readonly SpendEntry[], needed: readonly SpendEn
 }
 
 /**
- * Returns the totals that these entries raise. A limit judges nothing else, even if it is exceeded. `unnamed`
- * are amounts that may raise the cluster's total although they raise no entry (see `Spending.unname`).
+ * Returns the totals that these entries raise. Only their limits are checked, so another limit that is
+ * exceeded does not block the session. `unnamed` are amounts that raise no entry of this party, but may still
+ * raise the cluster's total (see `Spending.unname`).
  */
 export const keysOf = (
   policy: ApprovalPolicy,

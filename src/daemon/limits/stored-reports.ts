@@ -42,13 +42,16 @@ const HINT =
 export const isLive = ({ entry, latestEnd }: ReportedEntry, time: number): boolean =>
   time < latestEnd && countsAt(entry, time);
 
-/** The room for the unverified reports of one peer. At most 64 fit, however small they are. */
+/** The quota for the unverified reports from one peer. At most 64 fit, however small they are. */
 const UNVERIFIED_BYTES = 4 * MAX_REPORT_BYTES;
 const roomFor = ({ lines }: Report): number => Math.max(bytesOf(lines.keys()), UNVERIFIED_BYTES / 64);
 
 const isVerified = ({ via }: Report): boolean => via.length === 0;
 
-/** Whether `one` makes `other` useless: it is no older, and depends on no further party's honesty. */
+/**
+ * Whether `one` makes `other` redundant: it is at least as new, and each party that relayed it also relayed
+ * `other`.
+ */
 const supersedes = (one: Report, other: Report): boolean =>
   one.party === other.party &&
   one.folder === other.folder &&
@@ -108,8 +111,8 @@ export class StoredReports {
   }
 
   /**
-   * Keeps `report`, unless a later one of the same folder is known. That one must stay, because it proves
-   * that its author runs on an old copy. A party with too many folders displaces only its own oldest report.
+   * Stores `report`, unless a later one of the same folder is known. The later one must stay, as proof that
+   * its author now runs on an old copy. A party with too many folders evicts only its own oldest report.
    */
   put(report: Report): void {
     if (report.number < (this.find(report.party, report.folder)?.number ?? 0)) return;
@@ -121,9 +124,9 @@ export class StoredReports {
   }
 
   /**
-   * Keeps an unverified report, and returns whether it is new. It displaces only what the same peer has sent.
-   * Reports that have come the longest way go first, so that a third party's inventions cannot displace what
-   * that peer has verified.
+   * Stores an unverified report, and returns whether it is new. If the sender's quota is full, its reports
+   * with the most relayers are evicted first. A third party's forgeries thus cannot evict a report that the
+   * sender has verified.
    */
   putUnverified(report: Report): boolean {
     if (this.#reports.some((each) => supersedes(each, report))) return false;
@@ -142,9 +145,8 @@ export class StoredReports {
   }
 
   /**
-   * Drops the reports in which nothing counts any more at `time`. A folder of one of `parties` keeps its
-   * report until it has been replaced for longer than any period. That report shows that the folder has
-   * existed, and which number it has reached.
+   * Drops the reports whose entries have all expired at `time`. The verified reports of `parties` stay until
+   * a month after their state folder was replaced, because they are needed to detect an old copy of it.
    */
   prune(time: number, parties: readonly PartyName[]): void {
     const { verified } = this;
