@@ -21,7 +21,6 @@ export interface ClusterJson {
 export const clusterJsonOf = (text: string): ClusterJson =>
   parseJson(text, 'the cluster file') as ClusterJson;
 
-/** Describes the change of the signing policy, if there is one. */
 export function policyChange(before: ClusterConfig, after: ClusterConfig): string | undefined {
   const [from, to] = [before, after].map(({ policy }) => policyWords(formatPolicy(policy)));
   return from === to ? undefined : `the signing policy (threshold) of new keys, from "${from}" to "${to}"`;

@@ -46,7 +46,6 @@ function jsonOf(value: unknown): string {
   }
 }
 
-/** Converts a zod issue into a message and a hint for the user. */
 function describeIssue(issue: z.core.$ZodIssue, words: FileErrorTexts): ConfigProblem {
   const field = fieldName(issue.path) || 'the file';
   switch (issue.code) {

@@ -98,7 +98,6 @@ function proofText({ typ }: JsonObject, { htm, htu }: JsonObject): string {
   return ` as a DPoP proof for ${/^[A-Z]{1,20}$/.test(htm) ? htm : excerpt(htm)} ${quoted(htu, 120)}`;
 }
 
-/** Parses an unsigned JWT into its header and its claims. */
 function partsOf(message: Uint8Array): readonly [JsonObject, JsonObject] {
   const parts = utf8(message)?.split('.') ?? [];
   if (parts.length === 3 && /^[\w-]{43,}$/.test(parts[2]!))

@@ -14,7 +14,6 @@ import { isListed, type ProxyAddress } from './proxy-address.js';
 /** How long the proxy may take to open a tunnel. */
 export const TUNNEL_MILLIS = 10_000;
 
-/** Returns the proxy that is configured at the moment, if any. */
 export type CurrentProxy = () => HttpProxy | undefined;
 
 /** Callers report only the `code` of a connection error, so the code has the whole reason. */

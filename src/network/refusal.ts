@@ -45,7 +45,6 @@ export function decodeRefusal(body: Uint8Array): ConnectionRefusal | undefined {
 
 export const refusalOfPeer = (refusal: ConnectionRefusal): string => textsOf('its certificate')[refusal];
 
-/** Returns the text that this party shows when a peer refuses it. */
 export function refusalByPeer(refusal: ConnectionRefusal | undefined): string {
   const reason =
     refusal === undefined ? 'for an unknown reason' : textsOf("this party's certificate")[refusal];

@@ -57,7 +57,6 @@ function spanOf(text: string, path: JsonEditPath): JsonSpan | undefined {
 const spliced = (text: string, start: number, end: number, insert = ''): string =>
   text.slice(0, start) + insert + text.slice(end);
 
-/** Returns the indentation of the line that contains the position `at`. */
 const indentAt = (text: string, at: number): string =>
   /^[ \t]*/.exec(text.slice(text.lastIndexOf('\n', at) + 1, at))![0];
 

@@ -53,7 +53,6 @@ export type FreezeLifting = z.output<typeof liftingSchema>;
 
 export const textOfName = ({ key, person, id }: FreezeName): string => `${key} ${person} ${id}`;
 
-/** Returns the 32-byte challenge that the passkey signs for a freeze. */
 export function freezeChallenge({
   key,
   policy,

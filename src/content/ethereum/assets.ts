@@ -129,7 +129,6 @@ export const coinName = (chain: ChainId, listing?: ChainCatalog): string =>
 export const coins = (chain: number, wei: bigint, listing?: ChainCatalog): string =>
   `${marked('amount', decimal(wei, COIN_DECIMALS))} ${coinName(chain, listing)}`;
 
-/** Formats a gas price in gwei. */
 export const gwei = (wei: bigint): string => `${marked('amount', decimal(wei, 9))} gwei`;
 
 export const coinAmount = (wei: bigint): string => decimal(wei, COIN_DECIMALS);

@@ -28,7 +28,6 @@ export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
  */
 export const UNLISTED_ACCOUNT = 'an unlisted account';
 
-/** Returns the name of a listed token or contract. */
 function catalogName(address: string, { chain, context }: AddressContext): string | undefined {
   const name =
     tokenAt(context.tokens, chain, address)?.symbol ?? contractName(context.contracts, chain, address);

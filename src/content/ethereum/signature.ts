@@ -33,7 +33,6 @@ export interface FunctionSignature {
 }
 
 const MAX_DECLARATION = 8192;
-/** The maximum nesting depth of tuples and lists. */
 export const MAX_NESTING = 12;
 const MAX_NAME = 64;
 /** The maximum length of a fixed-size list. A longer list would not fit into a transaction. */

@@ -32,7 +32,6 @@ const MAX_DEPTH = 16;
  */
 const MAX_NUMBER_BYTES = 128;
 
-/** Returns the error for a part that is not valid DER. `what` names the part. */
 export const notDerError = (what: string): MpcError =>
   refusal(`${what} is not encoded in DER as X.509 describes it`, 'use an X.509 library for the encoding');
 

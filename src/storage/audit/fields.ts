@@ -11,7 +11,6 @@ import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 
 /** The maximum number of signatures, and of approvals, of one request. */
 export const MAX_ITEMS = 64;
-/** The maximum number of rows of a payment request. */
 export const MAX_ROWS = 1_000;
 
 const MAX_REASON = 500;

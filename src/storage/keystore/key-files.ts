@@ -224,7 +224,6 @@ export class KeyFiles implements Disposable {
     throw new MpcError('FILE', `${this.#shown(file)} does not exist`, { hint: hintFor(file) });
   }
 
-  /** Returns the error for a file whose content is not what it should be. */
   damaged(file: string, cause?: unknown): MpcError {
     return new MpcError(
       'FILE',

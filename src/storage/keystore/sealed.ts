@@ -36,7 +36,6 @@ export const FILE_VERSION = 3;
 export const SEALED_MAX_BYTES = 16 * 2 ** 20;
 /** The maximum number of bytes that encryption adds to the content. */
 const OVERHEAD = 256;
-/** The maximum size of a file's content. */
 export const CONTENT_MAX_BYTES = SEALED_MAX_BYTES - OVERHEAD;
 
 const NONCE_BYTES = 12;

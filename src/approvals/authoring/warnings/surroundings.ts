@@ -27,7 +27,6 @@ export interface Surroundings {
 
 export interface OwnNames {
   readonly party: PartyName;
-  /** Whether the party has a key with this name or id. */
   readonly hasKey: (key: string) => boolean;
   /** Returns the names of its keys. This takes long with many keys, so it is called only for a suggestion. */
   readonly keyNames: () => readonly string[];
