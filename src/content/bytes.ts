@@ -10,7 +10,6 @@ const MAX_HEX_BYTES = 1024;
 const MAX_TEXT_BYTES = 1024 * 1024;
 
 export const bytes: MessageType = {
-  about: 'any bytes',
   hash: 'SHA-256',
   curves: ['P-256', 'secp256k1', 'Ed25519'],
   anything: true,

@@ -7,7 +7,6 @@ import { HEX } from './forms.js';
 import { countOf, type MessageType, refusal, singleDigest } from './message-type.js';
 
 export const digest: MessageType = {
-  about: 'a raw 32-byte digest (blind signing): approvers cannot see the message',
   hash: 'none',
   anything: true,
   // Base64 is not accepted. A hex digest that was accidentally cut to 43 digits is also valid base64 for 32

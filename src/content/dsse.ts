@@ -53,7 +53,6 @@ const ENVELOPE: TextFormat = {
 };
 
 export const dsse: MessageType = {
-  about: 'an attestation (DSSE, in-toto) without its signature: `DSSEv1 …`',
   hash: 'SHA-256',
   forms: { fits: startsLikeDsse, texts: [ENVELOPE, BASE64, HEX] },
   signed: {

@@ -19,7 +19,6 @@ import {
 } from './message-type.js';
 
 export const jwt: MessageType = {
-  about: 'a JSON Web Token without its signature: base64url(header).base64url(claims)',
   hash: 'SHA-256',
   curves: ['P-256', 'secp256k1', 'Ed25519'],
   resembles: startsLikeToken,

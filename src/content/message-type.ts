@@ -329,8 +329,6 @@ export interface SignedForm {
 
 /** A message type: its properties, its decoder, and its input and output formats. */
 export interface MessageType {
-  /** A short description of the type's messages, for the help and the documentation. */
-  readonly about: string;
   readonly hash: HashName;
   /** The curves that support this type. Defaults to the ECDSA curves. */
   readonly curves?: readonly CurveName[] | undefined;

@@ -27,7 +27,6 @@ const VERSION = Uint8Array.of(0, 0, 0, 1);
 const HASHES: Readonly<Record<string, number>> = { sha256: 32, sha512: 64 };
 
 export const ssh: MessageType = {
-  about: 'what an ssh-agent is asked to sign: a login, or a signature of git or ssh-keygen',
   hash: 'SHA-256',
   curves: ['P-256', 'Ed25519'],
   // Do not decode the input from hex, base64 or another format. Tools such as ssh need a signature on exactly

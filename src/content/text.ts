@@ -9,7 +9,6 @@ const FOR_FILES =
   'sign a list of checksums of binary files (docs/integrations/releases.md), or use a key that signs the message type bytes';
 
 export const text: MessageType = {
-  about: 'a text in UTF-8',
   hash: 'SHA-256',
   curves: ['P-256', 'secp256k1', 'Ed25519'],
   forms: undefined,

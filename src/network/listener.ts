@@ -4,7 +4,7 @@
  * {@link UnauthenticatedConnections} drops connections that take too long to authenticate, and limits how
  * many may wait. That rarely affects a real party, which authenticates within milliseconds.
  */
-import type { AddressInfo, Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { TransportLimits } from './limits.js';
@@ -85,10 +85,6 @@ export class Listener {
   /** Drops the connections that are not authenticated yet. */
   dropUnauthenticated(reason: string): void {
     this.#unauthenticated.dropAll(reason);
-  }
-
-  get port(): number {
-    return (this.#server.address() as AddressInfo).port;
   }
 
   /** Stops listening, and drops all unauthenticated connections. The connections of parties stay open. */

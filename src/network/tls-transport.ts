@@ -119,10 +119,6 @@ export class TlsTransport implements Network {
     return this.#parties.map(({ name }) => name);
   }
 
-  get port(): number {
-    return this.#listener.port;
-  }
-
   /** The peers that are not connected, in the order of the cluster file. */
   get missing(): readonly PartyName[] {
     return this.parties.filter((name) => name !== this.self && !this.#link(name).up);

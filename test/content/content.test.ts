@@ -59,12 +59,11 @@ test('message types with the same hash can share a key only if their messages ca
 test('docs/reference/message-types.md lists every message type', () => {
   const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
   const rows = readFileSync(join(root, 'docs/reference/message-types.md'), 'utf8').matchAll(
-    /^\| `([a-z-]+)` \| (.*) \| (.*) \| (.*) \|$/gm,
+    /^\| `([a-z-]+)` \| .* \| (.*) \| (.*) \|$/gm,
   );
-  const listed = [...rows].map(([, name, about, hash, curves]) => [name, about, hash, curves]);
-  const kinds = Object.entries<MessageType>(MESSAGE_TYPES).map(([name, { about, hash, curves }]) => [
+  const listed = [...rows].map(([, name, hash, curves]) => [name, hash, curves]);
+  const kinds = Object.entries<MessageType>(MESSAGE_TYPES).map(([name, { hash, curves }]) => [
     name,
-    about,
     hash,
     curves?.join(', ') ?? 'P-256, secp256k1',
   ]);

@@ -75,7 +75,7 @@ test('listens on wildcard addresses, IPv6 addresses and host names', TIMEOUT, as
     const alice = await TestNode.start(cluster, 'alice', { parties: aliceAt(cluster, listen, port) });
     const bob = await TestNode.start(cluster, 'bob', { parties: aliceAt(cluster, dial, port) });
     await Promise.all([alice.ready(), bob.ready()]);
-    assert.equal(alice.transport.port, port);
+    assert.ok(bob.transport.peerFacts('alice').up);
     await closeAll(alice, bob);
   }
 });

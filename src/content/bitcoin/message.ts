@@ -27,7 +27,6 @@ const PREFIX = new TextEncoder().encode('\x18Bitcoin Signed Message:\n');
 const P2WPKH_HEADER = 39;
 
 export const bitcoinMessage: MessageType = {
-  about: 'a text, signed as Bitcoin wallets sign messages',
   hash: 'double SHA-256',
   curves: ['secp256k1'],
   forms: undefined,

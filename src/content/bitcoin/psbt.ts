@@ -19,7 +19,6 @@ const loadSigned = onDemand('chains', () => import('./signed.js'));
 const loadDecoder = onDemand('chains', () => import('./decode.js'));
 
 export const bitcoin: MessageType = {
-  about: 'a Bitcoin transaction as a PSBT',
   hash: 'double SHA-256',
   curves: ['secp256k1', 'BIP-340'],
   forms: {

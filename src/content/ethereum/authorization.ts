@@ -41,7 +41,6 @@ const JSON_FORM: TextFormat = {
 };
 
 export const ethereumAuthorization: MessageType = {
-  about: 'the delegation of an Ethereum account to a contract (EIP-7702)',
   hash: 'Keccak-256',
   curves: ['secp256k1'],
   forms: { fits: (message) => itemsOf(message) !== undefined, texts: [HEX, JSON_FORM] },

@@ -15,7 +15,6 @@ import { decodeLogin } from './login.js';
 export const walletSignature: SignedForm = { write: (_message, { next }) => `0x${toHex(next().ethereum)}` };
 
 export const ethereumMessage: MessageType = {
-  about: 'a text, signed as Ethereum wallets sign messages',
   hash: 'Keccak-256',
   curves: ['secp256k1'],
   // The input is never converted from an encoding such as hex. The text `0x1234` is signed as these six

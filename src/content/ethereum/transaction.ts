@@ -16,7 +16,6 @@ import { AUTHORIZATION } from './authorization.js';
 const loadTransactionDecoder = onDemand('chains', () => import('./decode-transaction.js'));
 
 export const ethereum: MessageType = {
-  about: 'an unsigned Ethereum transaction: type 2, 1 or 4, or legacy with chain id',
   hash: 'Keccak-256',
   curves: ['secp256k1'],
   forms: { fits: isEnvelope, texts: [HEX] },

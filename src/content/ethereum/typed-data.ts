@@ -54,7 +54,6 @@ const JSON_STRING: TextFormat = {
 };
 
 export const ethereumTypedData: MessageType = {
-  about: 'typed data (EIP-712), as the JSON that wallets are given',
   hash: 'Keccak-256',
   curves: ['secp256k1'],
   forms: { fits: looksTyped, texts: [TEXT, JSON_STRING] },

@@ -27,7 +27,6 @@ const BASE58: TextFormat = {
 };
 
 export const solana: MessageType = {
-  about: 'the message of a Solana transaction, legacy or version 0',
   hash: 'SHA-256',
   curves: ['Ed25519'],
   alone: true,

@@ -50,7 +50,6 @@ export const CERTIFICATE_LINE: TextFormat = {
 };
 
 export const sshCertificate: MessageType = {
-  about: 'an SSH certificate for a user or a host, without its signature',
   hash: 'SHA-256',
   curves: ['P-256', 'Ed25519'],
   forms: {

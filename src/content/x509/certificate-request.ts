@@ -56,7 +56,6 @@ const ATTRIBUTES: ExtensionDecoders = {
 };
 
 export const certificateRequest: MessageType = {
-  about: 'an unsigned CSR: the DER of a CertificationRequestInfo',
   hash: 'SHA-256',
   forms: inputFormatsOf('request'),
   signed: signedAs('CERTIFICATE REQUEST'),

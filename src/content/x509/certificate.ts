@@ -32,7 +32,6 @@ const UNIQUE_IDS = [
 const GENERALIZED_TIME = 0x18;
 
 export const certificate: MessageType = {
-  about: 'a certificate without its signature: the DER of a TBSCertificate',
   hash: 'SHA-256',
   forms: inputFormatsOf('certificate'),
   signed: signedAs('CERTIFICATE'),

@@ -37,7 +37,6 @@ const MAX_LIST_BYTES = 6 * 1024 * 1024;
 const WHAT = 'the revocation list';
 
 export const crl: MessageType = {
-  about: 'a revocation list without its signature: the DER of a TBSCertList',
   hash: 'SHA-256',
   forms: inputFormatsOf('revocation list'),
   signed: signedAs('X509 CRL'),

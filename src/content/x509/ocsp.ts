@@ -52,7 +52,6 @@ import { derText, elementOf, identifierOf, notDerError, TAGS } from './values.js
 const WHAT = 'the OCSP response';
 
 export const ocsp: MessageType = {
-  about: 'an OCSP response without its signature: the DER of a ResponseData',
   hash: 'SHA-256',
   forms: inputFormatsOf('OCSP response'),
   signed: signedOcspResponse,

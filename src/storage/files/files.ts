@@ -297,15 +297,13 @@ export const putInPlace = (
     return old;
   });
 
-/** Like {@link putInPlace}, but moves the file `from` to `path` instead of writing new contents. */
-export const moveInPlace = (from: string, path: string, preservedPath?: string): string | undefined =>
+/** Atomically moves the file `from` to `path`, replacing any existing file. Throws `FILE` if that fails. */
+export const moveInPlace = (from: string, path: string): void =>
   withFile(path, WRITE_HINT, () => {
     const owner = ownerFor(path);
     if (owner !== undefined) fs.lchownSync(from, owner.uid, owner.gid);
-    const old = preserveOldFile(path, preservedPath);
     fs.renameSync(from, path);
     syncFolder(dirname(path));
-    return old;
   });
 
 /**

@@ -68,7 +68,7 @@ test('setAside keeps the content, and refuses a name that is taken', () => {
   assert.deepEqual([readFileSync(path, 'utf8'), readFileSync(kept, 'utf8')], ['two', 'one']);
 });
 
-test('putInPlace and moveInPlace preserve the old file under a new name, or change nothing', () => {
+test('putInPlace preserves the old file or changes nothing, and moveInPlace replaces it', () => {
   const [path, kept, next] = ['current.pem', 'kept.pem', 'next.pem'].map((name) => join(folder, name)) as [
     string,
     string,
@@ -82,18 +82,10 @@ test('putInPlace and moveInPlace preserve the old file under a new name, or chan
     ['two', 'one'],
   );
   assert.throws(() => putInPlace(path, 'three', SECRET, kept), { message: `${kept} exists already` });
+  assert.equal(readFileSync(path, 'utf8'), 'two');
   writeFileSync(next, 'four');
-  assert.throws(() => moveInPlace(next, path, kept), { message: `${kept} exists already` });
-  assert.deepEqual(
-    [path, next].map((name) => readFileSync(name, 'utf8')),
-    ['two', 'four'],
-  );
-  rmSync(kept);
-  moveInPlace(next, path, kept);
-  assert.deepEqual(
-    [path, kept].map((name) => readFileSync(name, 'utf8')),
-    ['four', 'two'],
-  );
+  moveInPlace(next, path);
+  assert.equal(readFileSync(path, 'utf8'), 'four');
   assert.equal(existsSync(next), false);
   assert.throws(() => moveInPlace(next, path), { code: 'FILE' });
 });

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { moveInPlace, putInPlace, SECRET, setAside, writeNewFile } from '#src/storage/files/files.js';
+import { putInPlace, SECRET, setAside, writeNewFile } from '#src/storage/files/files.js';
 import {
   contents,
   openKeystore,
@@ -31,9 +31,7 @@ test('a new file is written, and never replaces another', () => {
 test('a replaced file is preserved under another name', () => {
   writeFileSync(path('current'), 'one');
   putInPlace(path('current'), 'two', SECRET, path('first'));
-  writeFileSync(path('next'), 'three');
-  moveInPlace(path('next'), path('current'), path('second'));
-  assert.deepEqual(read('current', 'first', 'second'), ['three', 'one', 'two']);
+  assert.deepEqual(read('current', 'first'), ['two', 'one']);
   assert.deepEqual(
     readdirSync(folder).filter((name) => name.endsWith('.tmp')),
     [],
