@@ -33,9 +33,6 @@ export function someOf(needed: number, names: readonly string[]): string {
   return needed === 1 ? joined(names, 'or') : `${needed} of ${names.length} (${joined(names)})`;
 }
 
-export const counted = (number: number, noun: string): string =>
-  `${number} ${noun}${number === 1 ? '' : 's'}`;
-
 export const withThousandsSeparators = (amount: string): string =>
   amount.replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 

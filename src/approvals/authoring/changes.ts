@@ -7,13 +7,14 @@ import { normalizedAddress } from '../../content/addresses.js';
 import type { Contract, ListedFunction } from '../../content/catalog.js';
 import { chainText } from '../../content/ethereum/assets.js';
 import type { DecodedMessage } from '../../content/message-type.js';
+import { countOf } from '../../content/message-type.js';
 import { shownName } from '../../content/names.js';
 import { consolesOf, listedOf } from '../checks.js';
 import type { ListItem } from '../lists.js';
 import { enrolmentId } from '../people/enrolments.js';
 import { ABILITIES, userOf, usersOf } from '../people/users.js';
 import type { ApprovalPolicy, approvalPolicySchema, Budget, Rule } from '../policy.js';
-import { capital, counted, inQuotes, joined, joinedAbridged, titled, word } from '../wording.js';
+import { capital, inQuotes, joined, joinedAbridged, titled, word } from '../wording.js';
 import {
   type ItemDifference,
   itemDifferences,
@@ -115,7 +116,7 @@ function passkeyHeadline(name: string, before: ApprovalPolicy, after: ApprovalPo
   const removed = without(idsOf(old), idsOf(next)).length;
   const parts = [
     ...(added === 0 ? [] : [`${added === 1 ? 'new passkey' : `${added} new passkeys`} for ${name}`]),
-    ...(removed === 0 ? [] : [`removes ${counted(removed, 'passkey')} of ${name}`]),
+    ...(removed === 0 ? [] : [`removes ${countOf(removed, 'passkey')} of ${name}`]),
   ];
   return parts.join(', and ') || undefined;
 }
@@ -207,7 +208,7 @@ const SECTIONS = {
       key: `${token.chain} ${token.symbol}`,
       title: `the token ${word(token.symbol)} on ${chainText(token.chain, policy)}`,
       value: token,
-      phrases: () => [`at ${token.address}`, `with ${counted(token.decimals, 'decimal')}`],
+      phrases: () => [`at ${token.address}`, `with ${countOf(token.decimals, 'decimal')}`],
     })),
   ),
   contracts: ofItems('contracts', (policy) =>
@@ -375,8 +376,8 @@ export function describeChange(
 ): Pick<DecodedMessage, 'summary' | 'fields' | 'marks'> {
   const headlines = changes.slice(0, 5).map(({ headline }) => headline);
   if (changes.length > headlines.length)
-    headlines.push(counted(changes.length - headlines.length, 'more change'));
-  const warned = warnings.length === 0 ? '' : ` (${counted(warnings.length, 'warning')})`;
+    headlines.push(countOf(changes.length - headlines.length, 'more change'));
+  const warned = warnings.length === 0 ? '' : ` (${countOf(warnings.length, 'warning')})`;
   return {
     summary: `policy change: ${headlines.join('; ') || 'changes nothing'}${warned}`,
     marks: changes.flatMap(({ is, headline }, at) =>

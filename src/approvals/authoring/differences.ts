@@ -2,7 +2,9 @@
  * Compares the items in one section of two approval policies, and describes each difference in words. The
  * sections are defined in changes.ts.
  */
-import { counted, inQuotes } from '../wording.js';
+
+import { countOf } from '../../content/message-type.js';
+import { inQuotes } from '../wording.js';
 
 /** One difference between two policies. */
 export interface ItemDifference {
@@ -132,7 +134,7 @@ export function* setDifferences(
       effects: () => effects(key, members, 'adds'),
     }));
   const many = (members: readonly string[]): string =>
-    members.length === 1 ? members[0]! : counted(members.length, noun === 'list' ? 'item' : 'member');
+    members.length === 1 ? members[0]! : countOf(members.length, noun === 'list' ? 'item' : 'member');
   const each = (members: readonly string[]): readonly string[] => (members.length === 1 ? [] : members);
   for (const [name, next] of after) {
     const old = before.get(name) ?? next;

@@ -7,6 +7,7 @@ import type { RuleOperation } from '../../config/operations.js';
 import { normalizedAddress } from '../../content/addresses.js';
 import { CLOCK_TOLERANCE, durationText } from '../../content/duration.js';
 import { chainText } from '../../content/ethereum/assets.js';
+import { countOf } from '../../content/message-type.js';
 import { shownName } from '../../content/names.js';
 import type { RiskFlag } from '../../content/risk-flags.js';
 import { approversOf, consolesOf, heldListsOf } from '../checks.js';
@@ -21,7 +22,6 @@ import { unitOf } from '../rules/limit-conditions.js';
 import { isPattern } from '../rules/name-patterns.js';
 import {
   capital,
-  counted,
   joined,
   joinedAbridged,
   someOf,
@@ -197,8 +197,8 @@ const CLAUSES = {
   type: is('the type'),
   names: matchesName('each name'),
   purposes: (purposes) => `each purpose of the certificate is ${either(purposes)}`,
-  days: (limit) => `what is signed is valid for at most ${counted(limit, 'day')}${TOLERANCE}`,
-  minutes: (limit) => `what is signed ends within ${counted(limit, 'minute')}${TOLERANCE}`,
+  days: (limit) => `what is signed is valid for at most ${countOf(limit, 'day')}${TOLERANCE}`,
+  minutes: (limit) => `what is signed ends within ${countOf(limit, 'minute')}${TOLERANCE}`,
   statuses: (statuses) => `each certificate is said to be ${either(statuses)}`,
   user: is('the user of the login'),
   host: matchesName('each server with the host key of the login'),

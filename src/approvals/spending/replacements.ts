@@ -16,9 +16,10 @@
 import { z } from 'zod';
 import { unitsOf } from '../../content/amount.js';
 import { signedOriginalSchema } from '../../content/signed-original.js';
-import { MpcError } from '../../core/errors.js';
+import { DAY_MILLIS } from '../../core/duration.js';
+import { unlessFileFails } from '../../storage/files/files.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
-import { DAY_MILLIS, entrySchema, isSameAccount, type SpendEntry } from './spend-entries.js';
+import { entrySchema, isSameAccount, type SpendEntry } from './spend-entries.js';
 
 /**
  * The maximum number of members (transactions) in a group. Beyond this number, the oldest members are merged
@@ -217,11 +218,6 @@ export class Replacements {
   }
 
   #read(key: string): ReplacementGroup | string | undefined {
-    try {
-      return this.#unsynced.get(key) ?? this.#table?.get(key);
-    } catch (error) {
-      if (error instanceof MpcError && error.code === 'FILE') return undefined;
-      throw error;
-    }
+    return this.#unsynced.get(key) ?? unlessFileFails(() => this.#table?.get(key));
   }
 }

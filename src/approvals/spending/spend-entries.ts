@@ -6,13 +6,12 @@
 import { z } from 'zod';
 import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import { coinOf } from '../../content/ethereum/assets.js';
+import { DAY_MILLIS } from '../../core/duration.js';
 import { invariant } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import type { TotalKind } from '../parts.js';
 import type { ApprovalPolicy, Budget, Rule } from '../policy.js';
 import { type Limit, limitsOf, type Period } from './limits.js';
-
-export const DAY_MILLIS = 24 * 60 * 60 * 1000;
 
 /** The length of a time slot for limits per day. For a limit per month, the slot is the whole month. */
 export const SLOT_MILLIS = 10 * 60 * 1000;

@@ -4,7 +4,8 @@
  * they have, this party's limits count as used up.
  */
 import { monthOf, type Period } from '../../approvals/spending/limits.js';
-import { DAY_MILLIS, SLOT_MILLIS } from '../../approvals/spending/spend-entries.js';
+import { SLOT_MILLIS } from '../../approvals/spending/spend-entries.js';
+import { DAY_MILLIS } from '../../core/duration.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';

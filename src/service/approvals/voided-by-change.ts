@@ -2,7 +2,8 @@
  * Says what a change of the approval policy would void. An approval counts only under the policy that it was
  * given under, and a proposal can replace only the policy that it names.
  */
-import { counted, joinedAbridged } from '../../approvals/wording.js';
+import { joinedAbridged } from '../../approvals/wording.js';
+import { countOf } from '../../content/message-type.js';
 import { legible } from '../../core/untrusted.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
@@ -36,5 +37,5 @@ export function voidedByChange(
   const more = affected.length - sentences.length;
   return more === 0
     ? sentences
-    : [...sentences, `this change also voids approvals or proposals in ${counted(more, 'more request')}`];
+    : [...sentences, `this change also voids approvals or proposals in ${countOf(more, 'more request')}`];
 }

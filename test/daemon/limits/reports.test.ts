@@ -2,8 +2,9 @@
 // copies of a state folder, and the size of what is stored.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DAY_MILLIS, SLOT_MILLIS } from '#src/approvals/spending/spend-entries.js';
+import { SLOT_MILLIS } from '#src/approvals/spending/spend-entries.js';
 import { SPENDING_FILE } from '#src/approvals/spending/spending-file.js';
+import { DAY_MILLIS } from '#src/core/duration.js';
 import type { QuorumFigure } from '#src/daemon/limits/figures.js';
 import { SILENT_MILLIS } from '#src/daemon/limits/limit-exchange.js';
 import { type LimitsMessage, MAX_FOLDERS, type SignedReport } from '#src/daemon/limits/limit-messages.js';

@@ -5,12 +5,14 @@
  * These warnings differ from party to party. That is safe, because they are only displayed: request ids and
  * approvals cover the text of a policy, and not its description.
  */
+
+import { countOf } from '../../../content/message-type.js';
 import type { PartyName } from '../../../core/errors.js';
 import { similarNames } from '../../../core/similar.js';
 import type { ApprovalPolicy, Rule } from '../../policy.js';
 import { evaluateApprovals } from '../../rules/rules.js';
 import type { TotalKey } from '../../spending/spend-entries.js';
-import { counted, joined, joinedAbridged, titled } from '../../wording.js';
+import { joined, joinedAbridged, titled } from '../../wording.js';
 
 /** What is known about the cluster where a policy is read. Each field is undefined if it is not known. */
 export interface Surroundings {
@@ -167,7 +169,7 @@ function* nameWarnings(policy: ApprovalPolicy, known: Surroundings): Generator<s
     if (++warnings <= MAX_NAME_WARNINGS) yield `${by} names the ${what} ${name}, which ${lack}: ${advice}`;
   }
   if (warnings > MAX_NAME_WARNINGS)
-    yield `this file has ${counted(warnings - MAX_NAME_WARNINGS, 'more unknown name')}`;
+    yield `this file has ${countOf(warnings - MAX_NAME_WARNINGS, 'more unknown name')}`;
 }
 
 const NO_NAMES: ReadonlySet<string> = new Set();
