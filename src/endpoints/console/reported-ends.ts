@@ -12,6 +12,7 @@ import type { Daemon } from '../../daemon/daemon.js';
 import type { EndListener } from '../../daemon/requests/participant.js';
 import { END_STATES, type EndState, NO_RECORD } from '../../daemon/requests/states.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
+import { endIn } from '../../storage/audit/request-end.js';
 
 const MAX_REMEMBERED = 10_000;
 
@@ -43,16 +44,16 @@ export class ReportedEnds implements EndListener {
 
   /** Called with each audit record, before it is written. */
   recording(record: AuditEvent): void {
-    const isRefusal = record.event === 'decided' && record.decision !== 'approved';
+    const end = endIn(record);
+    if (end === undefined || end.isInterrupted || end.state === 'done' || end.state === 'undecided') return;
     // A party records `PEER_ABORTED` when the initiator reports the end, so no further report will come.
-    const isOwnEnd = record.event === 'failed' && record.state && record.code !== 'PEER_ABORTED';
-    if (!isRefusal && !isOwnEnd) return;
+    if (end.code === 'PEER_ABORTED') return;
     const { self, audit } = this.#context;
-    const from = audit.unfinished().get(record.id)?.request.from;
+    const from = audit.unfinished().get(end.id)?.request.from;
     if (from === undefined || from === self) return;
     const table = tableOf(this.#context);
-    table.put(record.id, { from });
-    if (this.#awaited.set(record.id, from).size <= MAX_REMEMBERED) return;
+    table.put(end.id, { from });
+    if (this.#awaited.set(end.id, from).size <= MAX_REMEMBERED) return;
     const [oldest] = this.#awaited.keys();
     this.#awaited.delete(oldest!);
     table.delete(oldest!);

@@ -17,6 +17,7 @@ import { type ControlBody, MAX_REASON } from '../../daemon/control-messages.js';
 import { type EndState, NO_RECORD } from '../../daemon/requests/states.js';
 import { findRequest, wouldWaitForUnfreeze } from '../../service/open-requests.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
+import { endIn, type RecordedEnd } from '../../storage/audit/request-end.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import {
   aboutRequest,
@@ -113,43 +114,20 @@ export class ReportedRequests {
 
   /** Called with each audit record, before it is written. */
   recording(record: AuditEvent): void {
+    const end = endIn(record);
+    if (end !== undefined) this.#endedHere(end);
     switch (record.event) {
       case 'approval':
       case 'rejection':
         if (record.decision === 'rejected') this.#rejectedByApprover(record);
         return;
-      case 'decided': {
-        const { id, decision, by, reason } = record;
-        if (decision === 'approved') {
-          this.#approved(id);
-          return;
-        }
-        const refusal = outcome('rejected', reason);
-        // `rule` means that the request has failed a built-in check, for example because it is outdated.
-        // Nobody has decided to refuse it, so that is no news by itself.
-        if (by === 'rule') this.#endedHere(id, refusal, false);
-        else if (by === 'user')
-          this.#endedHere(id, { ...refusal, operator: this.#source.context.self }, true);
-        else this.#endedHere(id, { ...refusal, event: 'denied' }, true);
-        return;
-      }
-      case 'failed':
-        this.#endedHere(
-          record.id,
-          outcome(record.state ?? 'failed', record.reason),
-          record.state === 'rejected',
-        );
-        return;
-      case 'undecided':
-        this.#endedHere(record.id, outcome('undecided', record.reason), false);
-        return;
-      case 'done':
-        this.#endedHere(record.id, outcome('done'), false);
+      case 'decided':
+        if (record.decision === 'approved') this.#approved(record.id);
         return;
       case 'approval-policy':
       case 'unfreeze':
         // A change can reach a party that has refused it, or has missed its end.
-        if (record.request !== undefined) this.#endedHere(record.request, outcome('done'), false);
+        if (record.request !== undefined) this.#endedHere({ id: record.request, state: 'done' });
     }
   }
 
@@ -212,9 +190,15 @@ export class ReportedRequests {
     this.#options.announce(details);
   }
 
-  /** Handles the end of a request at this party. With `isNews`, it is posted even as the first message. */
-  #endedHere(id: string, { state, ...what }: Outcome, isNews: boolean): void {
+  #endedHere({ id, state, reason, refusedBy }: RecordedEnd): void {
     const { self, isUp } = this.#source.context;
+    // A refusal is posted even as the first message. But `rule` means that the request has failed a built-in
+    // check, for example because it is outdated. Nobody has decided to refuse it, so that is no news.
+    const isNews = state === 'rejected' && refusedBy !== 'rule';
+    const what: Omit<Outcome, 'state'> =
+      refusedBy === 'user'
+        ? { event: state, reason, operator: self }
+        : { event: isNews && refusedBy !== undefined ? 'denied' : state, reason };
     const from = this.#initiatorOf(id, isNews);
     if (from === undefined || this.#ended.has(id)) return;
     if (from === self || state === 'done') {

@@ -7,6 +7,7 @@
 import { unpackCalls } from '../audit/facts.js';
 import { clampedDate } from '../audit/fields.js';
 import type { AuditRecord } from '../audit/record.js';
+import { endIn, type RecordedEnd } from '../audit/request-end.js';
 import {
   HISTORY_VERSION,
   type HistoryLine,
@@ -19,10 +20,9 @@ import { paymentLineOf, withOutcomes } from './payments.js';
 
 type RecordOf<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
 type RequestRecord = RecordOf<'requested' | 'carried' | 'rejection'>;
-type RequestOutcome = Pick<StoredHistoryEntry, 'state' | 'code' | 'reason' | 'unneeded' | 'signatures'>;
 
 /** The data collected so far about a request that has not ended. */
-type EntryDraft = Omit<StoredHistoryEntry, keyof RequestOutcome | 'time'> &
+type EntryDraft = Omit<StoredHistoryEntry, Exclude<keyof RecordedEnd, 'id'> | 'time'> &
   Pick<HistoryLine, 'hasAllPayees'> & {
     readonly newName: string | undefined;
     readonly isAutomatic: boolean | undefined;
@@ -203,10 +203,10 @@ export class HistoryLineBuilder {
     draft.keyName ??= draft.key && this.#nameOf(draft.key);
     addApprover(draft, record);
     const reason = `${record.person} has rejected the request`;
-    return this.#end(draft, { state: 'rejected', code: 'REJECTED', reason }, record);
+    return this.#end(draft, { id: record.id, state: 'rejected', code: 'REJECTED', reason }, record);
   }
 
-  #end(draft: EntryDraft, end: RequestOutcome, { time, n, hash }: AuditRecord): NewRequestLine {
+  #end(draft: EntryDraft, end: RecordedEnd, { time, n, hash }: AuditRecord): NewRequestLine {
     const { id, key, messages, people } = draft;
     const isAgain = this.#mayBeRejected.get(id) !== undefined;
     const mayBeSigned = end.state === 'done' || end.state === 'undecided';
@@ -323,27 +323,10 @@ function addApprover(
   else if (decision === 'approved') draft.people = people.with(at, entry);
 }
 
-function endOf(record: AuditRecord, { people }: EntryDraft): RequestOutcome | undefined {
-  switch (record.event) {
-    case 'done':
-      return { state: 'done', unneeded: record.unneeded, signatures: record.signatures };
-    case 'signed':
-      return { state: 'done', signatures: record.signature === undefined ? undefined : [record.signature] };
-    case 'refreshed':
-    case 'generated':
-      return { state: 'done' };
-    case 'undecided':
-      return { state: 'undecided', code: 'UNDECIDED', reason: record.reason, unneeded: record.unneeded };
-    case 'decided':
-      return record.decision === 'rejected'
-        ? { state: 'rejected', code: 'REJECTED', reason: record.reason }
-        : undefined;
-    case 'failed': {
-      const { state, code, reason } = record;
-      const isRejected = code === 'REJECTED' || people?.some(({ decision }) => decision === 'rejected');
-      return { state: state ?? (isRejected ? 'rejected' : 'failed'), code, reason };
-    }
-    default:
-      return undefined;
-  }
+function endOf(record: AuditRecord, { people }: EntryDraft): RecordedEnd | undefined {
+  const end = endIn(record);
+  if (!end?.isInterrupted) return end;
+  // The record names no state, as in old logs. A rejection is final all the same.
+  const isRejected = end.code === 'REJECTED' || people?.some(({ decision }) => decision === 'rejected');
+  return isRejected ? { ...end, state: 'rejected' } : end;
 }
