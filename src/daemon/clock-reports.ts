@@ -9,6 +9,7 @@ import { timeField } from '../core/time-fields.js';
 import type { TransportLogger } from '../network/log.js';
 import type { DaemonContext } from './context.js';
 import type { ControlBody } from './control-messages.js';
+import { PeerStates } from './peer-states.js';
 import { AGREEMENT_MILLIS, SteadyClock } from './steady-clock.js';
 
 /**
@@ -25,12 +26,14 @@ export class ClockReports {
    * no reports.
    */
   readonly #clock: SteadyClock | undefined;
+  readonly #peers: PeerStates<'time'>;
   readonly #warnedOf = new Set<PartyName>();
   #steppedAt: number | undefined;
   #reportedAt: number;
 
   constructor(context: DaemonContext, logger: TransportLogger) {
     this.#context = context;
+    this.#peers = new PeerStates(context, 'time');
     this.#logger = logger;
     this.#clock = context.clock instanceof SteadyClock ? context.clock : undefined;
     this.#steppedAt = this.#clock?.system().steppedAt;
@@ -42,22 +45,26 @@ export class ClockReports {
    * minute old.
    */
   check(): void {
-    const { self, clock, isUp } = this.#context;
+    const { clock } = this.#context;
     const steppedAt = this.#clock?.system().steppedAt;
     const hasStepped = steppedAt !== this.#steppedAt;
 
     if (!hasStepped && clock.millis() - this.#reportedAt < REPORT_MILLIS) return;
     this.#steppedAt = steppedAt;
     this.#reportedAt = clock.millis();
-    for (const peer of partiesOf(this.#context.cluster)) {
-      if (this.differenceTo(peer) === undefined) this.#warnedOf.delete(peer);
-      if (peer !== self && isUp(peer)) this.report(peer, hasStepped);
-    }
+    for (const peer of this.#warnedOf) if (this.differenceTo(peer) === undefined) this.#warnedOf.delete(peer);
+    const time = this.#time();
+    if (time !== undefined)
+      this.#peers.broadcast(partiesOf(this.#context.cluster), { time, wantsAnswer: hasStepped });
   }
 
-  report(peer: PartyName, wantsAnswer = false): void {
-    const { data: time } = timeField.safeParse(this.#clock?.system().time);
-    if (time !== undefined) this.#context.post(peer, 'time', { time, wantsAnswer });
+  report(peer: PartyName): void {
+    const time = this.#time();
+    if (time !== undefined) this.#context.post(peer, 'time', { time, wantsAnswer: false });
+  }
+
+  #time(): number | undefined {
+    return timeField.safeParse(this.#clock?.system().time).data;
   }
 
   receiveReport(peer: PartyName, { time, wantsAnswer }: ControlBody<'time'>): void {

@@ -19,13 +19,13 @@ import type { Journal, JournalTable } from '../storage/journal/journal.js';
 import type { Keystore, PublicStore } from '../storage/keystore/keystore.js';
 import type { PaymentRows } from './approvals/payment-rows.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
-import type { ControlBody, ControlSubject } from './control-messages.js';
 import type { DiskWatch } from './disk-watch.js';
 import type { EarlierRejections } from './history/earlier-rejections.js';
 import type { EarlierRequests } from './history/earlier-requests.js';
 import type { KeptRequests } from './history/kept-requests.js';
 import type { Backups } from './keys/backups.js';
 import type { ClusterLimits } from './limits/cluster-limits.js';
+import type { PeerLinks } from './peer-states.js';
 import type { PipelineDepth } from './presignatures/pipeline-depth.js';
 import type { PresignaturePool } from './presignatures/pool.js';
 import type { Recording } from './recorder.js';
@@ -34,8 +34,7 @@ import type { RunningOperations } from './requests/running-operations.js';
 import type { StoredPartials } from './requests/stored-partials.js';
 import type { Statements } from './statements/statements.js';
 
-export interface DaemonContext extends Recording {
-  readonly self: PartyName;
+export interface DaemonContext extends Recording, PeerLinks {
   readonly cluster: ClusterConfig;
   readonly settings: Pick<Settings, 'requestTimeoutMillis' | 'keepResultsMillis' | 'presignatures'> &
     Partial<
@@ -68,8 +67,6 @@ export interface DaemonContext extends Recording {
   readonly pipelineDepth: PipelineDepth;
   readonly running: RunningOperations;
   readonly compute: Compute;
-  /** Whether `peer` is connected. */
-  readonly isUp: (peer: PartyName) => boolean;
   /**
    * For how much longer connections are expected back that have just been cut, as by a new certificate. It is
    * 0 if there are none.
@@ -83,11 +80,6 @@ export interface DaemonContext extends Recording {
    */
   readonly fingerprintOf: (party: PartyName) => string | undefined;
   readonly identity: PartyIdentity;
-  /**
-   * Sends a control message, which is a message between daemons outside of a protocol session. Does not throw
-   * if the send fails. Instead, the daemon is notified separately that the peer is lost.
-   */
-  readonly post: <S extends ControlSubject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
   /**
    * Calls `act`, which runs the protocol sessions of one operation. `kind` is the curve and the signing
    * policy of the key. The sessions are aborted when the operation times out or `signal` is aborted.

@@ -6,20 +6,21 @@
  */
 import type { PartyName } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
+import { type PeerLinks, PeerStates } from '../peer-states.js';
 
 /** For each connected peer, the hash of the approval policy that the peer says it has in force. */
 type Greetings = ReadonlyMap<PartyName, { readonly policy?: string | undefined }>;
 
 export class PolicyOffers {
-  readonly #context: Pick<DaemonContext, 'post' | 'policyApprovals'>;
+  readonly #context: Pick<DaemonContext, keyof PeerLinks | 'policyApprovals'>;
   readonly #greetings: Greetings;
   /** The policy text that this party's operator is offering. */
   #offeredText: string | undefined;
-  readonly #sent = new Map<PartyName, string | undefined>();
-  readonly #received = new Map<PartyName, string | undefined>();
+  readonly #peers: PeerStates<'policy-offer', string | undefined>;
 
-  constructor(context: Pick<DaemonContext, 'post' | 'policyApprovals'>, greetings: Greetings) {
+  constructor(context: Pick<DaemonContext, keyof PeerLinks | 'policyApprovals'>, greetings: Greetings) {
     this.#context = context;
+    this.#peers = new PeerStates(context, 'policy-offer');
     this.#greetings = greetings;
   }
 
@@ -32,23 +33,21 @@ export class PolicyOffers {
   /** Sends this party's current offer to `peer`, unless that offer was already sent. */
   send(peer: PartyName): void {
     const text = this.#offeredText ?? this.#inForceFor(peer);
-    if (text === this.#sent.get(peer)) return;
-    this.#sent.set(peer, text);
-    this.#context.post(peer, 'policy-offer', { text: text ?? null });
+    if (this.#peers.update(peer, text)) this.#context.post(peer, 'policy-offer', { text: text ?? null });
   }
 
   received(peer: PartyName, text: string | null): void {
-    this.#received.set(peer, text ?? undefined);
+    this.#peers.latest.set(peer, text ?? undefined);
   }
 
   /** Returns the policy text that `peer` is offering. */
   of(peer: PartyName): string | undefined {
-    return this.#received.get(peer);
+    return this.#peers.latest.get(peer);
   }
 
   lost(peer: PartyName): void {
-    this.#sent.delete(peer);
-    this.#received.delete(peer);
+    this.#peers.update(peer, undefined);
+    this.#peers.latest.delete(peer);
   }
 
   /**

@@ -6,6 +6,7 @@
  * Nothing is stored. Each new connection begins with the whole list, and only connected peers count.
  */
 import type { PartyName } from '../../core/errors.js';
+import { PeerStates } from '../peer-states.js';
 import { type KeyAccount, nonceNameOf } from './claim.js';
 import { type ClaimMessage, MAX_NONCES } from './claim-messages.js';
 import type { ClaimsContext } from './copies.js';
@@ -20,23 +21,22 @@ export class OtherNonces {
   readonly #holdersOf: (key: string) => readonly PartyName[];
   /** The names of this party's nonces, by key. */
   readonly #own = new Map<string, Set<string>>();
-  readonly #ofPeers = new Map<PartyName, Set<string>>();
+  readonly #peers: PeerStates<'nonces', Set<string>>;
 
   constructor(context: Context, holdersOf: (key: string) => readonly PartyName[]) {
     this.#context = context;
+    this.#peers = new PeerStates(context, 'nonces');
     this.#holdersOf = holdersOf;
   }
 
   /** Records whether this party uses the nonce, and tells the holders if that is news. */
   set(account: KeyAccount, nonce: string, isUsed: boolean): void {
-    const { self, isUp, post } = this.#context;
     const name = nonceNameOf(account, nonce);
     const own = this.#own.get(account.key) ?? new Set();
     if (own.has(name) === isUsed) return;
     if (isUsed) this.#own.set(account.key, own.add(name));
     else own.delete(name);
-    for (const peer of this.#holdersOf(account.key))
-      if (peer !== self && isUp(peer)) post(peer, 'nonces', { names: [name], are: isUsed ? 'used' : 'free' });
+    this.#peers.broadcast(this.#holdersOf(account.key), { names: [name], are: isUsed ? 'used' : 'free' });
   }
 
   /** Returns the peer that uses the nonce. */
@@ -45,7 +45,7 @@ export class OtherNonces {
     const name = nonceNameOf(account, nonce);
     const isHeeded = (peer: PartyName): boolean =>
       isUp(peer) && !limits.ignored.includes(peer) && this.#holdersOf(account.key).includes(peer);
-    return [...this.#ofPeers].find(([peer, names]) => names.has(name) && isHeeded(peer))?.[0];
+    return [...this.#peers.latest].find(([peer, names]) => names.has(name) && isHeeded(peer))?.[0];
   }
 
   /** The peer may have missed changes. After a restart of this party, it has dropped the list by itself. */
@@ -53,11 +53,11 @@ export class OtherNonces {
     const shared = [...this.#own].filter(([key]) => this.#holdersOf(key).includes(peer));
     if (shared.length === 0) return;
     const names = shared.flatMap(([, own]) => [...own]);
-    for (let at = 0; at === 0 || at < names.length; at += MAX_NONCES)
-      this.#context.post(peer, 'nonces', {
-        names: names.slice(at, at + MAX_NONCES),
-        are: at === 0 ? 'all' : 'used',
-      });
+    if (names.length === 0) this.#context.post(peer, 'nonces', { names, are: 'all' });
+    this.#peers.sendList(peer, names, MAX_NONCES, (names, isFirst) => ({
+      names,
+      are: isFirst ? 'all' : 'used',
+    }));
   }
 
   /** A resharing may have added holders that are connected already. */
@@ -68,12 +68,12 @@ export class OtherNonces {
   }
 
   lost(peer: PartyName): void {
-    this.#ofPeers.delete(peer);
+    this.#peers.latest.delete(peer);
   }
 
   received(peer: PartyName, { names, are }: ClaimMessage<'nonces'>): void {
-    const kept = (are === 'all' ? undefined : this.#ofPeers.get(peer)) ?? new Set();
-    this.#ofPeers.set(peer, kept);
+    const kept = (are === 'all' ? undefined : this.#peers.latest.get(peer)) ?? new Set();
+    this.#peers.latest.set(peer, kept);
     for (const name of names)
       if (are === 'free') kept.delete(name);
       else if (kept.size < MAX_KEPT_NONCES) kept.add(name);

@@ -14,6 +14,7 @@ import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_EPOCHS } from '../control-messages.js';
+import { PeerStates } from '../peer-states.js';
 
 type AttributeDifferencesContext = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
 type AttributeClaim = ControlBody<'attributes'>['keys'][number];
@@ -43,30 +44,23 @@ export class AttributeDifferences {
    * attributes when it arrived.
    */
   readonly #claims = new Map<string, Map<PartyName, AttributeClaim>>();
-  /** For each key id, the attributes and holders that were last announced to the peers. */
-  readonly #announced = new Map<string, string>();
+  readonly #peers: PeerStates<'attributes'>;
 
   constructor(context: AttributeDifferencesContext) {
     this.#context = context;
+    this.#peers = new PeerStates(context, 'attributes');
   }
 
   linkUp(peer: PartyName): void {
-    const { store, post } = this.#context;
     for (const claims of this.#claims.values()) claims.delete(peer);
-    const keys = store.list().filter((key) => holdersOf(key).includes(peer));
-    for (let at = 0; at < keys.length; at += MAX_EPOCHS)
-      post(peer, 'attributes', { isAnswer: false, keys: keys.slice(at, at + MAX_EPOCHS).map(claimOf) });
+    const keys = this.#context.store.list().filter((key) => holdersOf(key).includes(peer));
+    this.#peers.sendList(peer, keys.map(claimOf), MAX_EPOCHS, (keys) => ({ isAnswer: false, keys }));
   }
 
   changed(keyId: Uint8Array): void {
-    const { self, store, isUp, post } = this.#context;
-    const [key] = store.list([keyId]);
-    if (key === undefined) return;
-    const text = JSON.stringify([key.terms, holdersOf(key)]);
-    if (this.#announced.get(printId(keyId)) === text) return;
-    this.#announced.set(printId(keyId), text);
-    for (const peer of holdersOf(key))
-      if (peer !== self && isUp(peer)) post(peer, 'attributes', { isAnswer: false, keys: [claimOf(key)] });
+    const [key] = this.#context.store.list([keyId]);
+    if (key !== undefined && this.#peers.update(printId(keyId), [key.terms, holdersOf(key)]))
+      this.#peers.broadcast(holdersOf(key), { isAnswer: false, keys: [claimOf(key)] });
   }
 
   /**

@@ -10,6 +10,7 @@ import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_BACKED_UP } from '../control-messages.js';
+import { PeerStates } from '../peer-states.js';
 
 type BackedUpShare = ControlBody<'backed-up'>['shares'][number];
 export type BackupFolderState = ControlBody<'backed-up'>['folder'];
@@ -24,7 +25,7 @@ export interface MissingBackups {
 export class BackupCoverage {
   readonly #context: CoverageContext;
   /** What the peers have last reported as backed up: peer → key id (hex) → id of the sharing (`shid`). */
-  readonly #reported = new Map<PartyName, Map<string, Uint8Array>>();
+  readonly #peers: PeerStates<'backed-up', Map<string, Uint8Array>>;
   readonly #folders = new Map<PartyName, BackupFolderState>();
   /** The peers to which this party has sent the state of its backup folder (`#folder`). */
   readonly #informed = new Set<PartyName>();
@@ -32,6 +33,7 @@ export class BackupCoverage {
 
   constructor(context: CoverageContext) {
     this.#context = context;
+    this.#peers = new PeerStates(context, 'backed-up');
   }
 
   /** Returns those of `keys` that have at least one holder with no known backup of its current share. */
@@ -41,7 +43,7 @@ export class BackupCoverage {
       const { parties, shid } = inForce(key).sharing;
       const hasBackup = (party: PartyName): boolean => {
         if (party === this.#context.self) return this.#ownOf(key) !== undefined;
-        const reported = this.#reported.get(party)?.get(id);
+        const reported = this.#peers.latest.get(party)?.get(id);
         return reported !== undefined && equalBytes(reported, shid);
       };
       const missing = parties.filter((party) => !hasBackup(party));
@@ -76,11 +78,9 @@ export class BackupCoverage {
   }
 
   folderChanged(folder: BackupFolderState): void {
-    const { isUp, post } = this.#context;
     if (folder === this.#folder) return;
     this.#folder = folder;
-    for (const peer of this.#informed)
-      if (isUp(peer)) post(peer, 'backed-up', { anew: false, folder, shares: [] });
+    this.#peers.broadcast(this.#informed, { anew: false, folder, shares: [] });
   }
 
   /**
@@ -93,15 +93,9 @@ export class BackupCoverage {
       .filter((key) => inForce(key).sharing.parties.includes(peer))
       .flatMap((key) => this.#ownOf(key) ?? []);
     this.#informed.add(peer);
-    let at = 0;
-    do {
-      this.#context.post(peer, 'backed-up', {
-        folder: this.#folder,
-        anew: at === 0,
-        shares: shares.slice(at, at + MAX_BACKED_UP),
-      });
-      at += MAX_BACKED_UP;
-    } while (at < shares.length);
+    const folder = this.#folder;
+    if (shares.length === 0) this.#context.post(peer, 'backed-up', { folder, anew: true, shares });
+    this.#peers.sendList(peer, shares, MAX_BACKED_UP, (shares, anew) => ({ folder, anew, shares }));
   }
 
   /**
@@ -109,13 +103,11 @@ export class BackupCoverage {
    * backed up, notifies the other holders.
    */
   changed(keyId: Uint8Array): void {
-    const { store, self, isUp, post } = this.#context;
-    const [key] = store.list([keyId]);
+    const [key] = this.#context.store.list([keyId]);
     const own = key && this.#ownOf(key);
     if (own === undefined) return;
-    for (const peer of inForce(key!).sharing.parties)
-      if (peer !== self && isUp(peer))
-        post(peer, 'backed-up', { folder: this.#folder, anew: false, shares: [own] });
+    const { parties } = inForce(key!).sharing;
+    this.#peers.broadcast(parties, { folder: this.#folder, anew: false, shares: [own] });
   }
 
   /**
@@ -125,8 +117,8 @@ export class BackupCoverage {
    */
   received(peer: PartyName, { anew, folder, shares }: ControlBody<'backed-up'>): void {
     this.#folders.set(peer, folder);
-    const known = (anew ? undefined : this.#reported.get(peer)) ?? new Map<string, Uint8Array>();
-    this.#reported.set(peer, known);
+    const known = (anew ? undefined : this.#peers.latest.get(peer)) ?? new Map<string, Uint8Array>();
+    this.#peers.latest.set(peer, known);
     for (const { key: keyId, shid } of shares) {
       const [key] = this.#context.store.list([keyId]);
       const isShared = key?.sharings.some(

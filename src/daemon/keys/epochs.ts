@@ -5,6 +5,7 @@
  * does not make another one stale by its epoch alone: see `recovered-shares.ts`.
  */
 import { fromHex } from '../../core/bytes.js';
+import { getOrInsert } from '../../core/collections.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied, MAX_PARTIES } from '../../crypto/access/policy.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
@@ -14,6 +15,7 @@ import { unlessFileFails } from '../../storage/files/files.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_EPOCHS } from '../control-messages.js';
+import { PeerStates } from '../peer-states.js';
 import { abandonedHint, areBelieved } from './recovered-shares.js';
 
 type EpochsContext = Pick<DaemonContext, 'self' | 'cluster' | 'store' | 'isUp' | 'post'>;
@@ -44,42 +46,34 @@ export class Epochs {
    * The peers' claims, by peer and then by key id in hex. A claim is stored only if it did not match this
    * party's shares when it arrived.
    */
-  readonly #claims = new Map<PartyName, Map<string, Omit<EpochClaim, 'key'>>>();
-  /** The epochs that were last announced to the holders after a change, keyed by key id in hex. */
-  readonly #announced = new Map<string, string>();
+  readonly #peers: PeerStates<'epochs', Map<string, Omit<EpochClaim, 'key'>>>;
 
   constructor(context: EpochsContext) {
     this.#context = context;
+    this.#peers = new PeerStates(context, 'epochs');
   }
 
   linkUp(peer: PartyName): void {
     const keys = this.#context.store
       .list()
-      .filter((key) => isInUse(key) && inForce(key).sharing.parties.includes(peer));
-    for (let at = 0; at < keys.length; at += MAX_EPOCHS)
-      this.#context.post(peer, 'epochs', {
-        isAnswer: false,
-        keys: keys.slice(at, at + MAX_EPOCHS).map((key) => this.#claimOf(key)),
-      });
+      .filter((key) => isInUse(key) && inForce(key).sharing.parties.includes(peer))
+      .map((key) => this.#claimOf(key));
+    this.#peers.sendList(peer, keys, MAX_EPOCHS, (keys) => ({ isAnswer: false, keys }));
   }
 
   lost(peer: PartyName): void {
-    this.#claims.delete(peer);
+    this.#peers.latest.delete(peer);
   }
 
   /**
    * Called when this party's shares of the key may have changed. Sends the new epochs to the other holders.
    */
   changed(keyId: Uint8Array): void {
-    const { self, isUp, post } = this.#context;
     const key = this.#listed(keyId);
     if (key === undefined || !isInUse(key)) return;
     const claimed = this.#claimOf(key);
-    const text = JSON.stringify([claimed.held, claimed.recovered]);
-    if (this.#announced.get(printId(keyId)) === text) return;
-    this.#announced.set(printId(keyId), text);
-    for (const peer of inForce(key).sharing.parties)
-      if (peer !== self && isUp(peer)) post(peer, 'epochs', { isAnswer: false, keys: [claimed] });
+    if (this.#peers.update(printId(keyId), [claimed.held, claimed.recovered]))
+      this.#peers.broadcast(inForce(key).sharing.parties, { isAnswer: false, keys: [claimed] });
   }
 
   /**
@@ -88,8 +82,7 @@ export class Epochs {
    * party has are announced.
    */
   received(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
-    const claims = this.#claims.get(peer) ?? new Map<string, Omit<EpochClaim, 'key'>>();
-    this.#claims.set(peer, claims);
+    const claims = getOrInsert(this.#peers.latest, peer, () => new Map());
     const answers: EpochClaim[] = [];
     for (const { key: keyId, ...claim } of keys) {
       const key = this.#listed(keyId);
@@ -108,7 +101,7 @@ export class Epochs {
    * is the key id in hex.
    */
   differs(peer: PartyName, key: string): boolean {
-    const held = this.#claims.get(peer)?.get(key)?.held;
+    const held = this.#peers.latest.get(peer)?.get(key)?.held;
     if (held === undefined) return false;
     const own = epochRangeOf(this.#listed(fromHex(key)!));
     return isBehind(own, held) || isBehind(held, own);
@@ -116,7 +109,7 @@ export class Epochs {
 
   /** Whether {@link differs} is true for any key. */
   differsInAny(peer: PartyName): boolean {
-    const claims = this.#claims.get(peer);
+    const claims = this.#peers.latest.get(peer);
     for (const key of claims?.keys() ?? []) {
       if (this.differs(peer, key)) return true;
       claims?.delete(key);
@@ -130,13 +123,13 @@ export class Epochs {
    */
   stale(limit: number, isWanted: (key: string) => boolean = () => true): StaleShare[] {
     const found: StaleShare[] = [];
-    const ids = [...new Set([...this.#claims.values()].flatMap((claims) => [...claims.keys()]))];
+    const ids = [...new Set([...this.#peers.latest.values()].flatMap((claims) => [...claims.keys()]))];
     // Start with the keys that this party holds, and continue with the keys that the most peers report.
     // Otherwise one peer could fill the list with invented keys, and hide the real ones.
     const weightOf = (id: string): number =>
       this.#listed(fromHex(id)!)
         ? MAX_PARTIES
-        : [...this.#claims.values()].filter((each) => each.has(id)).length;
+        : [...this.#peers.latest.values()].filter((each) => each.has(id)).length;
     const weights = new Map(ids.map((id) => [id, weightOf(id)]));
     for (const id of ids.toSorted((a, b) => weights.get(b)! - weights.get(a)!)) {
       if (found.length >= limit) break;
@@ -154,7 +147,7 @@ export class Epochs {
    */
   checkOwn(id: string): void {
     const { self, store } = this.#context;
-    if (![...this.#claims.values()].some((claims) => claims.has(id))) return;
+    if (![...this.#peers.latest.values()].some((claims) => claims.has(id))) return;
     const own = this.#staleOf(id).find(({ party }) => party === self);
     const key = store.key(fromHex(id)!);
     if (own === undefined || key === undefined) return;
@@ -171,7 +164,7 @@ export class Epochs {
     const key = this.#listed(fromHex(id)!);
     if (key !== undefined && !isInUse(key)) return [];
     const own = epochRangeOf(key);
-    const claims = [...this.#claims].flatMap(([peer, byKey]) => {
+    const claims = [...this.#peers.latest].flatMap(([peer, byKey]) => {
       const claim = byKey.get(id);
       return claim === undefined ? [] : [{ peer, ...claim }];
     });

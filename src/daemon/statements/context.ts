@@ -15,12 +15,11 @@ import type { EventSink } from '../../party/events.js';
 import type { KeyRing } from '../../party/key-ring.js';
 import type { Journal } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
-import type { ControlBody, ControlSubject } from '../control-messages.js';
+import type { PeerLinks } from '../peer-states.js';
 import type { Recording } from '../recorder.js';
 import type { StatementOf } from './statement.js';
 
-export interface StatementsContext extends Recording {
-  readonly self: PartyName;
+export interface StatementsContext extends Recording, PeerLinks {
   readonly cluster: ClusterConfig;
   readonly settings: Parameters<typeof longestLifetimeOf>[0];
   readonly identity: PartyIdentity;
@@ -31,8 +30,6 @@ export interface StatementsContext extends Recording {
     readonly file: { readonly policy: ApprovalPolicy | undefined };
     readonly people: Enrolments;
   };
-  readonly isUp: (peer: PartyName) => boolean;
-  readonly post: <S extends ControlSubject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
   readonly emit: EventSink;
   readonly signal: AbortSignal;
   readonly clock: Clock;

@@ -8,6 +8,7 @@
  */
 import type { PartyName } from '../../core/errors.js';
 import type { ControlBody } from '../control-messages.js';
+import { PeerStates } from '../peer-states.js';
 import { peersIn, type StatementsContext } from './context.js';
 import type { Prohibitions } from './prohibitions.js';
 import { MAX_REPORTED } from './statement.js';
@@ -17,17 +18,16 @@ type SuspensionReport = ControlBody<'suspended'>;
 export class SuspensionReports {
   readonly #context: StatementsContext;
   readonly #prohibitions: Prohibitions;
-  readonly #received = new Map<PartyName, SuspensionReport>();
-  /** The last report that was sent to each peer, as JSON. */
-  readonly #sent = new Map<PartyName, string>();
+  readonly #peers: PeerStates<'suspended', SuspensionReport>;
 
   constructor(context: StatementsContext, prohibitions: Prohibitions) {
     this.#context = context;
+    this.#peers = new PeerStates(context, 'suspended');
     this.#prohibitions = prohibitions;
   }
 
   linkUp(peer: PartyName): void {
-    this.#sent.delete(peer);
+    this.#peers.update(peer, undefined);
     this.#sendReport(peer);
   }
 
@@ -40,11 +40,11 @@ export class SuspensionReports {
   }
 
   received(peer: PartyName, report: SuspensionReport): void {
-    this.#received.set(peer, report);
+    this.#peers.latest.set(peer, report);
   }
 
   lost(peer: PartyName): void {
-    this.#received.delete(peer);
+    this.#peers.latest.delete(peer);
   }
 
   /**
@@ -66,7 +66,7 @@ export class SuspensionReports {
   }
 
   #reportOf(peer: PartyName): SuspensionReport | undefined {
-    return this.#context.isUp(peer) ? this.#received.get(peer) : undefined;
+    return this.#context.isUp(peer) ? this.#peers.latest.get(peer) : undefined;
   }
 
   #sendReport(peer: PartyName): void {
@@ -77,9 +77,6 @@ export class SuspensionReports {
       const isByPeer = prohibitions.authorsOf(person).every((author) => author === peer);
       (isByPeer ? report.byReceiver : report.byOthers).push(person);
     }
-    const text = JSON.stringify(report);
-    if (this.#sent.get(peer) === text) return;
-    this.#sent.set(peer, text);
-    this.#context.post(peer, 'suspended', report);
+    if (this.#peers.update(peer, report)) this.#context.post(peer, 'suspended', report);
   }
 }
