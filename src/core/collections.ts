@@ -8,3 +8,24 @@ export function getOrInsert<K, V>(map: Map<K, V>, key: K, create: () => NoInfer<
 /** An empty list has no slices. */
 export const slicesOf = <T>(items: readonly T[], size: number): T[][] =>
   Array.from({ length: Math.ceil(items.length / size) }, (_, n) => items.slice(n * size, (n + 1) * size));
+
+/** Items whose key is undefined are left out. */
+export function groupBy<T, K>(items: Iterable<T>, keyOf: (item: T) => K | undefined): Map<K, T[]> {
+  const groups = new Map<K, T[]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    if (key !== undefined) getOrInsert(groups, key, () => []).push(item);
+  }
+  return groups;
+}
+
+/** Returns the index from which `isReached` holds for all items, or the length if it holds for none. */
+export function bisect<T>(sorted: readonly T[], isReached: (item: T) => boolean): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (isReached(sorted[middle]!)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

@@ -3,6 +3,7 @@
  * slot.
  */
 import { whenAborted } from './abort-signal.js';
+import type { Clock } from './clock.js';
 
 export class Condition {
   readonly #waiting = new Set<() => void>();
@@ -39,6 +40,16 @@ export class Condition {
   /** Makes all waiters check their condition again. */
   changed(): void {
     for (const wake of [...this.#waiting]) wake();
+  }
+
+  /** Wakes all waiters after `millis`, so that a condition can include `isOver()`. */
+  deadline(clock: Pick<Clock, 'after'>, millis: number): Disposable & { isOver(): boolean } {
+    let isOver = false;
+    const timer = clock.after(millis, () => {
+      isOver = true;
+      this.changed();
+    });
+    return { isOver: () => isOver, [Symbol.dispose]: () => timer[Symbol.dispose]() };
   }
 
   #change(signal: AbortSignal): Promise<void> {

@@ -3,6 +3,8 @@
  * its time. A new connection begins with the whole state, so changes go only to the connected peers. Nothing
  * is stored on disk, and nothing that a peer reports is verified.
  */
+
+import { type ClusterConfig, partiesOf } from '../config/cluster.js';
 import { slicesOf } from '../core/collections.js';
 import type { PartyName } from '../core/errors.js';
 import type { ControlBody, ControlSubject } from './control-messages.js';
@@ -16,6 +18,10 @@ export interface PeerLinks {
    * if the send fails. Instead, the daemon is notified separately that the peer is lost.
    */
   readonly post: <S extends ControlSubject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
+}
+
+export function connectedPeers(context: Omit<PeerLinks, 'post'> & { cluster: ClusterConfig }): PartyName[] {
+  return partiesOf(context.cluster).filter((peer) => peer !== context.self && context.isUp(peer));
 }
 
 /** `State` is left out by an exchange that does not keep the reports by peer. */

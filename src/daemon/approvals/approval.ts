@@ -24,6 +24,7 @@
 import { type ApproveAlsoValue, isBatchOperation, ruleOperationOf } from '../../config/operations.js';
 import type { ApprovalCommand, ApprovalMode } from '../../config/settings.js';
 import { RISK_FLAG_NAMES, riskFlagsOf } from '../../content/risk-flags.js';
+import { getOrInsert } from '../../core/collections.js';
 import { Semaphore } from '../../core/condition.js';
 import { formatDuration } from '../../core/duration.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
@@ -144,8 +145,7 @@ function deciderOf(
       const semaphores = new Map<PartyName, Semaphore>();
       return async (request, signal) => {
         const { from } = request;
-        const own = semaphores.get(from) ?? new Semaphore(maxCommands ?? MAX_HOOK_PROCESSES);
-        semaphores.set(from, own);
+        const own = getOrInsert(semaphores, from, () => new Semaphore(maxCommands ?? MAX_HOOK_PROCESSES));
         using _place = await own.enter(signal);
         return await decideByCommand(mode, request, { environment, signal });
       };

@@ -14,22 +14,16 @@ import {
   type PolicyEvaluation,
   type VerifiedApproval,
 } from '../../approvals/rules/rules.js';
+import { groupBy } from '../../core/collections.js';
 import { memoized } from '../../core/memoized.js';
-import type { DecodedItem } from '../../party/operation.js';
 import type { ApprovalRequest } from './approval-request.js';
 import type { PaymentBasis } from './payment-rows.js';
 
 type Request = ApprovalRequest & KeyNames;
 
-const byAsset = memoized((messages: ApprovalRequest['messages']) => {
-  const groups = new Map<string, DecodedItem[]>();
-  for (const message of messages) {
-    const name = assetNameOf(message.facts);
-    if (!groups.has(name)) groups.set(name, []);
-    groups.get(name)!.push(message);
-  }
-  return groups;
-});
+const byAsset = memoized((messages: ApprovalRequest['messages']) =>
+  groupBy(messages, ({ facts }) => assetNameOf(facts)),
+);
 
 /** `given` are the approvals of the request or, for a signing of rows, those of its payment request. */
 export function evaluatePayments(

@@ -15,12 +15,14 @@ import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
+import { getOrInsert } from '../../core/collections.js';
 import { Semaphore } from '../../core/condition.js';
 import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import type { TransportLogger } from '../../network/log.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
+import { connectedPeers } from '../peer-states.js';
 import { PolicyOffers } from './offers.js';
 import type { PolicyChange } from './stored-changes.js';
 
@@ -101,7 +103,7 @@ export class ApprovalExchange {
     );
     options.context.policyApprovals.changed = () => {
       this.rulesNumber += 1;
-      for (const peer of this.#peersUp()) this.#greet(peer);
+      for (const peer of connectedPeers(this.#options.context)) this.#greet(peer);
     };
   }
 
@@ -170,7 +172,8 @@ export class ApprovalExchange {
   recoveryChanged(): void {
     const before = this.#isRecovering;
     this.#isRecovering = recoveryStateOf(this.#options.context.store).holdsAny;
-    if (before !== this.#isRecovering) for (const peer of this.#peersUp()) this.#greet(peer);
+    if (before !== this.#isRecovering)
+      for (const peer of connectedPeers(this.#options.context)) this.#greet(peer);
   }
 
   /** Whether `peer` has a different approval policy and may still send a successor of this party's policy. */
@@ -236,7 +239,7 @@ export class ApprovalExchange {
   enrol(use: FirstUse): string {
     const { self, policyApprovals, post } = this.#options.context;
     const fingerprint = policyApprovals.enrol(self, use);
-    for (const peer of this.#peersUp()) post(peer, 'enrolment', use);
+    for (const peer of connectedPeers(this.#options.context)) post(peer, 'enrolment', use);
     return fingerprint;
   }
 
@@ -249,7 +252,7 @@ export class ApprovalExchange {
     const { policyApprovals, post } = this.#options.context;
     const fingerprints = fingerprintsIn(parseAcceptedPolicy(text, 'the rejected approval policy'));
     for (const use of policyApprovals.people.withdrawInvitations(new Set(fingerprints.keys())))
-      for (const peer of this.#peersUp()) post(peer, 'enrolment', use);
+      for (const peer of connectedPeers(this.#options.context)) post(peer, 'enrolment', use);
   }
 
   async greeted(peer: PartyName, greeting: ControlBody<'greeting'>): Promise<void> {
@@ -313,11 +316,6 @@ export class ApprovalExchange {
       if (policy === undefined || isMoving || use.proof.policy === policy) post(peer, 'enrolment', use);
   }
 
-  #peersUp(): readonly PartyName[] {
-    const { self, cluster, isUp } = this.#options.context;
-    return partiesOf(cluster).filter((peer) => peer !== self && isUp(peer));
-  }
-
   /**
    * Handles a peer that has a different approval policy. If the peer missed a change that is stored here,
    * sends that change. Otherwise sends this party's greeting again, because the peer may have a change that
@@ -365,8 +363,7 @@ export class ApprovalExchange {
    */
   async #inTurn(peer: PartyName, handle: () => void): Promise<void> {
     const { clock, signal } = this.#options.context;
-    const turns = this.#turns.get(peer) ?? new Semaphore(1);
-    this.#turns.set(peer, turns);
+    const turns = getOrInsert(this.#turns, peer, () => new Semaphore(1));
     const turn = await turns.enter(signal).catch(() => undefined);
     // The wait for the turn fails only if the daemon has stopped.
     if (turn === undefined) return;

@@ -9,6 +9,7 @@ import { BlockFile } from '../../storage/files/blocks.js';
 import { lineIn, type StoredHistoryEntry } from '../../storage/history/entry.js';
 import { unwrittenLines } from '../../storage/history/from-logs.js';
 import { monthFile, monthsIn, newestLine } from '../../storage/history/months.js';
+import { nameOfPayment } from '../../storage/history/payments.js';
 
 /** The history is read as far back as an id is kept, which is 400 days. */
 const MONTHS = 15;
@@ -33,20 +34,13 @@ interface LoggedPayments {
 export const asksToPay = (tag: Tag | undefined): tag is Tag =>
   tag !== undefined && tag.replaces === undefined && tag.request === undefined;
 
-const textOf = (key: string | undefined, path: string | undefined, { id }: Tag): string =>
-  `${key}/${path ?? ''} ${id}`;
-
 const rowsOf = ({ key, items, payments = [] }: LoggedPayments): (readonly [id: string, text: string])[] =>
   payments.flatMap((tag, at) =>
-    asksToPay(tag) ? [[tag.id, textOf(key, items?.[at]?.split(' ')[3], tag)]] : [],
+    asksToPay(tag) ? [[tag.id, nameOfPayment(key, items?.[at]?.split(' ')[3], tag.id)]] : [],
   );
 
 /** 96 bits of a request's id are too many for a requester to give two requests the same. */
 const numbersOf = (id: string): number[] => [0, 8, 16].map((at) => Number.parseInt(id.slice(at, at + 8), 16));
-
-function rethrow(error: unknown): never {
-  throw error;
-}
 
 export class EarlierRequests {
   readonly #index = new HashIndex(3);
@@ -89,7 +83,7 @@ export class EarlierRequests {
       for (const lines of this.#blocks()) {
         for (const { id, key, messages = [] } of lines)
           for (const { path, payment } of messages)
-            if (asksToPay(payment)) this.#index.add(textOf(key, path, payment), numbersOf(id));
+            if (asksToPay(payment)) this.#index.add(nameOfPayment(key, path, payment.id), numbersOf(id));
         if (++blocks > BLOCKS_AT_ONCE) await setImmediate(undefined, { signal: this.signal });
       }
       this.#history = 'read';
@@ -100,9 +94,9 @@ export class EarlierRequests {
 
   /** Lines move from the log to the files, so reading the log first misses none. */
   *#blocks(): Generator<Pick<StoredHistoryEntry, 'id' | 'key' | 'messages'>[]> {
-    for (const lines of unwrittenLines(this.folder, newestLine(this.folder, rethrow)))
+    for (const lines of unwrittenLines(this.folder, newestLine(this.folder)))
       yield lines.filter((line) => 'id' in line);
-    for (const month of monthsIn(this.folder, rethrow).slice(0, MONTHS)) {
+    for (const month of monthsIn(this.folder).slice(0, MONTHS)) {
       using file = new BlockFile(monthFile(this.folder, month));
       for (const block of file.backwards())
         yield block

@@ -107,9 +107,7 @@ export class HistoryWriter {
 
   #findPosition(): HistoryPosition {
     const { folder, nameOf } = this.#options;
-    const newest = newestLine(folder, (error) => {
-      throw error;
-    });
+    const newest = newestLine(folder);
     return { follower: new LogFollower(folder, newest, nameOf), n: newest?.n ?? 0 };
   }
 

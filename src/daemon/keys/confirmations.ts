@@ -8,8 +8,8 @@
  * confirmation. One answer is not enough for a sharing that this party has recovered from a backup, if that
  * would replace a confirmed one: see `recovered-shares.ts`.
  */
-import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
+import { getOrInsert } from '../../core/collections.js';
 import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { withHint } from '../../core/with-hint.js';
@@ -23,6 +23,7 @@ import type { ConfirmedSharing, ListedKey, StoredKey } from '../../storage/keyst
 import { BusyError } from '../busy-error.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
+import { connectedPeers } from '../peer-states.js';
 import { areBelieved } from './recovered-shares.js';
 
 type ConfirmationsContext = Pick<
@@ -100,7 +101,7 @@ export class Confirmations {
   ended(key: string | undefined): void {
     const [stored] = key === undefined ? [] : this.#context.store.list([fromHex(key)!]);
     if (stored !== undefined && lacksConfirmation(stored))
-      for (const peer of this.#peersUp()) this.#ask(peer, stored);
+      for (const peer of connectedPeers(this.#context)) this.#ask(peer, stored);
   }
 
   /**
@@ -115,11 +116,8 @@ export class Confirmations {
       if (lastConfirmed !== undefined && lastConfirmed.sharing.epoch >= above)
         this.#sendConfirmation(from, lastConfirmed);
       if (store.key(key) === undefined) return;
-      const askingPeers = this.#askingPeers.get(toHex(key)) ?? new Map();
-      this.#askingPeers.set(
-        toHex(key),
-        askingPeers.set(from, lastConfirmed && this.#answerId(lastConfirmed)),
-      );
+      const askingPeers = getOrInsert(this.#askingPeers, toHex(key), () => new Map());
+      askingPeers.set(from, lastConfirmed && this.#answerId(lastConfirmed));
     } catch (error) {
       this.#reportDamagedKey(from, error);
     }
@@ -237,7 +235,7 @@ export class Confirmations {
     using _timer = clock.after(ANSWER_MILLIS, () => late.abort(unproved));
     this.#keysBeingForgotten.add(id);
     try {
-      for (const peer of this.#peersUp()) this.#ask(peer, key);
+      for (const peer of connectedPeers(this.#context)) this.#ask(peer, key);
       await this.#condition.until(
         () => store.key(key.keyId) === undefined,
         AbortSignal.any([signal, late.signal]),
@@ -245,11 +243,6 @@ export class Confirmations {
     } finally {
       this.#keysBeingForgotten.delete(id);
     }
-  }
-
-  #peersUp(): readonly PartyName[] {
-    const { self, cluster, isUp } = this.#context;
-    return partiesOf(cluster).filter((peer) => peer !== self && isUp(peer));
   }
 
   #ask(peer: PartyName, key: ListedKey): void {

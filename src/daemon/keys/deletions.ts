@@ -201,13 +201,9 @@ export class Deletions implements Disposable {
   /** Sends the question, and resolves when all holders have answered or {@link ANSWER_MILLIS} has passed. */
   async #ask({ message, peers, answers }: DeletionQuestion): Promise<void> {
     const { clock, isUp, post, signal } = this.#context;
-    let isLate = false;
-    using _timer = clock.after(ANSWER_MILLIS, () => {
-      isLate = true;
-      this.#condition.changed();
-    });
+    using deadline = this.#condition.deadline(clock, ANSWER_MILLIS);
     for (const peer of peers.filter(isUp)) post(peer, 'deletion', message);
-    await this.#condition.until(() => isLate || answers.size === peers.length, signal);
+    await this.#condition.until(() => deadline.isOver() || answers.size === peers.length, signal);
   }
 }
 

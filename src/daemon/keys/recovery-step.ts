@@ -18,6 +18,7 @@
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
+import { groupBy } from '../../core/collections.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { lacksAttributesAt, type RecoveryStage } from '../../party/backups/losses.js';
@@ -211,13 +212,10 @@ function newerAttributesFrom(evidence: RecoveryEvidence, peer: PartyName): KeyAt
 }
 
 function newerAttributes(evidence: RecoveryEvidence): RecoveryStep | undefined {
-  const groups = new Map<string, PartyName[]>();
-  for (const peer of holdersOf(evidence)) {
+  const groups = groupBy(holdersOf(evidence), (peer) => {
     const attributes = newerAttributesFrom(evidence, peer);
-    if (attributes === undefined) continue;
-    const text = `${textOf(attributes)} ${attributes.deletedAt === null}`;
-    groups.set(text, [...(groups.get(text) ?? []), peer]);
-  }
+    return attributes && `${textOf(attributes)} ${attributes.deletedAt === null}`;
+  });
   const [parties, another] = [...groups.values()].filter((group) => isCredible(evidence, group));
   if (parties === undefined || another !== undefined) return undefined;
   // If the holders report different numbers or deletion dates, take the safest ones: the lowest number and

@@ -8,11 +8,13 @@
  * as freezes. Otherwise this party could release a key before it learns that the key is frozen.
  */
 import { equalBytes, fromHex } from '../../core/bytes.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
+import { getOrInsert, groupBy, slicesOf } from '../../core/collections.js';
+import type { PartyName } from '../../core/errors.js';
 import { type RecoveryState, recoveryStateOf } from '../../party/backups/losses.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
+import { unlessFileFails } from '../../storage/files/files.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
@@ -73,18 +75,14 @@ export class Recovery {
     const keys = this.#recovering()
       .filter((key) => isSharedWith(key, peer))
       .map(({ keyId }) => keyId);
-    for (let at = 0; at < keys.length; at += MAX_ASKED)
-      post(peer, 'recovering', { keys: keys.slice(at, at + MAX_ASKED) });
+    for (const part of slicesOf(keys, MAX_ASKED)) post(peer, 'recovering', { keys: part });
   }
 
   /** Answers a peer that has recovered shares. */
   asked(peer: PartyName, { keys }: ControlBody<'recovering'>): void {
     const { store } = this.#context;
     for (const { keyId } of store.list(keys))
-      this.#askingPeers.set(
-        printId(keyId),
-        (this.#askingPeers.get(printId(keyId)) ?? new Map()).set(peer, ''),
-      );
+      getOrInsert(this.#askingPeers, printId(keyId), () => new Map()).set(peer, '');
     this.#sendReports(peer, keys);
   }
 
@@ -161,15 +159,13 @@ export class Recovery {
 
   /** Returns messages that say what is not fully recovered yet, and what the operator can do. */
   problems(): string[] {
-    const byReason = new Map<string, string[]>();
-    for (const { keyId, terms: attributes } of this.#recovering()) {
+    const byReason = groupBy(this.#recovering(), ({ keyId }) => {
       const evidence = this.#evidenceOn(keyId);
       const step = evidence && this.#stepOf(evidence);
-      if (step?.do !== 'wait') continue;
-      if (!byReason.has(step.reason)) byReason.set(step.reason, []);
-      byReason.get(step.reason)!.push(attributes.name ?? printId(keyId).slice(0, 8));
-    }
-    return Array.from(byReason, ([reason, names]) => {
+      return step?.do === 'wait' ? step.reason : undefined;
+    });
+    return Array.from(byReason, ([reason, keys]) => {
+      const names = keys.map(({ keyId, terms }) => terms.name ?? printId(keyId).slice(0, 8));
       const named = `${names.slice(0, 10).join(', ')}${names.length > 10 ? `, and ${names.length - 10} more` : ''}`;
       return `${names.length === 1 ? '1 key is' : `${names.length} keys are`} not fully recovered (${named}): ${reason}`;
     }).slice(0, MAX_PROBLEMS);
@@ -184,12 +180,7 @@ export class Recovery {
    * must not stop the daemon, and the damage is reported elsewhere.
    */
   #stored(keyId: Uint8Array): StoredKey | undefined {
-    try {
-      return this.#context.store.key(keyId);
-    } catch (error) {
-      if (error instanceof MpcError && error.code === 'FILE') return undefined;
-      throw error;
-    }
+    return unlessFileFails(() => this.#context.store.key(keyId));
   }
 
   #evidenceOn(keyId: Uint8Array): RecoveryEvidence | undefined {
@@ -285,8 +276,7 @@ export class Recovery {
       askingPeers?.set(peer, text);
       return [{ key, ...report }];
     });
-    for (let at = 0; at < keys.length; at += REPORTS_PER_MESSAGE)
-      post(peer, 'terms-held', { keys: keys.slice(at, at + REPORTS_PER_MESSAGE) });
+    for (const part of slicesOf(keys, REPORTS_PER_MESSAGE)) post(peer, 'terms-held', { keys: part });
   }
 }
 

@@ -8,6 +8,8 @@
  *
  * The wall clock decides only which keys are due. All pauses use the monotonic clock.
  */
+
+import { groupBy } from '../../core/collections.js';
 import { asMpcError, type MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
@@ -145,8 +147,8 @@ export class RefreshSchedule implements Disposable {
     const soonest = keys.reduce((least, { left }) => (left > 0 ? Math.min(least, left) : least), Infinity);
     const timeIn = (millis: number): string =>
       new Date(clock.now().getTime() + Math.max(0, millis)).toISOString();
-    const blocked = groupsOf(due, (key) => this.#whyCannotRefresh(key));
-    const failed = groupsOf(due, (key) =>
+    const blocked = groupBy(due, (key) => this.#whyCannotRefresh(key));
+    const failed = groupBy(due, (key) =>
       this.#awaitingApprovers.has(printId(key.keyId)) ? undefined : this.#retryOf(key)?.problem,
     );
     return {
@@ -155,8 +157,8 @@ export class RefreshSchedule implements Disposable {
       next: soonest === Infinity ? undefined : timeIn(soonest),
       problems: [
         ...(backups.auto === undefined ? [NO_BACKUPS] : []),
-        ...blocked.map(([why, group]) => `not refreshed, since ${why}: ${namesOf(group)}`),
-        ...failed.slice(0, MAX_NAMED).map(([why, group]) => {
+        ...Array.from(blocked, ([why, group]) => `not refreshed, since ${why}: ${namesOf(group)}`),
+        ...[...failed].slice(0, MAX_NAMED).map(([why, group]) => {
           const retry = group.reduce((least, key) => Math.min(least, this.#retryOf(key)!.at), Infinity);
           return `not refreshed: ${namesOf(group)}; ${why}; the next try is at ${timeIn(retry - clock.millis())}`;
         }),
@@ -382,21 +384,6 @@ export class RefreshSchedule implements Disposable {
     if (recoveryStateOf(store).isHeld(id)) return 'the recovery is not complete';
     return whyNoBackups(key);
   }
-}
-
-/** Groups keys by their problem. Keys without a problem are left out. */
-function groupsOf(
-  keys: readonly ListedKey[],
-  problemOf: (key: ListedKey) => string | undefined,
-): (readonly [string, readonly ListedKey[]])[] {
-  const groups = new Map<string, ListedKey[]>();
-  for (const key of keys) {
-    const problem = problemOf(key);
-    if (problem === undefined) continue;
-    if (!groups.has(problem)) groups.set(problem, []);
-    groups.get(problem)!.push(key);
-  }
-  return [...groups];
 }
 
 const namesOf = (keys: readonly ListedKey[]): string =>

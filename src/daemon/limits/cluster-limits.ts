@@ -24,6 +24,7 @@ import { refused } from '../../party/request-fields.js';
 import { unlessFileFails } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { BusyError } from '../busy-error.js';
+import { connectedPeers } from '../peer-states.js';
 import { ClusterTotals } from './cluster-totals.js';
 import { LimitExchange } from './limit-exchange.js';
 import { MAX_FOLDERS, type SignedReport } from './limit-messages.js';
@@ -47,7 +48,6 @@ const RENUMBER_MILLIS = 60_000;
 const MAX_SESSIONS = 16;
 
 export interface LimitsContext extends ReportContext {
-  readonly isUp: (peer: PartyName) => boolean;
   /** The approval policy, if this party decides by it. */
   readonly policyInForce: () => ApprovalPolicy | undefined;
   readonly warn: (reason: string) => void;
@@ -106,7 +106,7 @@ export class ClusterLimits implements Disposable {
       self,
       clock,
       firstQuestion: Number(bytesToBigint(context.random(6))) + 1,
-      connectedPeers: () => partiesOf(context.cluster).filter((name) => name !== self && context.isUp(name)),
+      connectedPeers: () => connectedPeers(context),
       isIgnored: (peer) => this.ignored.includes(peer),
       own: () =>
         this.#isAnnounced

@@ -14,6 +14,7 @@ import {
 } from '../../approvals/spending/spend-entries.js';
 import type { StoredTotals } from '../../approvals/spending/spending-file.js';
 import { larger } from '../../content/amount.js';
+import { bisect, getOrInsert } from '../../core/collections.js';
 import type { PartyName } from '../../core/errors.js';
 import {
   breakdownOf,
@@ -104,10 +105,9 @@ export class ClusterTotals {
     const limit = limitOf(policy, key);
     // `used` can exceed the limit, for example after the limit was lowered. Nothing becomes available until
     // it has fallen below the limit.
-    const at = firstWhere(
-      [...new Set(ends)].filter((end) => end > time).sort((a, b) => a - b),
-      (end) => this.used(policy, key, end) < (used < limit ? used : limit),
-    );
+    const times = [...new Set(ends)].filter((end) => end > time).sort((a, b) => a - b);
+    // A peer can report thousands of times, which are too many to try each.
+    const at = times[bisect(times, (end) => this.used(policy, key, end) < (used < limit ? used : limit))];
     return {
       limit,
       used,
@@ -180,8 +180,7 @@ export class ClusterTotals {
       this.#cache.set(source, cached);
     }
     const name = `${key.sum} ${key.period} ${key.rule}`;
-    if (!cached.byKey.has(name)) cached.byKey.set(name, figuresOf(entriesFor(cached.entries, policy, key)));
-    return cached.byKey.get(name)!;
+    return getOrInsert(cached.byKey, name, () => figuresOf(entriesFor(cached.entries, policy, key)));
   }
 }
 
@@ -208,18 +207,4 @@ function plus(one: ReadonlyMap<string, Figure>, other: ReadonlyMap<string, Figur
     sums.set(label, { units: (before?.units ?? 0n) + units, parts: allParts });
   }
   return sums;
-}
-
-/**
- * Returns the first time at which `isReached` holds. It bisects, because a peer can report thousands of
- * times.
- */
-function firstWhere(times: readonly number[], isReached: (time: number) => boolean): number | undefined {
-  let [low, high] = [0, times.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (isReached(times[middle]!)) high = middle;
-    else low = middle + 1;
-  }
-  return times[low];
 }

@@ -8,6 +8,7 @@
 
 import { type SpendEntry, unitsIn } from '../../approvals/spending/spend-entries.js';
 import { larger } from '../../content/amount.js';
+import { getOrInsert } from '../../core/collections.js';
 import type { PartyName } from '../../core/errors.js';
 import { membersOf, NO_QUORUM } from './quorum-labels.js';
 
@@ -31,8 +32,7 @@ export function figuresOf(entries: readonly SpendEntry[]): Map<string, Figure> {
   const figures = new Map<string, { units: bigint; parts: Map<string, bigint> }>();
   for (const entry of entries) {
     const { quorum = NO_QUORUM, digest } = entry;
-    if (!figures.has(quorum)) figures.set(quorum, { units: 0n, parts: new Map() });
-    const figure = figures.get(quorum)!;
+    const figure = getOrInsert(figures, quorum, () => ({ units: 0n, parts: new Map() }));
     if (digest === undefined) figure.units += unitsIn(entry);
     else figure.parts.set(digest, (figure.parts.get(digest) ?? 0n) + unitsIn(entry));
   }

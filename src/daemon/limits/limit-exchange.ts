@@ -13,6 +13,7 @@
  */
 import type { SpendEntry } from '../../approvals/spending/spend-entries.js';
 import type { Clock } from '../../core/clock.js';
+import { getOrInsert } from '../../core/collections.js';
 import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { BusyError } from '../busy-error.js';
@@ -224,12 +225,8 @@ export class LimitExchange {
   }
 
   async #wait(awaited: () => PartyName[], signal: AbortSignal): Promise<void> {
-    let isLate = false;
-    using _timer = this.#options.clock.after(SIGNER_MILLIS, () => {
-      isLate = true;
-      this.#condition.changed();
-    });
-    await this.#condition.until(() => awaited().length === 0 || isLate, signal);
+    using deadline = this.#condition.deadline(this.#options.clock, SIGNER_MILLIS);
+    await this.#condition.until(() => awaited().length === 0 || deadline.isOver(), signal);
     if (awaited().length === 0) return;
     const culprits = awaited().filter((party) => party !== this.#options.self);
     throw new MpcError('TIMEOUT', `${culprits.join(', ')} did not say whether the limits allow the request`, {
@@ -328,8 +325,7 @@ export class LimitExchange {
   }
 
   #peer(name: PartyName): Peer {
-    if (!this.#peers.has(name)) this.#peers.set(name, { isSilent: false });
-    return this.#peers.get(name)!;
+    return getOrInsert(this.#peers, name, () => ({ isSilent: false }));
   }
 }
 

@@ -16,25 +16,19 @@ import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { Journal } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
-import type { ControlBody } from '../control-messages.js';
+import type { PeerLinks } from '../peer-states.js';
 import type { Recording } from '../recorder.js';
-import { type HeldReports, type LIMIT_SCHEMAS, MAX_RELAYERS, type SignedReport } from './limit-messages.js';
+import { type HeldReports, MAX_RELAYERS, type SignedReport } from './limit-messages.js';
 import { digestOf, parseLines, type Report, reportOf, signedFormOf } from './report.js';
 import { isLive, StoredReports } from './stored-reports.js';
 
-export interface ReportContext extends Pick<Recording, 'audit'> {
-  readonly self: PartyName;
+export interface ReportContext extends Pick<Recording, 'audit'>, PeerLinks {
   readonly cluster: ClusterConfig;
   readonly store: Keystore;
   readonly journal: Pick<Journal, 'table'>;
   readonly identity: PartyIdentity;
   readonly clock: Clock;
   readonly random: Random;
-  readonly post: <S extends keyof typeof LIMIT_SCHEMAS>(
-    to: PartyName,
-    subject: S,
-    body: ControlBody<S>,
-  ) => void;
 }
 
 export class ReportKeeper {

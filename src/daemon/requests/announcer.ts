@@ -4,6 +4,7 @@
  * It is sent when the peer's `ended` messages for earlier requests have freed enough of the quota.
  */
 
+import { getOrInsert } from '../../core/collections.js';
 import type { PartyName } from '../../core/errors.js';
 import { type ResourceUsage, usageOfLargestUser } from '../../core/usage.js';
 import {
@@ -181,9 +182,7 @@ export class Announcer {
   }
 
   #quotaAt(peer: PartyName): PeerQuota {
-    const quota = this.#quotas.get(peer) ?? new PeerQuota();
-    this.#quotas.set(peer, quota);
-    return quota;
+    return getOrInsert(this.#quotas, peer, () => new PeerQuota());
   }
 
   /** Sends held-back requests, taking one from each queue in turn. */

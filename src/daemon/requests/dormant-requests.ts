@@ -56,13 +56,11 @@ export class DormantRequests implements Disposable {
     const logged = this.find(id);
     if (logged?.request.from !== from) return;
     const { state } = report;
-    if (logged.commitState === 'partial-released')
-      this.fail(id, reportedEnding(from, report).error, 'failed', report);
-    else if (state !== 'done' && state !== 'undecided')
-      this.fail(id, reportedEnding(from, report).error, state);
-    else if (logged.commitState === 'committed')
-      this.fail(id, reportedEnding(from, report).error, 'undecided');
-    else if (!this.#mayBeUnneeded(logged, state)) this.fail(id, reportedEnding(from, report).error, 'failed');
+    const { error } = reportedEnding(from, report);
+    if (logged.commitState === 'partial-released') this.fail(id, error, 'failed', report);
+    else if (state !== 'done' && state !== 'undecided') this.fail(id, error, state);
+    else if (logged.commitState === 'committed') this.fail(id, error, 'undecided');
+    else if (!this.#mayBeUnneeded(logged, state)) this.fail(id, error, 'failed');
     else {
       this.forget(id);
       this.#context.record(unneededRecord(id, report));

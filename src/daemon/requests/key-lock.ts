@@ -16,6 +16,7 @@
  */
 
 import type { Clock } from '../../core/clock.js';
+import { getOrInsert } from '../../core/collections.js';
 import { Condition } from '../../core/condition.js';
 import type { PartyName } from '../../core/errors.js';
 import { BusyError } from '../busy-error.js';
@@ -210,10 +211,7 @@ export class KeyLocks {
   }
 
   of(key: string | undefined): KeyLock {
-    const name = key ?? '';
-    const lock = this.#locks.get(name) ?? new KeyLock(this.#options);
-    this.#locks.set(name, lock);
-    return lock;
+    return getOrInsert(this.#locks, key ?? '', () => new KeyLock(this.#options));
   }
 
   /**

@@ -13,6 +13,7 @@
 import { paymentRequestIdOf } from '../../approvals/audit/recorded-rows.js';
 import type { PasskeyApproval } from '../../approvals/people/assertion.js';
 import { fromHex } from '../../core/bytes.js';
+import { slicesOf } from '../../core/collections.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
@@ -339,8 +340,7 @@ export class Participant implements Disposable {
   /** Asks `peer` to report the final state of each of these requests that has ended. */
   askForEnds(peer: PartyName, requests: readonly string[]): void {
     const ids = Array.from(new Set(requests), (id) => fromHex(id)!);
-    for (let at = 0; at < ids.length; at += MAX_PENDING)
-      this.#context.post(peer, 'pending', { ids: ids.slice(at, at + MAX_PENDING) });
+    for (const part of slicesOf(ids, MAX_PENDING)) this.#context.post(peer, 'pending', { ids: part });
   }
 
   /** Frees the keys and the limits that the attempts of `peer` hold, because its disk hangs. */

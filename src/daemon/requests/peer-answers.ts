@@ -3,7 +3,6 @@
  * connects or is lost. A peer is "lost" when it has restarted or has been unreachable for too long.
  */
 
-import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
@@ -14,6 +13,7 @@ import { dependsOnRules, reasonOf, refusalError } from '../approvals/refusal.js'
 import { BusyError } from '../busy-error.js';
 import { type ControlBody, errorFromPeer, MAX_ATTEMPTS, MAX_REASON } from '../control-messages.js';
 import type { Delay } from '../not-now.js';
+import { connectedPeers } from '../peer-states.js';
 import { holdersOf } from '../validate-request.js';
 import type { Announcer } from './announcer.js';
 import { ABSENT_MILLIS, type Chooser } from './chooser.js';
@@ -311,7 +311,7 @@ export class PeerAnswers {
     const { post } = this.#context;
     const { id, step: state } = own;
     invariant(isEnd(state), 'peers were told the end of an open request');
-    const others = this.#peersUp().filter(
+    const others = connectedPeers(this.#context).filter(
       (peer) =>
         (own.isDurable && (own.caller.isResumed || own.quorumTracker.asked.has(peer))) ||
         this.#awaitingEnd.get(own)?.has(peer),
@@ -334,7 +334,7 @@ export class PeerAnswers {
       code: error.code,
       reason,
     } as const;
-    for (const peer of this.#peersUp()) post(peer, 'end', report);
+    for (const peer of connectedPeers(this.#context)) post(peer, 'end', report);
   }
 
   /**
@@ -345,11 +345,6 @@ export class PeerAnswers {
     if (request.operation.together === undefined || quorumTracker.isToAll) return;
     if (isApproved && this.#context.clock.millis() - madeAt <= AT_ONCE_MILLIS) this.#quickPeers.add(peer);
     else this.#quickPeers.delete(peer);
-  }
-
-  #peersUp(): readonly PartyName[] {
-    const { self, cluster, isUp } = this.#context;
-    return partiesOf(cluster).filter((peer) => peer !== self && isUp(peer));
   }
 
   #isLongDisconnected(peer: PartyName): boolean {

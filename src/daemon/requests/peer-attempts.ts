@@ -105,13 +105,9 @@ export class PeerAttempts {
     const { id, attempt } = requests[0]!;
     const open = this.#requests.of(from, toHex(id));
     if (open === undefined) return;
-    let isLate = false;
-    using _timer = clock.after(HEAD_START_MILLIS, () => {
-      isLate = true;
-      open.condition.changed();
-    });
+    using deadline = open.condition.deadline(clock, HEAD_START_MILLIS);
     const isOver = (): boolean =>
-      isLate ||
+      deadline.isOver() ||
       !open.isUndecided ||
       attempt <= open.attemptNumber ||
       policyApprovals.isWaiting(open.request.id);

@@ -10,6 +10,7 @@
 
 import { whenAborted } from '../../core/abort-signal.js';
 import type { Clock } from '../../core/clock.js';
+import { bisect, getOrInsert } from '../../core/collections.js';
 import type { PartyName } from '../../core/errors.js';
 import type { ReceivedRequest } from '../validate-request.js';
 
@@ -88,13 +89,7 @@ class RequesterPace {
 
   /** Returns the index of the first waiting request that was created after the time `made`. */
   #after(made: number): number {
-    let [low, high] = [0, this.#waiting.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#waiting[middle]!.made <= made) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(this.#waiting, (waiter) => waiter.made > made);
   }
 }
 
@@ -255,8 +250,7 @@ export class PeerPacing {
    * If `signal` is aborted first, rejects with its reason.
    */
   turnOf(request: PacedRequest, signal: AbortSignal): Promise<Disposable> {
-    const pace = this.#paces.get(request.from) ?? new PeerPacer(this.#clock);
-    this.#paces.set(request.from, pace);
+    const pace = getOrInsert(this.#paces, request.from, () => new PeerPacer(this.#clock));
     return pace.turnOf(request, signal);
   }
 

@@ -366,12 +366,8 @@ export class Scheduler {
   /** Waits while more requests are about to be approved, but no longer than {@link GATHERING_MILLIS}. */
   async #gather(areComing: () => boolean): Promise<void> {
     const { clock, signal } = this.#context;
-    let isLate = false;
-    using _timer = clock.after(GATHERING_MILLIS, () => {
-      isLate = true;
-      this.#condition.changed();
-    });
-    await this.#condition.until(() => isLate || !areComing(), signal);
+    using deadline = this.#condition.deadline(clock, GATHERING_MILLIS);
+    await this.#condition.until(() => deadline.isOver() || !areComing(), signal);
     // Yield once more, so that the request that was approved last can reach its queue.
     await pause(clock, 0, signal);
   }

@@ -24,6 +24,7 @@ import { partiesOf } from '../../config/cluster.js';
 import { ruleOperationOf } from '../../config/operations.js';
 import { longestLifetimeOf } from '../../config/settings.js';
 import { boundsOf } from '../../core/clock.js';
+import { getOrInsert } from '../../core/collections.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import type { RequestSummaryFields } from '../../party/operation.js';
 import { partiesField } from '../../party/request-fields.js';
@@ -375,8 +376,7 @@ export class Decisions {
   }
 
   #quotaOf({ person }: PasskeyApproval): Map<string, number> {
-    if (!this.#quotas.has(person)) this.#quotas.set(person, new Map());
-    return this.#quotas.get(person)!;
+    return getOrInsert(this.#quotas, person, () => new Map());
   }
 
   #storeForRelay(

@@ -17,11 +17,13 @@
  * - `suspension-reports.ts` tracks which approvers are suspended at each peer.
  */
 import type { PasskeyApproval } from '../../approvals/people/assertion.js';
+import { getOrInsert } from '../../core/collections.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import type { TransportLogger } from '../../network/log.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
 import type { ControlBody } from '../control-messages.js';
+import { connectedPeers } from '../peer-states.js';
 import { ApproverFreezes } from './approver-freezes.js';
 import { type DecidedRequests, peersIn, type StatementsContext } from './context.js';
 import { Decisions, isRejection } from './decisions.js';
@@ -350,25 +352,23 @@ export class Statements {
   }
 
   #peer(name: PartyName): PeerStatements {
-    if (!this.#peers.has(name))
-      this.#peers.set(name, {
-        deferred: new Map(),
-        bytes: 0,
-        hasOverflowed: false,
-        wantsAll: false,
-        hasLostProhibition: false,
-      });
-    return this.#peers.get(name)!;
+    return getOrInsert(this.#peers, name, () => ({
+      deferred: new Map(),
+      bytes: 0,
+      hasOverflowed: false,
+      wantsAll: false,
+      hasLostProhibition: false,
+    }));
   }
 
   #scheduleRetry(): void {
-    const { clock, signal, isUp, post } = this.#context;
+    const { clock, signal, post } = this.#context;
     this.#timer ??= clock.after(RETRY_MILLIS, () => {
       this.#timer = undefined;
       if (signal.aborted) return;
       try {
         this.#adding(() => this.#due.add(undefined));
-        for (const name of peersIn(this.#context).filter(isUp)) {
+        for (const name of connectedPeers(this.#context)) {
           const peer = this.#peer(name);
           if (peer.hasOverflowed) post(name, 'statements-wanted', {});
           if (peer.wantsAll) this.linkUp(name, this.decisions.approvals());

@@ -8,7 +8,7 @@
  */
 import type { PartyName } from '../../core/errors.js';
 import type { ControlBody } from '../control-messages.js';
-import { PeerStates } from '../peer-states.js';
+import { connectedPeers, PeerStates } from '../peer-states.js';
 import { peersIn, type StatementsContext } from './context.js';
 import type { Prohibitions } from './prohibitions.js';
 import { MAX_REPORTED } from './statement.js';
@@ -36,7 +36,7 @@ export class SuspensionReports {
    * peers.
    */
   changed(): void {
-    for (const peer of peersIn(this.#context).filter(this.#context.isUp)) this.#sendReport(peer);
+    for (const peer of connectedPeers(this.#context)) this.#sendReport(peer);
   }
 
   received(peer: PartyName, report: SuspensionReport): void {

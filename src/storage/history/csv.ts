@@ -4,22 +4,20 @@
  * escaped so that a spreadsheet neither runs them as formulas nor rounds them.
  */
 import { escapeKeepingLetters, isPrintable } from '../../core/untrusted.js';
-import { statesText } from './describe-message.js';
+import { type RecordedMessage, statesText } from './describe-message.js';
 import type { HistoryPayment, StoredHistoryEntry } from './entry.js';
 import type { PartyComparison } from './merged-entry.js';
 
-type HistoryMessage = NonNullable<StoredHistoryEntry['messages']>[number];
-
 interface CsvRow {
   readonly entry: StoredHistoryEntry & Partial<PartyComparison>;
-  readonly message: HistoryMessage | undefined;
+  readonly message: RecordedMessage | undefined;
   /** The index of the message in its request. */
   readonly at: number;
   /** The index of the inner call in its message, if the message has inner calls. */
   readonly call: number | undefined;
   /** The decoded fields of the inner call if this row is for one, and otherwise of the message. */
-  readonly facts: HistoryMessage['facts'];
-  readonly grave: HistoryMessage['grave'];
+  readonly facts: RecordedMessage['facts'];
+  readonly grave: RecordedMessage['grave'];
 }
 
 /**
@@ -198,7 +196,7 @@ export const MERGED_CSV_HEAD = `${Object.keys(MERGED_COLUMNS).join(',')}\r\n`;
 
 const [CELLS, MERGED_CELLS] = [Object.values(COLUMNS), Object.values(MERGED_COLUMNS)];
 
-const rowsOf = (entry: StoredHistoryEntry, message: HistoryMessage | undefined, at: number): CsvRow[] =>
+const rowsOf = (entry: StoredHistoryEntry, message: RecordedMessage | undefined, at: number): CsvRow[] =>
   message?.calls?.map(({ facts, grave: riskFlags }, call) => ({
     entry,
     message,

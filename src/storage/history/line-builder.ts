@@ -8,6 +8,7 @@ import { unpackCalls } from '../audit/facts.js';
 import { clampedDate } from '../audit/fields.js';
 import type { AuditRecord } from '../audit/record.js';
 import { endIn, type RecordedEnd } from '../audit/request-end.js';
+import { payeesOf } from './describe-message.js';
 import {
   HISTORY_VERSION,
   type HistoryLine,
@@ -215,7 +216,7 @@ export class HistoryLineBuilder {
     if (!mayBeSigned) this.#failed.set(id, draft);
     const payees = (messages ?? [])
       .flatMap((message) => [message, ...(message.calls ?? [])])
-      .flatMap(({ facts }) => (Array.isArray(facts?.to) ? facts.to : []));
+      .flatMap(({ facts }) => payeesOf(facts));
     return {
       version: draft.idempotencyKey || messages?.[0]?.payment ? HISTORY_VERSION : LINE_VERSION,
       time,
@@ -245,7 +246,7 @@ export class HistoryLineBuilder {
       lacksFacts: draft.lacksFacts,
       // With the signature, a reader could send a payment that is reported as failed.
       signatures: messages?.[0]?.payment ? undefined : end.signatures,
-      payees: payees.length === 0 ? undefined : [...new Set(payees.map((to) => String(to).toLowerCase()))],
+      payees: payees.length === 0 ? undefined : [...new Set(payees.map((to) => to.toLowerCase()))],
       hasAllPayees: draft.hasAllPayees,
       replacesEarlier: isAgain || undefined,
       record: [n, hash.slice(0, 16)],
@@ -278,10 +279,7 @@ function addRecordToDraft(draft: EntryDraft, record: AuditRecord): void {
       payment: message.payment && { ...message.payment, payee: undefined, ...record.payments?.[at] },
       facts: record.facts[at],
       grave: record.readings?.[at]?.grave,
-      calls: unpackCalls(record.readings?.[at])?.map(({ facts, grave: riskFlags }) => ({
-        facts,
-        grave: riskFlags,
-      })),
+      calls: unpackCalls(record.readings?.[at])?.map(({ facts, grave }) => ({ facts, grave })),
     }));
     draft.hasAllPayees = record.onlyArguments;
     draft.lacksFacts = record.omitted !== undefined || undefined;

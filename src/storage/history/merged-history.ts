@@ -5,6 +5,7 @@
  * then by time.
  */
 import { setImmediate } from 'node:timers/promises';
+import { getOrInsert } from '../../core/collections.js';
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { hasEnded } from '../../core/payment.js';
@@ -84,8 +85,7 @@ export class MergedHistory implements Disposable {
   #count = 0;
 
   take(party: PartyName, record: AuditRecord): void {
-    const log = this.#logs.get(party) ?? { ends: new HistoryLineBuilder(), open: new Map() };
-    this.#logs.set(party, log);
+    const log = getOrInsert(this.#logs, party, () => ({ ends: new HistoryLineBuilder(), open: new Map() }));
     const { event } = record;
     if (event === 'holders') for (const holder of record.holders) this.parties.add(holder);
     if (event === 'command' && record.digests) this.hasCommandSignatures = true;

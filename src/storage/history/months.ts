@@ -15,11 +15,12 @@ export const monthOf = (time: string): string => time.slice(0, 7);
 export const monthFile = (stateFolder: string, month: string): string =>
   join(historyFolder(stateFolder), `${month}.jsonl`);
 
-/** A callback that receives the error if a file or the folder cannot be read. It may throw. */
-type OnUnreadable = (error: unknown) => void;
+function rethrow(error: unknown): void {
+  throw error;
+}
 
 /** The months that have a file, the newest first. */
-export function monthsIn(stateFolder: string, unreadable: OnUnreadable): string[] {
+export function monthsIn(stateFolder: string, unreadable = rethrow): string[] {
   const folder = historyFolder(stateFolder);
   try {
     return (exists(folder) ? listFolder(folder) : [])
@@ -48,7 +49,7 @@ function lastLineOf(path: string): AnyHistoryLine | undefined {
  * Returns the line that was written last. Checks every month, because a clock that jumped back can put that
  * line into an earlier month.
  */
-export function newestLine(stateFolder: string, unreadable: OnUnreadable): AnyHistoryLine | undefined {
+export function newestLine(stateFolder: string, unreadable = rethrow): AnyHistoryLine | undefined {
   let newest: AnyHistoryLine | undefined;
   for (const month of monthsIn(stateFolder, unreadable))
     try {

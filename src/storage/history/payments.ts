@@ -13,7 +13,7 @@ export type NewPaymentLine = Omit<PaymentLine, 'n'>;
 type Messages = Pick<StoredHistoryEntry, 'id' | 'key' | 'messages'>;
 
 /** Returns the name that identifies a payment in a cluster. Its id alone is unique only in its account. */
-const nameOfPayment = (key: string | undefined, path: string | undefined, id: string): string =>
+export const nameOfPayment = (key: string | undefined, path: string | undefined, id: string): string =>
   `${key}/${path ?? ''} ${id}`;
 
 /** Returns the names of the payments of a request. */

@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'concurrent identical calls each create a request',
     file: REQUESTS,
-    edits: [['this.#callLocks.set(name, turn);', ';']],
+    edits: [['getOrInsert(this.#callLocks,', 'getOrInsert(new Map(),']],
     test: IDEMPOTENCY,
     named: 'calls with the same idempotency key and content are one request, whatever their spelling',
   },

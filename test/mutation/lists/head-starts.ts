@@ -22,7 +22,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an early begin waits for ever',
     file: 'daemon/requests/peer-attempts',
-    edits: [['isLate = true;', '']],
+    edits: [['deadline.isOver()', 'false']],
     named: 'an early begin message is not an approval: a peer opens no session before it has decided',
     ...early,
   },

@@ -7,6 +7,8 @@
  * encoded as text, and that text is the request's key in the journal. So the index can be rebuilt at startup
  * from the journal's keys, without reading any request.
  */
+
+import { bisect } from '../../../core/collections.js';
 import { MpcError } from '../../../core/errors.js';
 import { type ResourceUsage, usageOfLargestUser } from '../../../core/usage.js';
 import type { RequestState } from '../states.js';
@@ -249,13 +251,8 @@ export class DurableCatalogue {
   }
 
   #indexOf({ number }: CatalogueEntry): number {
-    let [low, high] = [0, this.#entries.length - 1];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.#entries[middle]!.number < number) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    const at = bisect(this.#entries, (entry) => entry.number >= number);
+    return Math.min(at, Math.max(0, this.#entries.length - 1));
   }
 
   #expiry(entry: CatalogueEntry): number {
