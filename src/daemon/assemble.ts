@@ -71,11 +71,9 @@ export interface DaemonParts
    * other state that must survive a restart.
    */
   readonly recorder: Recorder;
-  /** The requests that wait for a manual decision. */
   readonly waiting: ManualApprovals;
   /** Creates the function that decides on requests from peers. Called once, before the daemon runs. */
   readonly approval: (policyApprovals: PolicyApprovals) => Approval;
-  /** The time limit for one operation. */
   readonly operationMillis: number;
   /** Called before each audit record is written. */
   readonly recording?: ((event: AuditEvent) => void) | undefined;

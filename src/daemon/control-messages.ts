@@ -93,10 +93,8 @@ export const fitsQuota = (open: RequestLoad, bytes: number): boolean =>
 export const fitsClientQuota = (own: RequestLoad, open: RequestLoad, bytes: number): boolean =>
   own.count + 1 < MAX_OPEN - open.count && own.bytes + bytes <= MAX_OPEN_BYTES - open.bytes - bytes;
 
-/** The maximum number of request ids in one `pending` message. */
 export const MAX_PENDING = 1_000;
 
-/** The maximum number of attempts for one request. */
 export const MAX_ATTEMPTS = 64;
 
 export const MAX_REASON = 300;
@@ -110,13 +108,11 @@ const MAX_POLICY_REQUEST_BYTES = 144 * 1024;
 /** The maximum number of passkey approvals for one request. Each approver can give one at each console. */
 export const MAX_APPROVALS = 64;
 
-/** The maximum number of shares in one `backed-up` message. */
 export const MAX_BACKED_UP = 1_000;
 
 /** The maximum number of keys in one `epochs` or `attributes` message. */
 export const MAX_EPOCHS = 1_000;
 
-/** The maximum number of presignatures in one `discard` message. */
 const MAX_DISCARDED = 1_024;
 
 /** A request id. It is a hash of 32 bytes, so that nobody can find two requests with the same id. */
@@ -138,7 +134,6 @@ const turn = z.int().min(1);
  */
 const requestFlags = { lasts: z.boolean().exactOptional(), toAll: z.boolean().exactOptional() };
 
-/** The bodies of all control messages, by subject. */
 export const CONTROL_SCHEMAS = {
   /** Sent on every new connection, and again whenever one of its fields changes. */
   greeting: z.strictObject({

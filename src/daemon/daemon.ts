@@ -3,19 +3,7 @@
  * other daemons (the messages outside of protocol sessions). It makes sure that each request reaches a final
  * state, both in memory and in the audit log.
  *
- * This folder contains the daemon without its endpoints, such as the REST API. Read this file first, and
- * then:
- *
- * - `assemble.ts` builds a daemon from its parts, which `context.ts` lists. `host.ts` connects it to a real
- *   network and disk.
- * - `control-messages.ts` defines the messages between daemons, and `validate-request.ts` checks a request.
- * - `recorder.ts` writes the audit log and the journal (the store for other persistent state) in a safe
- *   order.
- * - `steady-clock.ts`, `clock-reports.ts`, `disk-watch.ts` and `renewal.ts` watch the clock, the disk and the
- *   TLS certificate.
- * - The subfolders handle requests, approvals, limits, claims of payments, keys, batch operations,
- *   presignatures, the history, and *statements*. A statement is a signed decision of an approver or
- *   operator, such as a freeze, that daemons relay to each other.
+ * This folder contains the daemon without its endpoints, such as the REST API.
  */
 
 import { partiesOf } from '../config/cluster.js';
@@ -285,7 +273,6 @@ export class Daemon implements Disposable {
     this.#options.context.limits.tick();
   }
 
-  /** Called when a connection to `peer` has been established. */
   linkUp(peer: PartyName): void {
     // An error here shuts the daemon down. Otherwise the peer could stay connected without having received
     // this party's freezes, and might sign with a frozen key.

@@ -26,7 +26,6 @@ export const SLOW_SYNCS = { millis: 1_000, count: 3, windowMillis: 120_000 } as 
  */
 export const RECOVERY_MILLIS = 5_000;
 
-/** Describes a disk that is not `ok`. */
 export const diskProblem = (party: PartyName, condition: DiskCondition): string =>
   `the disk of ${party} ${condition === 'slow' ? 'takes more than a second to confirm writes' : 'does not confirm writes'}`;
 
@@ -51,7 +50,6 @@ export class DiskWatch {
     return this.conditionOf(party) === 'stalled';
   }
 
-  /** Describes the disks that are slow or stalled. */
   problems(): string[] {
     return [...this.#conditions].flatMap(([party, condition]) =>
       condition === 'ok' ? [] : `${diskProblem(party, condition)}, so other signers are preferred`,

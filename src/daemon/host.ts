@@ -64,7 +64,6 @@ export interface HostOptions
 export class Host implements Disposable {
   readonly daemon: Daemon;
   readonly context: AssembledDaemon['context'];
-  /** The requests that wait for a manual decision. */
   readonly waiting: ManualApprovals;
   readonly renewal: CertificateRenewal;
   readonly history: HistoryWriter;
@@ -227,7 +226,6 @@ export function nameOfKey(store: Pick<Keystore, 'list'>, key: string): string | 
   }
 }
 
-/** The settings that the audit log records. */
 export const recordedSettings = ({ approval, audit }: Settings): Omit<AuditEventOf<'settings'>, 'event'> => ({
   approval: approval.by,
   facts: audit.facts,

@@ -15,7 +15,6 @@ import type { Journal } from '../storage/journal/journal.js';
 
 /** The interface through which the components of a daemon use the audit log. */
 export interface Recording {
-  /** Read-only access to the audit log. */
   readonly audit: Pick<
     AuditLog,
     'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy' | 'policyRequest'
@@ -56,7 +55,6 @@ export class Recorder {
   /** Called when a background sync begins. The result is disposed when the sync ends. */
   watch: (() => Disposable) | undefined;
   readonly #options: RecorderOptions;
-  /** The sync that is running. */
   #running: Promise<void> | undefined;
   /** The next sync, which covers the records that were added after the running one began. */
   #next: Promise<void> | undefined;

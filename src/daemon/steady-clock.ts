@@ -107,7 +107,6 @@ export class SteadyClock implements Clock {
     return { time: this.#system.now().getTime(), steppedAt: this.#steppedAt };
   }
 
-  /** Records the time that a peer has reported for its system clock. */
   setPeerTime(peer: PartyName, time: number): void {
     this.#peers.set(peer, time - this.millis());
     this.now();

@@ -354,7 +354,6 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
   };
 }
 
-/** Returns the event that reports a request to the user. */
 export const requestEvent = (
   party: PartyName,
   { id, from, operation, facts }: ReceivedRequest,

@@ -21,7 +21,6 @@ export interface ApprovalRequest {
   /** A note from the requester. Its content is not verified. */
   readonly note?: string | undefined;
   readonly operation: OperationName;
-  /** A one-line description of the request. */
   readonly summary: string;
   /** The total of each asset, in words, if the messages make several payments. */
   readonly total?: string | undefined;
@@ -37,7 +36,6 @@ export interface ApprovalRequest {
    * operation is approved, that approval also counts for this request.
    */
   readonly lot?: string | undefined;
-  /** For a batch operation: the keys that it covers. */
   readonly keys?: readonly { readonly key: string; readonly name?: string | undefined }[] | undefined;
   /** The parties whose consoles show the request. */
   readonly parties?: readonly PartyName[] | undefined;
@@ -49,7 +47,6 @@ export interface ApprovalRequest {
   readonly paymentRequest?: PaymentRequestField | undefined;
 }
 
-/** A party's decision on a request, and who made it. */
 export interface Decision {
   readonly decision: 'approved' | 'rejected';
   /**
@@ -129,7 +126,6 @@ export const describeDecoded = (read: DecodedItem) => ({
 export const describeMessage = (read: DecodedItem) => ({
   kind: read.kind,
   path: read.path.length === 0 ? undefined : read.path.join('/'),
-  /** The message bytes, in base64. */
   message: Buffer.from(read.message).toString('base64'),
   ...describeDecoded(read),
 });

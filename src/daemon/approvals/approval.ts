@@ -7,18 +7,7 @@
  * also rejected if the hook cannot be started, is killed, or times out. The first line that the hook prints
  * is the reason.
  *
- * This folder contains the daemon's side of approvals:
- *
- * - `approval-request.ts` defines requests and decisions, and `manual-approvals.ts` holds the requests that
- *   are waiting.
- * - `program.ts` runs the approval hook, and the script for notifications (`notify.ts`).
- * - `policy-approvals.ts` decides by the approval policy. `verdict.ts` computes the verdict, and `refusal.ts`
- *   explains a refusal.
- * - `payment-rows.ts` ties the transactions of payments to their approvals, and `evaluate-payments.ts`
- *   applies the rules to them.
- * - `policy-file.ts`, `policy-changes.ts` and `stored-changes.ts` store the approval policy and check changes
- *   to it.
- * - `exchange.ts` and `offers.ts` keep the approval policy in sync with the peers.
+ * This folder contains the daemon's side of approvals.
  */
 
 import { type ApproveAlsoValue, isBatchOperation, ruleOperationOf } from '../../config/operations.js';

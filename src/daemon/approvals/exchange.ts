@@ -55,7 +55,6 @@ export interface ExchangeOptions {
   >;
   /** The version of ecdsa-mpc that this daemon announces to its peers. */
   readonly version: string;
-  /** Returns the origin of this party's console under the given approval policy. */
   readonly console?: ((policy: ApprovalPolicy | undefined) => string | undefined) | undefined;
   readonly logger: TransportLogger;
   /**

@@ -23,7 +23,6 @@ const MAX_RUNNING = 4;
 const LIMITS = { count: 10_000, bytes: 64 * 1024 * 1024 };
 
 export interface NotifierOptions {
-  /** Called with the reason when a notification fails. */
   readonly failed: (reason: string) => void;
   /** Aborted when the daemon stops. */
   readonly signal: AbortSignal;

@@ -14,7 +14,6 @@ type Greetings = ReadonlyMap<PartyName, { readonly policy?: string | undefined }
 export class PolicyOffers {
   readonly #context: Pick<DaemonContext, keyof PeerLinks | 'policyApprovals'>;
   readonly #greetings: Greetings;
-  /** The policy text that this party's operator is offering. */
   #offeredText: string | undefined;
   readonly #peers: PeerStates<'policy-offer', string | undefined>;
 
@@ -40,7 +39,6 @@ export class PolicyOffers {
     this.#peers.latest.set(peer, text ?? undefined);
   }
 
-  /** Returns the policy text that `peer` is offering. */
   of(peer: PartyName): string | undefined {
     return this.#peers.latest.get(peer);
   }

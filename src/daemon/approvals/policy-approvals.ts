@@ -83,7 +83,6 @@ export class PolicyApprovals {
     return this.isInForce ? 'policy' : (this.#context.approvalMode() ?? 'command');
   }
 
-  /** Whether the approval policy decides on requests for this operation. */
   decides(operation: string): boolean {
     if (this.isInForce || isForApproversOnly(operation)) return true;
     if (operation !== 'approvals' || !this.file.policy?.people.size) return false;
@@ -117,7 +116,6 @@ export class PolicyApprovals {
     return this.isInForce && policy !== undefined ? labelsAt(policy, this.#context.clock.now()) : undefined;
   }
 
-  /** See {@link PolicyFile.reread}. */
   reread(): () => void {
     const apply = this.file.reread();
     return () => (apply() ? this.#policyChanged() : this.warnings.log());
@@ -203,7 +201,6 @@ export class PolicyApprovals {
     return this.people.addUse(this.#policy(), party, use);
   }
 
-  /** See {@link PolicyChanges.checkNext}. */
   checkNext(text: string): void {
     this.#changes.checkNext(text);
   }
@@ -235,7 +232,6 @@ export class PolicyApprovals {
     this.#policyChanged();
   }
 
-  /** See {@link PolicyChanges.takeMissed}. */
   takeMissed(sender: PartyName, change: PolicyChange): void {
     if (this.#changes.takeMissed(sender, change)) this.#policyChanged();
   }

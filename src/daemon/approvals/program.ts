@@ -44,7 +44,6 @@ export interface ProgramOptions {
   readonly signal: AbortSignal;
 }
 
-/** The result of running a program. */
 export interface ProgramResult {
   readonly status: number | null;
   readonly killedBy: string | null;

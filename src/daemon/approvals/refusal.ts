@@ -252,5 +252,4 @@ function hintOf(
   return [...remedies].join('; ');
 }
 
-/** Returns an approver's rejection as one line of text. */
 export const rejectionReason = (rejection: PasskeyApproval): string => reasonOf(approverRefusal(rejection));

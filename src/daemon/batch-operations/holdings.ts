@@ -29,7 +29,6 @@ import { Survey } from './survey.js';
 import { MAX_HOLDINGS, PREFIX_BYTES, prefixOf } from './survey-messages.js';
 
 export interface PartyRemoval {
-  /** The parties to remove. */
   readonly parties: readonly PartyName[];
   /** For each peer: the id prefixes of the keys that the peer reports, but that this party does not hold. */
   readonly foreign: ReadonlyMap<PartyName, readonly string[]>;

@@ -2,13 +2,8 @@
  * Plans a batch operation (`refresh --all` or `reshare --all`) by creating one request for each key. If that
  * fails for one key, the other keys are still processed.
  *
- * This folder contains the initiator's side of batch operations:
- *
- * - This file plans a batch, and `run.ts` runs it.
- * - `unprocessed-keys.ts` reports the keys that a batch cannot process.
- * - `holdings.ts` and `refresh-previews.ts` query the peers before a batch starts.
- *
- * The side of the other parties is in `daemon/requests/peer-batch-operations.ts`.
+ * This folder contains the initiator's side of batch operations. The side of the other parties is in
+ * `daemon/requests/peer-batch-operations.ts`.
  */
 import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../core/clock.js';

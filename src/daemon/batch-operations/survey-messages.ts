@@ -15,7 +15,6 @@ import { anyPartiesField, keyIdField } from '../../party/request-fields.js';
 export const PREFIX_BYTES = 8;
 export const prefixOf = (keyId: string): string => keyId.slice(0, 2 * PREFIX_BYTES);
 
-/** The maximum number of keys in one `holdings-answer`. */
 export const MAX_HOLDINGS = 100_000;
 
 const id = bytesField(32);

@@ -9,7 +9,6 @@ import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 /** The maximum number of rejected messages that are remembered. The oldest are dropped first. */
 const MAX_REJECTED_MESSAGES = 20_000;
 
-/** The maximum number of earlier rejections that are shown with a request. */
 const SHOWN = 3;
 
 /**

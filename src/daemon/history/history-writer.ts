@@ -4,13 +4,7 @@
  * reached the disk. No operation waits for the history or fails because of it. After an error, the writer
  * resumes from the newest line in the files.
  *
- * This folder holds what a daemon remembers about past requests in addition to the audit log:
- *
- * - This file writes the history files.
- * - `kept-requests.ts` stores the messages that approvers decided on.
- * - `earlier-rejections.ts` remembers the messages that approvers rejected.
- * - `earlier-requests.ts` remembers the requests that each payment id was in.
- * - `remember.ts` passes requests and decisions to those three.
+ * This folder holds what a daemon remembers about past requests in addition to the audit log.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Clock } from '../../core/clock.js';
@@ -42,7 +36,6 @@ export interface HistoryOptions {
   readonly failed: (error: MpcError) => void;
 }
 
-/** The writer's position in the audit log and in the history files. */
 interface HistoryPosition {
   readonly follower: LogFollower;
   /** The number of the last history line. */

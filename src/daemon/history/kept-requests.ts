@@ -48,7 +48,6 @@ export class KeptRequests implements Disposable {
   readonly #clock: Clock;
   readonly #setting: () => number | undefined;
   readonly #table: JournalTable<KeptRequest>;
-  /** The time at which each request was stored, by request id. */
   readonly #storedAt = new Map<string, number>();
   #timer: Disposable | undefined;
 

@@ -72,7 +72,6 @@ export class BackupCoverage {
     return undefined;
   }
 
-  /** Returns the state of a party's backup folder, or undefined for a peer that has not reported it. */
   folderOf(party: PartyName): BackupFolderState | undefined {
     return party === this.#context.self ? this.#folder : this.#folders.get(party);
   }

@@ -29,7 +29,6 @@ import type { ConfigurationKeeper } from './configuration-keeper.js';
  */
 const RETRY_MILLIS = { first: 5_000, most: 3_600_000 } as const;
 
-/** The maximum number of keys whose problems are listed. */
 const MAX_PROBLEMS = 10;
 
 export interface BackupKeeperOptions {
@@ -42,7 +41,6 @@ export interface BackupKeeperOptions {
   readonly backedUp: (keyId: Uint8Array) => void;
   readonly stateChanged: (state: BackupFolderState) => void;
   readonly warn: (reason: string) => void;
-  /** Keeps the folder's configuration file up to date. */
   readonly configuration?: Pick<ConfigurationKeeper, 'changed' | 'check'>;
 }
 

@@ -4,15 +4,7 @@
  * damaged share is then reported before it is needed. The check is repeated, since a file can be damaged at
  * any time.
  *
- * This folder contains the daemon's background tasks that maintain its stored keys:
- *
- * - `backups.ts` and `backup-keeper.ts` write backups. `backup-coverage.ts` tracks the peers' backups.
- * - `configuration-keeper.ts` keeps the configuration file in the backup folder up to date.
- * - `confirmations.ts` completes an interrupted refresh or resharing.
- * - `epochs.ts` detects holders with outdated shares.
- * - `attribute-differences.ts` detects holders that disagree about a key's name, message types or state.
- * - `deletions.ts` erases deleted keys, and `refresh-schedule.ts` refreshes old shares.
- * - `recovery.ts` and `recovery-step.ts` complete a recovery from backups with the help of the peers.
+ * This folder contains the daemon's background tasks that maintain its stored keys.
  */
 
 import { pause } from '../../core/clock.js';

@@ -36,7 +36,6 @@ export const configurationSchema = z.strictObject({
 });
 export type Configuration = Readonly<z.output<typeof configurationSchema>>;
 
-/** The part of the configuration that comes from the operator's files. */
 export type OperatorFiles = Pick<
   Configuration,
   'cluster' | 'knownHosts' | 'settings' | 'omitted' | 'recoveryKey'

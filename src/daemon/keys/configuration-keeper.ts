@@ -41,7 +41,6 @@ export class ConfigurationKeeper {
     context.policyApprovals.watchers.add(changed);
   }
 
-  /** Called when the configuration may have changed. */
   changed(): void {
     this.#hasChanged = true;
     this.check();

@@ -107,7 +107,6 @@ export class Epochs {
     return isBehind(own, held) || isBehind(held, own);
   }
 
-  /** Whether {@link differs} is true for any key. */
   differsInAny(peer: PartyName): boolean {
     const claims = this.#peers.latest.get(peer);
     for (const key of claims?.keys() ?? []) {

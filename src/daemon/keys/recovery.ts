@@ -47,7 +47,6 @@ export class Recovery {
    * that this party sent it, as JSON. Whenever the report changes, the peer gets the new one.
    */
   readonly #askingPeers = new Map<string, Map<PartyName, string>>();
-  /** The peers that have sent all their statements. */
   readonly #peersWithAllStatements = new Set<PartyName>();
   /**
    * The recovered keys that cannot get their name yet, because another key still has that name. Maps the id
@@ -78,7 +77,6 @@ export class Recovery {
     for (const part of slicesOf(keys, MAX_ASKED)) post(peer, 'recovering', { keys: part });
   }
 
-  /** Answers a peer that has recovered shares. */
   asked(peer: PartyName, { keys }: ControlBody<'recovering'>): void {
     const { store } = this.#context;
     for (const { keyId } of store.list(keys))
@@ -138,7 +136,6 @@ export class Recovery {
     return [...this.#policies].flatMap(([peer, hash]) => (hash === undefined || hash === own ? [] : peer));
   }
 
-  /** Handles a peer's reports on the keys that this party has recovered. */
   reportsReceived(peer: PartyName, { keys }: ControlBody<'terms-held'>): void {
     for (const { key: keyId, ...report } of keys) {
       const key = printId(keyId);

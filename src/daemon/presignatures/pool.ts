@@ -7,9 +7,7 @@
  * presignature for a signature, so two parties cannot choose the same one at the same time. The other members
  * of the quorum *hold* their parts of the presignature on behalf of the owner.
  *
- * This folder stores and replenishes presignatures. `refiller.ts` creates them, `demand.ts` sizes each pool,
- * `pipeline-depth.ts` decides how many batches run in parallel, and `helped-kinds.ts` tracks what peers have
- * recently asked for.
+ * This folder stores and replenishes presignatures.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -35,7 +33,6 @@ export interface PoolLevel {
   readonly wanted: number;
 }
 
-/** Returns a string that identifies a kind, for use as a map key. */
 export const kindName = ({ keyId, quorum }: PresignatureTarget): string =>
   `${printId(keyId)} ${quorum.join(',')}`;
 
@@ -201,7 +198,6 @@ export class PresignaturePool implements Disposable {
     }
   }
 
-  /** The kinds for which this party keeps a pool. */
   get kinds(): readonly PresignatureTarget[] {
     return [...this.#ownPools.values()].map(({ kind }) => kind);
   }
@@ -221,7 +217,6 @@ export class PresignaturePool implements Disposable {
     }));
   }
 
-  /** Returns how many presignatures this party holds for `owner`. */
   heldFor(owner: PartyName): number {
     return this.#held.get(owner)?.size ?? 0;
   }

@@ -9,16 +9,7 @@
  * request cannot be cancelled or rejected.
  *
  * This folder takes a request from its creation to its final state, at the initiator and at the other
- * participants:
- *
- * - At the initiator, `announcer.ts` sends a request, `peer-answers.ts` handles the replies, `chooser.ts`
- *   picks the quorum, and `scheduler.ts` starts and retries attempts. `own-request.ts` holds the state of one
- *   request.
- * - At a participant, `participant.ts` decides on a request, and `peer-attempts.ts` takes part in its
- *   attempts. `peer-request.ts` holds the state of one request.
- * - Both roles use `states.ts`, `open-request.ts`, `reviews.ts`, `key-lock.ts`, `run-operation.ts`, `gate.ts`
- *   and `stored-partials.ts`.
- * - The subfolder `durable` stores durable requests and resumes them after a restart.
+ * participants.
  */
 
 import type { PasskeyApproval } from '../../approvals/people/assertion.js';
@@ -139,7 +130,6 @@ export class Initiator {
     return own && this.#chooser.holdOf(own);
   }
 
-  /** See {@link Chooser.troubleOf}. */
   troubleOf(id: string): string | undefined {
     const own = this.#own.get(id);
     return own && this.#chooser.troubleOf(own);
@@ -361,7 +351,6 @@ export class Initiator {
     this.#chooser.consider(own);
   }
 
-  /** Revokes this party's own approval of the request. */
   #revoke(own: OwnRequest): void {
     this.#context.record({ event: 'proposed', id: own.request.id });
     own.headStart?.callOff();
@@ -443,7 +432,6 @@ export class Initiator {
     }
   }
 
-  /** Records and applies this party's decision on its own request. */
   #decide(own: OwnRequest, decided: Decision): void {
     const { self, record } = this.#context;
     const { id } = own.request;

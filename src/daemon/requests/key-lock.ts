@@ -25,7 +25,6 @@ import { BusyError } from '../busy-error.js';
  * The reservation of a key for a request. It also stays in place while that request uses the key exclusively.
  */
 export interface KeyReservation {
-  /** The id of the request. */
   readonly id: string;
   readonly from: PartyName;
   readonly since: Date;
@@ -61,7 +60,6 @@ export interface KeyLockOptions {
 
 export class KeyLock {
   readonly #options: KeyLockOptions;
-  /** The number of operations that hold the shared lock. */
   #sharedCount = 0;
   /** How many of the operations that hold the shared lock were started by this party. */
   #ownSharedCount = 0;

@@ -75,7 +75,6 @@ export class OpenRequest {
     return this.#step;
   }
 
-  /** Whether the request is durable, so that it survives restarts of the daemons. */
   get isDurable(): boolean {
     return this.#isDurable;
   }

@@ -46,7 +46,6 @@ export interface RequestCaller {
   readonly signal: AbortSignal;
   /** Whether the request is durable from the start. */
   readonly isDurable?: boolean | undefined;
-  /** Whether this is a durable request that is resumed after a restart. */
   readonly isResumed?: boolean | undefined;
   /** Called just before the final state is recorded. */
   readonly ends?: ((end: RequestEnd) => void) | undefined;
@@ -99,7 +98,6 @@ export class OwnRequest extends OpenRequest implements Disposable {
   #headStart: HeadStart | undefined;
   #isAgain = false;
   #breaks = 0;
-  /** The quorum that was last reported to the caller. */
   #shownQuorum: readonly PartyName[] | undefined;
   #queue: SessionQueue | undefined;
   #groupLimit = MAX_ITEMS;

@@ -142,7 +142,6 @@ export class Participant implements Disposable {
     this.#context.statements.retry(asked.id);
   }
 
-  /** Makes the request `id` of `from` durable at this party. */
   makeDurable(from: PartyName, id: string): void {
     const open = this.#requests.of(from, id);
     if (open !== undefined) this.#requests.makeDurable(open);

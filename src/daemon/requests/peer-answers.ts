@@ -214,7 +214,6 @@ export class PeerAnswers {
     own.condition.changed();
   }
 
-  /** Handles the report that an attempt to execute the request `id` has failed at `from`. */
   failed(from: PartyName, id: string, { attempt, ...report }: ControlBody<'failed'>): void {
     const own = this.#own.get(id);
     if (attempt !== own?.attemptNumber || !own.peers.includes(from)) return;

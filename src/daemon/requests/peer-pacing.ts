@@ -42,7 +42,6 @@ const BACKLOG = 128;
 /** After decoding for this many milliseconds, the daemon yields to other work. */
 const BUSY_MILLIS = 5;
 
-/** The fields of a request that the pacing uses. */
 export type PacedRequest = Pick<ReceivedRequest, 'from' | 'made'> & {
   readonly facts: Pick<ReceivedRequest['facts'], 'client'>;
 };

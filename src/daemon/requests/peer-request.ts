@@ -11,7 +11,6 @@ import type { ReceivedRequest, ValidRequest } from '../validate-request.js';
 import { OpenRequest } from './open-request.js';
 import type { ApprovalScope } from './quorum-tracker.js';
 
-/** The part of the daemon's context that is needed to handle the requests of peers. */
 export type ParticipantContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlierRejections'>;
 
 export class PeerRequest extends OpenRequest implements Disposable {

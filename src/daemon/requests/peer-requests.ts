@@ -56,7 +56,6 @@ export class PeerRequests {
     return open?.request.from === from ? open : undefined;
   }
 
-  /** Whether the request is on the list. */
   has(open: PeerRequest): boolean {
     return this.#open.get(open.request.id) === open;
   }

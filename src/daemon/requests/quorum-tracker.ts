@@ -69,7 +69,6 @@ export class QuorumTracker {
     this.propose(request);
   }
 
-  /** The request with the currently proposed quorum. */
   get proposal(): ValidRequest {
     return this.#proposal;
   }

@@ -22,7 +22,6 @@ import {
   type ValidRequest,
 } from '../validate-request.js';
 
-/** Records a new request, with the name of its key at this party. */
 export function recordRequested(
   { record, store }: Pick<DaemonContext, 'record' | 'store'>,
   request: ReceivedRequest,

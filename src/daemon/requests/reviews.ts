@@ -51,7 +51,6 @@ const KEY_CHANGE_DELAY_MILLIS = 1_000;
 /** An open request that is not running, with the actions that a review can take on it. */
 export interface ReviewableRequest {
   readonly request: ValidRequest;
-  /** Whether this party has approved the request. */
   readonly isApproved: boolean;
   readonly redecode: (request: ValidRequest) => void;
   readonly reopen: () => void;

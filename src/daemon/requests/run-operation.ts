@@ -27,7 +27,6 @@ const isForEveryOperator = (event: PartyEvent): boolean =>
 export interface OperationAttempt {
   /** The attempt number of the first request in the group. */
   readonly number: number;
-  /** Whether the operation has exclusive use of the key. */
   readonly exclusive: boolean;
   readonly gate: AttemptGate;
   /** The presignatures to use. {@link runOperation} disposes them. */
@@ -41,7 +40,6 @@ export interface OperationAttempt {
    * promise resolves. It then checks the key again, and lists the operation as running.
    */
   readonly opened?: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
-  /** Called when the presignatures for the requests have been created. */
   readonly presigned?: (() => void) | undefined;
   /** Called for each request, with its index in the list, just before it is recorded as done. */
   readonly done: (index: number, outcome: OperationOutcome) => void;

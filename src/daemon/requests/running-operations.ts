@@ -8,7 +8,6 @@ export interface RunningOperation {
   readonly id: string;
   readonly operation: string;
   readonly key?: string | undefined;
-  /** When the operation began. */
   readonly since: Date;
   readonly stage: string;
   readonly done: number;

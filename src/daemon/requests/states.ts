@@ -61,7 +61,6 @@ export const STATE_OF_END: Readonly<Record<FinalEnd, EndState>> = {
  */
 export const NO_RECORD = 'NO_RECORD';
 
-/** The reason why a request must end. */
 export interface EndReason {
   readonly error: MpcError;
   /**

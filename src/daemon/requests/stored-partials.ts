@@ -64,7 +64,6 @@ export const givenUpSchema = z.strictObject({
   quorum: parties,
 });
 
-/** An attempt whose partial signatures are stored. */
 export interface StoredAttempt {
   /**
    * The name that identifies the attempt. It is the name of the first presignature that the attempt uses for
@@ -101,7 +100,6 @@ export class StoredPartials {
     return entry && { name: nameOf(entry), quorum: entry.quorum, commitState: this.#commitState(id) };
   }
 
-  /** Returns the stored partial signatures of the request `id`, if there are any. */
   signingOf(id: string): StoredSigning | undefined {
     const entry = this.#entryOf(id);
     if (entry === undefined) return undefined;

@@ -36,7 +36,6 @@ export interface StatementsContext extends Recording, PeerLinks {
   readonly random: Random;
 }
 
-/** Access to the requests that are open (unfinished) in the daemon. */
 export interface DecidedRequests {
   /** Returns the peers at which the request may be open. */
   readonly peersOf: (id: string) => readonly PartyName[];

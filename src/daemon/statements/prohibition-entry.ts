@@ -81,7 +81,6 @@ export type ProhibitionEntry = z.output<typeof prohibitionEntrySchema>;
 export const prohibitionsIn = (journal: Pick<Journal, 'table'>): JournalTable<ProhibitionEntry> =>
   journal.table('prohibitions', prohibitionEntrySchema);
 
-/** Returns the key of an entry in the journal's table. */
 export const entryKey = ({ of, subject, author }: ProhibitionEntry): string => `${of} ${subject} ${author}`;
 
 export const emptyEntry = (

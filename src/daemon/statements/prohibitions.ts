@@ -88,7 +88,6 @@ const prohibitionTypeOf = (statement: PartyStatement): ProhibitionEntry['of'] =>
 const forbidden = (why: string): MpcError => new MpcError('FORBIDDEN', why);
 
 interface ProhibitionListeners {
-  /** Called when this party has signed a statement. */
   readonly signed: (statement: SignedStatement) => void;
   readonly changed: (of: ProhibitionEntry['of']) => void;
   /** Returns the deferred statements about a subject, grouped by the peer that sent them. */
@@ -106,7 +105,6 @@ export class Prohibitions {
    * record for a peer's freeze, so the event is reported through this callback.
    */
   frozenByPeer: (key: string, peer: PartyName, isFrozen: boolean) => void = () => {};
-  /** Called when an entry has been stored in the journal. */
   stored: () => void = () => {};
   readonly #context: StatementsContext;
   readonly #listeners: ProhibitionListeners;

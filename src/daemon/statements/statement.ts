@@ -124,7 +124,6 @@ export interface StatementRules<S> {
    * the statement is new. Throws `FORBIDDEN` if it cannot be accepted at the moment.
    */
   take(statement: S, sender: PartyName): boolean;
-  /** The parties to which the statement is relayed. */
   audience(statement: S, sender: PartyName): readonly PartyName[];
   /** Applies the effects of the statement. Called after the statement has been relayed. */
   apply?(statement: S, isNew: boolean): void;

@@ -8,13 +8,7 @@
  * approvals. An approval is sent together with its request. A statement that cannot be accepted at the moment
  * is *deferred*: it is kept in memory, and retried after each relevant change and once a minute.
  *
- * This folder verifies, stores and relays statements:
- *
- * - `statement.ts` defines their wire format.
- * - `decisions.ts` handles approvals and rejections.
- * - `prohibitions.ts` handles suspensions, the freezes of operators, and the statements that lift them.
- * - `approver-freezes.ts` handles the freezes of approvers.
- * - `suspension-reports.ts` tracks which approvers are suspended at each peer.
+ * This folder verifies, stores and relays statements.
  */
 import type { PasskeyApproval } from '../../approvals/people/assertion.js';
 import { getOrInsert } from '../../core/collections.js';
@@ -172,7 +166,6 @@ export class Statements {
     return decisions.find(isRejection);
   }
 
-  /** Sends `peer` the approvals of a request. */
   sendApprovals(peer: PartyName, id: string): void {
     this.send(peer, this.decisions.approvals([id]));
   }

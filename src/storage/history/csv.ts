@@ -91,7 +91,6 @@ function signaturesOf({ entry: { signatures = [], messages = [] }, at, call }: C
   return at === 0 ? signatures : [];
 }
 
-/** The decoded fields that have their own column. */
 const OWN_COLUMN = new Set([
   'to',
   'amount',

@@ -96,7 +96,6 @@ function paymentText(payment: HistoryPayment): string {
   return `${subject.filter(Boolean).join(' ')}: ${outcome.filter(Boolean).join(', ')}`;
 }
 
-/** Returns the lines about the payment that a message belongs to, if any. */
 export const paymentLines = ({ payment }: Pick<RecordedMessage, 'payment'>): string[] =>
   payment === undefined
     ? []

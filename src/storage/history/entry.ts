@@ -7,10 +7,6 @@
  * - A request line holds all that a party knows about one ended request.
  * - An update line holds a later state of the Ethereum transaction that was sent for a request.
  * - A payment line holds a new state of a payment. See payments.ts.
- *
- * line-builder.ts and from-logs.ts derive lines from audit records, and months.ts handles the monthly files.
- * filter.ts and search.ts find entries, merged-history.ts merges the logs of several parties, and csv.ts
- * exports entries.
  */
 
 import { z } from 'zod';

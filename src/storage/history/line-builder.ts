@@ -269,7 +269,6 @@ function messagesOf({
   });
 }
 
-/** Adds the data of a record to the draft of its request. */
 function addRecordToDraft(draft: EntryDraft, record: AuditRecord): void {
   if (record.event === 'approval') addApprover(draft, record);
   if (record.event === 'facts') {

@@ -16,7 +16,6 @@ type Messages = Pick<StoredHistoryEntry, 'id' | 'key' | 'messages'>;
 export const nameOfPayment = (key: string | undefined, path: string | undefined, id: string): string =>
   `${key}/${path ?? ''} ${id}`;
 
-/** Returns the names of the payments of a request. */
 export const paymentsIn = ({ key, messages = [] }: Messages): string[] =>
   messages.flatMap(({ path, payment }) => (payment ? nameOfPayment(key, path, payment.id) : []));
 

@@ -42,7 +42,6 @@ export interface CatalogueEntry {
   readonly endedAt?: number;
 }
 
-/** Encodes an entry as its key in the journal. */
 export const journalKeyOf = ({
   id,
   owner,

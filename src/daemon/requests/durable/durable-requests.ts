@@ -6,9 +6,7 @@
  * ends. Do not report such an event to a user until `context.synced()` has resolved. Only then are the writes
  * on disk.
  *
- * This folder stores durable requests and their results, and resumes them after a restart. `store.ts` has the
- * journal tables. `catalogue.ts` has the in-memory index and the quotas. `reconcile.ts` makes the repairs
- * after a crash, and `resuming.ts` reopens the stored requests.
+ * This folder stores durable requests and their results, and resumes them after a restart.
  */
 
 import { whenAborted } from '../../../core/abort-signal.js';
@@ -454,7 +452,6 @@ export class DurableRequests {
   }
 }
 
-/** The limits on a wait for a request to end. */
 interface WaitLimits {
   readonly signal?: AbortSignal | undefined;
   readonly millis?: number | undefined;

@@ -25,7 +25,6 @@ import type { CatalogueEntry } from './catalogue.js';
 import { failureFromAuditLog, type RequestFailure } from './reconcile.js';
 import { contentOf, type DurableStore } from './store.js';
 
-/** The part of the daemon that opens and runs this party's requests. */
 export interface RequestRunner {
   readonly initiator: Initiator;
   validate(content: OperationRequest): Promise<ValidRequest>;
@@ -62,7 +61,6 @@ export interface RequestResumerOptions {
 
 export class RequestResumer {
   readonly #options: RequestResumerOptions;
-  /** Signalled whenever a peer connects. */
   readonly #peerConnected = new Condition();
   readonly #stop = new AbortController();
 

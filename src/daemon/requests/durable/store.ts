@@ -94,7 +94,6 @@ export const endedSchema = z.strictObject({
 export type StoredOpenRequest = z.output<typeof openSchema>;
 export type StoredEnd = z.output<typeof endSchema>;
 
-/** A durable request, open or ended. */
 export interface DurableRequest extends CatalogueEntry, Omit<StoredOpenRequest, 'content'> {
   readonly content?: Uint8Array | undefined;
   readonly end?: StoredEnd;
