@@ -4,6 +4,7 @@ import type { ClusterConfig } from '../config/cluster.js';
 import { decimal } from '../content/amount.js';
 import { COIN_DECIMALS, tokenAt } from '../content/ethereum/assets.js';
 import { loadEthSigner } from '../content/packages.js';
+import { getOrInsert } from '../core/collections.js';
 import { memoized } from '../core/memoized.js';
 import { hasEnded, type Payment } from '../core/payment.js';
 import {
@@ -85,8 +86,8 @@ export function namesOf(parts: PaymentParts): Names {
   return {
     tokens: cluster.tokens,
     addresses: policyApprovals.file.policy?.names,
-    key: (id) => (keys.has(id) ? keys : keys.set(id, storedName(store, id))).get(id),
-    coin: (chain) => coins.get(chain) ?? coins.set(chain, coinOfChain(parts, chain).asset).get(chain)!,
+    key: (id) => getOrInsert(keys, id, () => storedName(store, id)),
+    coin: (chain) => getOrInsert(coins, chain, () => coinOfChain(parts, chain).asset),
   };
 }
 

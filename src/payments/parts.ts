@@ -1,4 +1,5 @@
 /** What the files of this folder share. */
+import { groupBy } from '../core/collections.js';
 import { MpcError } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
 import type { Order } from '../daemon/claims/claim.js';
@@ -60,12 +61,6 @@ export const idText = (id: string): string => quoted(id, 200);
 export const waitsForText = (missing: readonly string[]): string =>
   `waits for ${missing.join(', ')}: more than half of the key's holders must record each payment`;
 
-export function groupsOf<T>(items: readonly T[], keyOf: (item: T) => unknown): T[][] {
-  const groups = new Map<unknown, T[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    if (!groups.has(key)) groups.set(key, []);
-    groups.get(key)!.push(item);
-  }
-  return [...groups.values()];
-}
+export const groupsOf = <T>(items: readonly T[], keyOf: (item: T) => string | number): T[][] => [
+  ...groupBy(items, keyOf).values(),
+];

@@ -199,7 +199,7 @@ export class Queue {
       else if ((state.is === 'new' || state.is === 'unsigned') && settled > until && reason !== undefined)
         jobs.move(job, { is: 'failed', reason: `it has expired: it ${reason}` });
     }
-    for (const alike of groupsOf(asked, ({ state }) => requestOf(state))) asking.follow(alike);
+    for (const alike of groupsOf(asked, ({ state }) => requestOf(state)!)) asking.follow(alike);
   }
 
   /** Ends the jobs whose binding is chosen, and hands their transactions to the outbox. */

@@ -2,8 +2,10 @@
  * Keeps this party's claims in the journal, in the order of their last change, and finds them by nonce.
  * Memory holds only the names of all claims, and the values of recent ones.
  */
+
 import { z } from 'zod';
 import { boundsOf, type Clock } from '../../core/clock.js';
+import { bisect } from '../../core/collections.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { type Claim, claimSchema, nameOf, noncesOf, type Order } from './claim.js';
@@ -136,13 +138,7 @@ export class ClaimStore {
 
   /** Returns the index of the first of `names` that has changed after `time`. They must be in order. */
   firstAfter(names: readonly string[], time: number): number {
-    let [low, high] = [0, names.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.changeOf(names[middle]!) > time) high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    return bisect(names, (name) => this.changeOf(name) > time);
   }
 
   /** The time until which something is kept that is stored now. */

@@ -12,9 +12,11 @@
  *
  * This file has both roles, that of a leader and that of a voter. src/payments decides what to propose.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { transactionHash } from '../../content/ethereum/unsigned.js';
 import { fromHex } from '../../core/bytes.js';
+import { slicesOf } from '../../core/collections.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
@@ -459,10 +461,7 @@ export class Claims implements Disposable {
       this.copies.fillGaps();
       return { missing: awaited, each: items.map(() => otherwise) };
     }
-    const batches = Array.from({ length: Math.ceil(items.length / MAX_BATCH) }, (_, at) =>
-      items.slice(at * MAX_BATCH, (at + 1) * MAX_BATCH),
-    );
-    const results = await Promise.all(batches.map((batch) => step(batch, key, holders)));
+    const results = await Promise.all(slicesOf(items, MAX_BATCH).map((batch) => step(batch, key, holders)));
     const short = results.find(({ votes }) => votes.size < majorityOf(holders));
     return {
       missing: short === undefined ? [] : holders.filter((party) => !short.votes.has(party)),

@@ -3,6 +3,7 @@
  * it was down, and fills the gaps that a lost state folder or a resharing has left. See `standing.ts` for
  * when it may vote again.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
@@ -15,6 +16,7 @@ import { unlessFileFails } from '../../storage/files/files.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
+import { connectedPeers } from '../peer-states.js';
 import { type Claim, KEY_PREFIX_LENGTH, keyPrefixOf } from './claim.js';
 import { type ClaimMessage, MAX_BATCH, MAX_KEYS, type Standing, standingSchema } from './claim-messages.js';
 import type { ClaimStore } from './claim-store.js';
@@ -118,7 +120,7 @@ export class Copies implements Disposable {
     });
     this.#copied.delete(key);
     // Payments must wait at the other holders, too. This message makes them ask, and so learn of the loss.
-    for (const peer of isIncomplete ? this.#connected : [])
+    for (const peer of isIncomplete ? connectedPeers(this.#context) : [])
       this.#context.post(peer, 'claims-held', { keys: [key] });
     return [];
   }
@@ -174,7 +176,7 @@ export class Copies implements Disposable {
       .list()
       .map(({ keyId }) => toHex(keyId))
       .filter((key) => this.#mayHavePayments(key) && this.isBehind(key) && this.awaited(key).length > 0);
-    for (const peer of keys.length > 0 ? this.#connected : []) this.#ask(peer, keys);
+    for (const peer of keys.length > 0 ? connectedPeers(this.#context) : []) this.#ask(peer, keys);
     if (keys.length > 0) this.#schedule(pause);
     else if (this.#bases.keys().length > 0) this.#schedule(MAX_PAUSE_MILLIS);
   }
@@ -264,7 +266,7 @@ export class Copies implements Disposable {
     this.#timer?.[Symbol.dispose]();
     this.#timer = this.#context.clock.after(pause, () => {
       if (this.#context.signal.aborted) return;
-      if (pause === MAX_PAUSE_MILLIS) this.#announce(this.#connected);
+      if (pause === MAX_PAUSE_MILLIS) this.#announce(connectedPeers(this.#context));
       this.#asked.clear();
       unlessFileFails(() =>
         this.fillGaps(Math.min(Math.max(2 * pause, FIRST_PAUSE_MILLIS), MAX_PAUSE_MILLIS)),
@@ -362,10 +364,5 @@ export class Copies implements Disposable {
 
   get #loss(): number {
     return recoveryStateOf(this.#context.store).folder?.at ?? 0;
-  }
-
-  get #connected(): PartyName[] {
-    const { self, cluster, isUp } = this.#context;
-    return partiesOf(cluster).filter((party) => party !== self && isUp(party));
   }
 }
