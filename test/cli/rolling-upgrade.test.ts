@@ -336,7 +336,7 @@ test('the answers that old SDKs parse have no field or value that they would ref
   skip: LACKS_RELEASES,
 }, async () => {
   for (const release of SDKS) {
-    const old = await load(release, 'api/schemas.js');
+    const old = await load(release, 'service/schemas.js');
     for (const name of ['public-key', 'keys', 'request-state', 'lasting-requests', 'cancel'] as const) {
       const known = membersOf(old.COMMANDS[name].result);
       const added = membersOf(COMMANDS[name].result).filter((member) => !known.includes(member));
