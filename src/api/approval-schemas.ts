@@ -65,6 +65,8 @@ const user = z.strictObject({
 export const APPROVAL_COMMANDS = {
   /** Returns this party's approval policy, and the policy hash that each peer has reported. */
   'approval-policy': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({
       ...limitsParam,
       /** Asks for `viewers`. Released programs refuse a result with a field that they do not know. */
@@ -118,6 +120,8 @@ export const APPROVAL_COMMANDS = {
   },
   /** Explains how the approval policy evaluates a request that has not ended yet. */
   explain: {
+    route: 'socket',
+    waitsFor: 'decoding',
     params: z.strictObject({ id, ...limitsParam }),
     result: z.strictObject({
       event: z.literal('explanation'),
@@ -162,6 +166,8 @@ export const APPROVAL_COMMANDS = {
   },
   /** Submits an approval or rejection that an approver has signed with a passkey. */
   'give-approval': {
+    route: 'console',
+    waitsFor: 'nothing',
     params: z.strictObject({ id, approval: receivedDecisionSchema }),
     result: z.strictObject({
       event: z.literal('approval-given'),
@@ -176,6 +182,8 @@ export const APPROVAL_COMMANDS = {
    * added to the approval policy only after two parties have reported it.
    */
   enrol: {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: firstUse,
     result: z.strictObject({
       event: z.literal('enrolled'),
@@ -190,6 +198,8 @@ export const APPROVAL_COMMANDS = {
    * approver is able to approve any more.
    */
   'install-approvals': {
+    route: 'socket',
+    waitsFor: 'configuration backup',
     params: z.strictObject({ text: z.string().max(128 * 1024) }),
     result: z.strictObject({
       event: z.literal('approvals-installed'),
@@ -207,6 +217,8 @@ export const APPROVAL_COMMANDS = {
    * party.
    */
   suspend: {
+    route: 'emergency',
+    waitsFor: 'configuration backup',
     params: z.strictObject({
       person: approverField,
       on: z.boolean(),

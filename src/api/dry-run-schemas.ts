@@ -18,6 +18,8 @@ export type TriedPayment = z.output<typeof triedPayment>;
 export const DRY_RUN_COMMANDS = {
   /** Says what would become of a `sign` call with these fields, without creating a request. */
   'dry-run': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: signParams.extend({
       /** Required, unless `draft` has a `payment` to try instead. */
       items: signParams.shape.items.optional(),

@@ -85,6 +85,12 @@ export const DURABLE_COMMANDS = {
    * request has failed.
    */
   'request-state': {
+    route: {
+      operationId: 'getRequestState',
+      summary: 'Get the state of a durable request, with its result or error',
+      isRepeatable: true,
+    },
+    waitsFor: 'peers if asked',
     params: z.strictObject({
       id,
       /** How long to wait for the request to end, in milliseconds. */
@@ -120,16 +126,30 @@ export const DURABLE_COMMANDS = {
   },
   /** Returns the full id of the only open or durable request whose id begins with `digits`. */
   'request-id': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ digits: z.string().regex(/^[0-9a-f]{4,64}$/, 'is not 4 to 64 hex digits') }),
     result: z.strictObject({ event: z.literal('request-id'), party, id }),
   },
   /** Withdraws an open request that this party has made. */
   cancel: {
+    route: {
+      operationId: 'cancelRequestWithReason',
+      summary: 'Cancel a request of this client, with a reason',
+      isRepeatable: false,
+    },
+    waitsFor: 'nothing',
     params: z.strictObject({ id, reason: z.string().max(200).optional() }),
     result: z.strictObject({ event: z.literal('cancelled'), party, id, state: z.literal('cancelled') }),
   },
   /** Lists durable requests, oldest first. `after` is the id of the last request on the previous page. */
   'lasting-requests': {
+    route: {
+      operationId: 'queryRequests',
+      summary: 'The same as listRequests, with its parameters in the body',
+      isRepeatable: true,
+    },
+    waitsFor: 'nothing',
     params: z.strictObject({
       state: state.optional(),
       key: z.string().max(80).optional(),

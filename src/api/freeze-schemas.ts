@@ -45,10 +45,17 @@ export const FREEZE_COMMANDS = {
    * this party's operator has set.
    */
   freeze: {
+    route: 'emergency',
+    waitsFor: 'configuration backup',
     params: z.strictObject({ key: keyField, on: z.boolean().optional() }),
     /** With `on: false`, `lifted` says whether the operator had frozen the key. */
     result: result('frozen').extend({ lifted: z.boolean().optional() }),
   },
   /** Submits a freeze that an approver has signed with a passkey. */
-  'give-freeze': { params: z.strictObject({ freeze: approverFreezeSchema }), result: result('freeze-given') },
+  'give-freeze': {
+    route: 'console',
+    waitsFor: 'configuration backup',
+    params: z.strictObject({ freeze: approverFreezeSchema }),
+    result: result('freeze-given'),
+  },
 } as const;

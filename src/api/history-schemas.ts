@@ -30,6 +30,8 @@ export const historyCommands = <M extends z.ZodType>(id: z.ZodString, message: M
   ({
     /** Returns one page of the ended requests that match a filter, newest first. */
     history: {
+      route: 'socket',
+      waitsFor: 'nothing',
       params: z.strictObject({
         ...filterSchema.shape,
         limit: z.int().min(1).max(200).optional(),
@@ -51,6 +53,8 @@ export const historyCommands = <M extends z.ZodType>(id: z.ZodString, message: M
      * approvers have decided on are stored.
      */
     'kept-request': {
+      route: 'socket',
+      waitsFor: 'nothing',
       params: z.strictObject({ id }),
       result: z.strictObject({
         event: z.literal('kept-request'),

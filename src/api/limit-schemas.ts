@@ -54,6 +54,8 @@ export type TotalFigure = Omit<BudgetFigure, 'budget'>;
 export const LIMIT_COMMANDS = {
   /** Starts or stops ignoring the spend totals and reservations that a party reports, at this party only. */
   'ignore-totals': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ peer: z.string().max(80), on: z.boolean() }),
     result: z.strictObject({
       event: z.literal('totals-ignored'),

@@ -138,9 +138,24 @@ export const PAYMENT_COMMANDS = {
    * is known gets its payment. If one of several payments is wrong, none is submitted, and the error's
    * message begins with `payment "ID": `.
    */
-  pay: { params: orders, result: many },
+  pay: {
+    route: {
+      operationId: 'submitPayments',
+      summary: 'Submit payments; the status is 200 whatever their states',
+      isRepeatable: true,
+    },
+    waitsFor: 'peers',
+    params: orders,
+    result: many,
+  },
   /** Says what `pay` would do, and throws the same errors. Creates nothing. */
   'pay-dry-run': {
+    route: {
+      operationId: 'dryRunPayments',
+      summary: 'Get the transactions, fees and rules of payments, without making them',
+      isRepeatable: true,
+    },
+    waitsFor: 'nothing',
     params: orders,
     result: z.strictObject({
       event: z.literal('pay-dry-run'),
@@ -175,6 +190,12 @@ export const PAYMENT_COMMANDS = {
    * to leave the state `while`. With `final`, a mined payment ends only once its block is final.
    */
   payment: {
+    route: {
+      operationId: 'queryPayment',
+      summary: 'The same as getPayment, with its parameters in the body',
+      isRepeatable: true,
+    },
+    waitsFor: 'peers if asked',
     params: named.extend({
       wait: z
         .int()
@@ -192,6 +213,8 @@ export const PAYMENT_COMMANDS = {
    * copies what a majority of each key's holders knows, and fails with `UNREACHABLE` if it cannot.
    */
   payments: {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: ledgerFilterSchema.extend({
       after: z.string().max(80).optional(),
       limit: z.int().min(1).max(MAX_PAYMENTS).optional(),
@@ -201,11 +224,35 @@ export const PAYMENT_COMMANDS = {
     result: many.extend({ next: text, files: z.array(fileProgressSchema).optional() }),
   },
   /** Replaces the transaction of a sent payment with one that has higher fees. */
-  'speed-up-payment': { params: named.extend(feesSchema.shape), result: one },
+  'speed-up-payment': {
+    route: {
+      operationId: 'speedUpPaymentByBody',
+      summary: 'The same as speedUpPayment, with the id in the body',
+      isRepeatable: false,
+    },
+    waitsFor: 'nothing',
+    params: named.extend(feesSchema.shape),
+    result: one,
+  },
   /** Ends a waiting payment. For a sent one, replaces its transaction with one that pays nothing. */
-  'cancel-payment': { params: named, result: one },
+  'cancel-payment': {
+    route: {
+      operationId: 'cancelPaymentByBody',
+      summary: 'The same as cancelPayment, with the id in the body',
+      isRepeatable: false,
+    },
+    waitsFor: 'nothing',
+    params: named,
+    result: one,
+  },
   /** Returns an account's address, and its balances on each chain that has a node. */
   balances: {
+    route: {
+      operationId: 'queryBalances',
+      summary: 'The same as getBalances, with its parameters in the body',
+      isRepeatable: true,
+    },
+    waitsFor: 'nothing',
     params: z.strictObject(account),
     result: z.strictObject({
       event: z.literal('balances'),
@@ -224,6 +271,8 @@ export const PAYMENT_COMMANDS = {
 
 /** Only the operator has this command. `keys` are those whose payments were waiting for it. */
 export const CONFIRM_PAYMENT_IDS = {
+  route: 'socket',
+  waitsFor: 'nothing',
   params: z.strictObject({ key: account.key }),
   result: z.strictObject({ event: z.literal('payment-ids-confirmed'), party, keys: z.array(z.string()) }),
 } as const;

@@ -134,11 +134,43 @@ export type RequestDescription = z.output<typeof requestDescription>;
 
 const nothing = z.strictObject({});
 
+/** The route `POST /v1/NAME` of the REST API. */
+interface RestRoute {
+  /** Never change it, because generated clients use it as the name of a method. */
+  readonly operationId: string;
+  readonly summary: string;
+  /** Skips the replay protection. Set it only if the command just reads, or is bound to an id. */
+  readonly isRepeatable: boolean;
+}
+
+interface Command {
+  /**
+   * Where the command can be called by its name. The control `socket` takes every command, and takes those
+   * for an `emergency` even when it is full. The `console` takes those that carry a passkey's signature.
+   */
+  readonly route: 'socket' | 'emergency' | 'console' | RestRoute;
+  /**
+   * - `decoding`: the command needs the messages of requests, which are listed before they are decoded.
+   * - `configuration backup`: the command changes what the backup folder's configuration file holds.
+   * - `peers`: the answer may take long, so the call must not take the place of a quick one on the socket.
+   * - `peers if asked`: the same, if the call has the field `wait`.
+   */
+  readonly waitsFor: 'nothing' | 'decoding' | 'configuration backup' | 'peers' | 'peers if asked';
+  readonly params: z.ZodType;
+  readonly result: z.ZodType;
+}
+
 export const COMMANDS = {
   ...FREEZE_COMMANDS,
   ...SETUP_COMMANDS,
   /** Backs up the current share of a key. */
   backup: {
+    route: {
+      operationId: 'createBackup',
+      summary: "Back up this party's share to the configured backup folder",
+      isRepeatable: false,
+    },
+    waitsFor: 'configuration backup',
     params: z.strictObject({ key, backup: backupField }),
     result: z.strictObject({ ...resultHead, ...sharingFields, backup: madeBackupField }),
   },
@@ -148,6 +180,8 @@ export const COMMANDS = {
    * folder in the daemon's settings.
    */
   'backup-all': {
+    route: 'socket',
+    waitsFor: 'configuration backup',
     params: z.strictObject({ recipient: z.string(), folder: z.string() }),
     result: z.strictObject({
       event: z.literal('backup-all'),
@@ -164,15 +198,29 @@ export const COMMANDS = {
    * peers.
    */
   'backup-status': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ key }),
     result: z.strictObject({ event: z.literal('backup-status'), party, backups: status.shape.backups }),
   },
   keys: {
+    route: {
+      operationId: 'queryKeys',
+      summary: "List this client's keys, or get one of them",
+      isRepeatable: false,
+    },
+    waitsFor: 'nothing',
     /** `after` is the id of the last key on the previous page. */
     params: z.strictObject({ after: z.string().max(32).optional() }),
     result: z.strictObject({ event: z.literal('keys'), party, ...keyList }),
   },
   'public-key': {
+    route: {
+      operationId: 'queryPublicKey',
+      summary: 'The same as getPublicKey, with its parameters in the body',
+      isRepeatable: true,
+    },
+    waitsFor: 'nothing',
     /** `path` selects a derived key, for example `0/5`. */
     params: z.strictObject({ key, path: z.string().max(120).optional() }),
     result: z.strictObject({
@@ -202,14 +250,31 @@ export const COMMANDS = {
       outputKey: z.string().optional(),
     }),
   },
-  status: { params: z.strictObject(limitsParam), result: status },
+  status: {
+    route: {
+      operationId: 'getStatus',
+      summary: "Get the status of the daemon and of this client's keys",
+      isRepeatable: true,
+    },
+    waitsFor: 'nothing',
+    params: z.strictObject(limitsParam),
+    result: status,
+  },
   /** Lists the open requests, optionally only those of the requester `from`. */
   requests: {
+    route: {
+      operationId: 'listOpenRequests',
+      summary: "List the open requests for this client's keys",
+      isRepeatable: true,
+    },
+    waitsFor: 'decoding',
     params: z.strictObject({ from: party.optional(), ...limitsParam }),
     result: z.strictObject({ event: z.literal('requests'), party, requests: z.array(requestDescription) }),
   },
   /** Returns one open request with the full content of its messages. */
   request: {
+    route: 'socket',
+    waitsFor: 'decoding',
     params: z.strictObject({ id, ...limitsParam }),
     result: z.strictObject({
       event: z.literal('request-details'),
@@ -223,11 +288,15 @@ export const COMMANDS = {
   ...historyCommands(id, messageDescription),
   /** Creates a single-use sign-in link for the console, or an invitation for `person` to enrol a passkey. */
   console: {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ person: approverField.optional() }),
     result: z.strictObject({ event: z.literal('console'), party, link: z.string() }),
   },
   /** Lists the applications that may use the daemon over the network. */
   clients: {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: nothing,
     result: z.strictObject({
       event: z.literal('clients'),
@@ -257,6 +326,8 @@ export const COMMANDS = {
     }),
   },
   'add-client': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: newClient,
     result: z.strictObject({
       event: z.literal('client-added'),
@@ -271,6 +342,8 @@ export const COMMANDS = {
   },
   /** Replaces a client's secret access key or, with `webhook`, the secret of its webhook. */
   'rotate-client': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({
       name: z.string(),
       /** How long the old secret stays valid, in milliseconds. */
@@ -290,14 +363,24 @@ export const COMMANDS = {
   },
   /** Revokes all old secrets of a client and its webhook. */
   'finish-rotation': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ name: z.string() }),
     result: z.strictObject({ event: z.literal('rotation-finished'), party, name: z.string() }),
   },
   'remove-client': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ name: z.string() }),
     result: z.strictObject({ event: z.literal('client-removed'), party, name: z.string() }),
   },
   approve: {
+    route: {
+      operationId: 'approveRequest',
+      summary: 'Approve a request on behalf of this party',
+      isRepeatable: false,
+    },
+    waitsFor: 'decoding',
     params: z.strictObject({ id }),
     result: z.strictObject({
       event: z.literal('approved'),
@@ -309,6 +392,12 @@ export const COMMANDS = {
   },
   /** Rejects one request, or all requests of the requester `from` that wait for this party's decision. */
   reject: {
+    route: {
+      operationId: 'rejectRequest',
+      summary: 'Reject a request on behalf of this party',
+      isRepeatable: false,
+    },
+    waitsFor: 'decoding',
     params: z.union([
       z.strictObject({ id, reason: z.string().max(300).optional() }),
       z.strictObject({ from: party, reason: z.string().max(300).optional() }),
@@ -330,16 +419,28 @@ export const COMMANDS = {
    * over according to this party's clock.
    */
   erase: {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('erased'), party, keyId: z.string() }),
   },
   /** Erases this party's share of a key that was reshared to other holders. */
   forget: {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('forgotten'), party, keyId: z.string() }),
   },
-} as const;
+} as const satisfies Record<string, Command>;
 
 export type CommandName = keyof typeof COMMANDS;
 export type CommandParams<N extends CommandName> = z.output<(typeof COMMANDS)[N]['params']>;
 export type CommandResult<N extends CommandName> = z.output<(typeof COMMANDS)[N]['result']>;
+
+export const isCommand = (name: unknown): name is CommandName =>
+  typeof name === 'string' && Object.hasOwn(COMMANDS, name);
+
+export function restRouteOf(name: string): RestRoute | undefined {
+  const route = isCommand(name) && COMMANDS[name].route;
+  return typeof route === 'object' ? route : undefined;
+}

@@ -25,6 +25,8 @@ export const SETUP_COMMANDS = {
    * offer.
    */
   'offer-approvals': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({
       text: z
         .string()
@@ -38,6 +40,8 @@ export const SETUP_COMMANDS = {
    * of that peer.
    */
   'offered-approvals': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ peer: party }),
     result: z.strictObject({
       event: z.literal('approvals-offer'),
@@ -48,6 +52,8 @@ export const SETUP_COMMANDS = {
   },
   /** Makes the daemon read its files again, like SIGHUP. Fails if the files are invalid. */
   reload: {
+    route: 'socket',
+    waitsFor: 'configuration backup',
     params: z.strictObject({}),
     result: z.strictObject({
       event: z.literal('files-read'),
@@ -57,6 +63,8 @@ export const SETUP_COMMANDS = {
   },
   /** Checks the Ethereum nodes that the daemon uses. */
   nodes: {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({}),
     result: z.strictObject({ event: z.literal('nodes'), party, nodes: z.array(nodeHealth) }),
   },

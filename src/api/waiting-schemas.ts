@@ -17,11 +17,15 @@ export const WAITING_COMMANDS = {
    * {@link MAX_IDS} ids are returned.
    */
   'request-ids': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ digits: z.string().regex(/^[0-9a-f]{4,64}$/, 'is not 4 to 64 hex digits') }),
     result: z.strictObject({ event: z.literal('request-ids'), party, ids: z.array(id) }),
   },
   /** Returns the approvers and parties that an open request waits for, as far as this party knows. */
   'waits-for': {
+    route: 'socket',
+    waitsFor: 'nothing',
     params: z.strictObject({ id, ...limitsParam }),
     result: z.strictObject({
       event: z.literal('waits-for'),

@@ -7,7 +7,13 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { z } from 'zod';
-import { COMMANDS, type CommandName, type DescribedSignature, type Status } from '#src/api/schemas.js';
+import {
+  COMMANDS,
+  type CommandName,
+  type DescribedSignature,
+  isCommand,
+  type Status,
+} from '#src/api/schemas.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
@@ -20,7 +26,6 @@ import { isOperation } from '#src/party/operations/table.js';
 import { describeSharing } from '#src/party/sharing-facts.js';
 import { fingerprint, recipientFromPem } from '#src/protocol/backup/recipient.js';
 import type { Sharing } from '#src/protocol/key-share.js';
-import { isCommand } from '#src/service/commands.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import { Service } from '#src/service/service.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';

@@ -22,6 +22,7 @@ import { type Context, Hono } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { secureHeaders } from 'hono/secure-headers';
 import { z } from 'zod';
+import { COMMANDS, isCommand } from '../../api/schemas.js';
 import { userOf } from '../../approvals/people/users.js';
 import type { ConsoleAddress } from '../../config/settings.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
@@ -62,9 +63,6 @@ const querySchema = z.strictObject({
   page: z.coerce.number().int().min(1).default(1),
   find: z.string().max(100).default(''),
 });
-
-/** The commands of the daemon that the page can call directly. Each needs an approver's passkey signature. */
-const DECISIONS = ['give-approval', 'give-freeze'] as const;
 
 export interface ConsoleOptions {
   /** The name of the setting that holds the address. */
@@ -264,8 +262,9 @@ export function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedC
     answer(call, freezeChallengeFor(service.context, await inputIn(call))),
   );
   addRoute('POST /:command', DECIDERS, async (call) => {
-    const command = DECISIONS.find((name) => name === call.req.param('command'));
-    if (command === undefined) return refuse('the console has no such command');
+    const command = call.req.param('command');
+    if (!isCommand(command) || COMMANDS[command].route !== 'console')
+      return refuse('the console has no such command');
     return answer(call, await service.run(command, await inputIn(call), callerOf(call)));
   });
   app.notFound(() => refuse('there is nothing at this path'));

@@ -13,14 +13,19 @@
  */
 
 import type { DetachedResponse } from '../../api/durable-schemas.js';
-import type { CommandName, OperationResult, RequestDescription } from '../../api/schemas.js';
+import {
+  COMMANDS,
+  type CommandName,
+  isCommand,
+  type OperationResult,
+  type RequestDescription,
+} from '../../api/schemas.js';
 import { quoted } from '../../core/untrusted.js';
 import { usualHex } from '../../crypto/signatures/described.js';
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
 import type { ReceivedRequest } from '../../daemon/validate-request.js';
 import { hashFields, messageFields, SignatureEventBuilder } from '../../party/one-message.js';
 import { isOperation, type OperationName } from '../../party/operations/table.js';
-import { isCommand } from '../../service/commands.js';
 import { findRequest, listRequests } from '../../service/open-requests.js';
 import { notUnderstoodError } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
@@ -34,12 +39,15 @@ const fieldsOf = (line: unknown): CallParams => (typeof line === 'object' ? { ..
 /** Whether the response to the command `line` may have to wait for other parties. */
 export function mayWait(line: unknown): boolean {
   const { do: name, wait } = fieldsOf(line);
-  if (name === 'request-state' || name === 'payment') return Boolean(wait);
-  return name === 'pay' || (typeof name === 'string' && isOperation(name));
+  if (!isCommand(name)) return typeof name === 'string' && isOperation(name);
+  const { waitsFor } = COMMANDS[name];
+  return waitsFor === 'peers' || (waitsFor === 'peers if asked' && Boolean(wait));
 }
 
-export const isEmergency = (line: unknown): boolean =>
-  ['freeze', 'suspend'].some((name) => fieldsOf(line).do === name);
+export function isEmergency(line: unknown): boolean {
+  const { do: name } = fieldsOf(line);
+  return isCommand(name) && COMMANDS[name].route === 'emergency';
+}
 
 /**
  * Executes a command of the form `{ do: NAME, ...params }`. Throws `USAGE` if the command is unknown or
@@ -50,7 +58,7 @@ export async function handleCall(service: Service, line: unknown, user: ControlC
   if (name === 'sign' && params.message !== undefined && params.items === undefined)
     return await signMessage(service, params, user);
   if (typeof name === 'string' && isOperation(name)) return await operate(service, name, params, user);
-  if (typeof name === 'string' && isCommand(name)) return await run(service, name, params, user);
+  if (isCommand(name)) return await run(service, name, params, user);
   const what = typeof name === 'string' ? `there is no command ${quoted(name)}` : 'do names no command';
   throw notUnderstoodError(what);
 }

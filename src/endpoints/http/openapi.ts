@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { commonCallFieldsSchema, idempotencyKeyField } from '../../api/durable-schemas.js';
 import { operationResult } from '../../api/operation-result.js';
 import { ledgerFilterSchema, MAX_PAYMENTS, paymentSchema } from '../../api/payment-schemas.js';
-import { COMMANDS, type CommandName } from '../../api/schemas.js';
+import { COMMANDS } from '../../api/schemas.js';
 import { PAYMENT_STATES } from '../../core/payment.js';
 import { REQUEST_STATES } from '../../daemon/requests/states.js';
 import { itemParams } from '../../party/operations/sign.js';
@@ -25,29 +25,6 @@ const OPERATIONS = {
   keygen: 'Generate a key',
   refresh: 'Rotate the shares of a key at all parties',
 } as const;
-
-/**
- * The other commands at `POST /v1/NAME`. Never change an `operationId`, because generated clients use these
- * ids as method names.
- */
-const POSTED = {
-  backup: ['createBackup', "Back up this party's share to the configured backup folder"],
-  status: ['getStatus', "Get the status of the daemon and of this client's keys"],
-  keys: ['queryKeys', "List this client's keys, or get one of them"],
-  'public-key': ['queryPublicKey', 'The same as getPublicKey, with its parameters in the body'],
-  requests: ['listOpenRequests', "List the open requests for this client's keys"],
-  'lasting-requests': ['queryRequests', 'The same as listRequests, with its parameters in the body'],
-  'request-state': ['getRequestState', 'Get the state of a durable request, with its result or error'],
-  cancel: ['cancelRequestWithReason', 'Cancel a request of this client, with a reason'],
-  approve: ['approveRequest', 'Approve a request on behalf of this party'],
-  reject: ['rejectRequest', 'Reject a request on behalf of this party'],
-  pay: ['submitPayments', 'Submit payments; the status is 200 whatever their states'],
-  'pay-dry-run': ['dryRunPayments', 'Get the transactions, fees and rules of payments, without making them'],
-  payment: ['queryPayment', 'The same as getPayment, with its parameters in the body'],
-  'speed-up-payment': ['speedUpPaymentByBody', 'The same as speedUpPayment, with the id in the body'],
-  'cancel-payment': ['cancelPaymentByBody', 'The same as cancelPayment, with the id in the body'],
-  balances: ['queryBalances', 'The same as getBalances, with its parameters in the body'],
-} as const satisfies Partial<Record<CommandName, readonly [operationId: string, summary: string]>>;
 
 /** The parameter schemas of the commands for which an API client has fewer options than the operator. */
 const PARAMS: Readonly<Record<string, z.ZodType>> = {
@@ -315,11 +292,12 @@ export function openApi(version: string): object {
     const post = { operationId: name, summary, parameters: [idempotencyKey], requestBody, responses };
     return [`/v1/${name}`, { post }];
   });
-  const commands = Object.entries(POSTED).map(([name, [operationId, summary]]): [string, object] => {
-    const command = COMMANDS[name as keyof typeof POSTED];
+  const commands = Object.entries(COMMANDS).flatMap(([name, command]): [string, object][] => {
+    if (typeof command.route === 'string') return [];
+    const { operationId, summary } = command.route;
     const requestBody = body(schemaOf(PARAMS[name] ?? command.params, 'input'));
     const responses = { 200: answer(schemaOf(command.result)), default: failed };
-    return [`/v1/${name}`, { post: { operationId, summary, requestBody, responses } }];
+    return [[`/v1/${name}`, { post: { operationId, summary, requestBody, responses } }]];
   });
   const posted = Object.fromEntries(commands);
   return {

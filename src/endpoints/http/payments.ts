@@ -13,6 +13,7 @@ import {
   type PaymentCommand,
   type PaymentResult,
 } from '../../api/payment-schemas.js';
+import { restRouteOf } from '../../api/schemas.js';
 import { MpcError } from '../../core/errors.js';
 import { isSettled, type Payment } from '../../core/payment.js';
 import { laterStateOf, unpaidError } from '../../core/payment-error.js';
@@ -56,8 +57,7 @@ export function addPaymentRoutes(app: Hono<ApiEnv>, replays: ReplayGuard): void 
   const run = async <N extends PaymentCommand>(call: ApiCall, command: N, params: CallParams) => {
     const session = call.get('session');
     // A replayed speed-up would raise the fee again. The other commands only read, or are bound to their id.
-    if (command === 'speed-up-payment' || command === 'cancel-payment')
-      replays.of(session, call.get('signed')).use();
+    if (restRouteOf(command)?.isRepeatable === false) replays.of(session, call.get('signed')).use();
     const { wait } = params;
     const bounded = typeof wait === 'number' ? { ...params, wait: Math.min(wait, MAX_WAIT_MILLIS) } : params;
     return (await session.run(command, bounded)) as PaymentResult<N>;

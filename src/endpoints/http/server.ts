@@ -12,6 +12,7 @@
 import { randomUUID } from 'node:crypto';
 import { Hono } from 'hono';
 import { HTTPException } from 'hono/http-exception';
+import { restRouteOf } from '../../api/schemas.js';
 import type { ApiAddress } from '../../config/settings.js';
 import { asMpcError } from '../../core/errors.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
@@ -68,15 +69,6 @@ const IDLE_MILLIS = KEEP_ALIVE_MILLIS + 10_000;
 
 const JWKS = '/v1/keys/:key/jwks';
 const ETHEREUM = '/v1/ethereum/';
-
-/** Read-only commands. They need no replay protection, because repeating them does no harm. */
-const REPEATABLE: readonly string[] = [
-  'status',
-  'requests',
-  'public-key',
-  'request-state',
-  'lasting-requests',
-];
 
 export interface ApiLimits {
   /**
@@ -273,7 +265,7 @@ function appOf(
     const guard = replays.of(session, call.get('signed'));
     // `guard.use` rejects a replayed HTTP request. For `sign`, `guard.once` below handles a replay instead:
     // it returns the signing request that already exists.
-    if (command !== 'sign' && !REPEATABLE.includes(command)) guard.use();
+    if (command !== 'sign' && !restRouteOf(command)?.isRepeatable) guard.use();
     if (!isOperation(command)) return call.json(await session.run(command, params));
     const asked = withIdempotencyKey(params, call.req.header(IDEMPOTENCY_HEADER));
     const ask = () => session.ask(command, asked);

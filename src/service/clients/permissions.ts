@@ -3,13 +3,13 @@
  * client gets. An *operation*, such as `sign`, is a request on which the parties decide. A *command*, such as
  * `status`, is answered by this party alone.
  *
- * A client's permissions apply only to its own keys. Operations and commands that are marked {@link NEVER}
+ * A client's permissions apply only to its own keys. Operations and commands that have no entry here
  * are reserved for the operator.
  */
 
 import type { Permission } from '../../api/client-schemas.js';
-import { COMMANDS, type CommandName, type CommandResult } from '../../api/schemas.js';
-import { OPERATION_NAMES, type OperationName } from '../../config/operations.js';
+import { COMMANDS, type CommandName, type CommandResult, isCommand } from '../../api/schemas.js';
+import type { OperationName } from '../../config/operations.js';
 import { MpcError } from '../../core/errors.js';
 import { printable, quoted } from '../../core/untrusted.js';
 import { whyTooRisky } from '../../daemon/approvals/approval.js';
@@ -17,7 +17,6 @@ import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
 import { defaultKind } from '../../party/operations/sign.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import { isCommand } from '../commands.js';
 import { listDurable, noDurableRequestError } from '../durable.js';
 import type { ListedRequest } from '../open-requests.js';
 import { parse } from '../parse.js';
@@ -25,9 +24,6 @@ import { backUpFor, checkBackup } from './backups.js';
 import { allowsKind, type CallParams, type Client, forbidden, hasCreatedKey, kindsOf } from './clients.js';
 import { checkPaths, publicKeyFor } from './paths.js';
 import type { ClientView, RunCommand } from './view.js';
-
-/** Marks a command or operation that only the operator can use. */
-const NEVER = undefined;
 
 interface PermissionRule {
   /** The permission that the client needs. */
@@ -53,10 +49,8 @@ interface CommandPermission<N extends CommandName> extends PermissionRule {
   ) => CommandResult<N> | Promise<CommandResult<N>>;
 }
 
-const OPERATION_PERMISSIONS: { readonly [N in OperationName]?: OperationPermission | typeof NEVER } = {
-  // The default is `NEVER`. One case bypasses this table: a client may name an unnamed key that it has
-  // created (see `checkNaming`).
-  ...Object.fromEntries(OPERATION_NAMES.map((name) => [name, NEVER])),
+const OPERATION_PERMISSIONS: { readonly [N in OperationName]?: OperationPermission } = {
+  // One case bypasses this table: a client may name an unnamed key that it has created (`checkNaming`).
   sign: { needs: 'sign', params: authoriseSigning },
   // The new key is assigned to the client: see `Clients.makerFor`.
   keygen: { needs: 'keygen', params: (_view, asked) => asked },
@@ -70,7 +64,7 @@ const FOR_SIGNERS = {
 
 const FOR_READERS = { ...FOR_SIGNERS, needs: 'read' } as const;
 
-const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> | typeof NEVER } = {
+const COMMAND_PERMISSIONS: { readonly [N in CommandName]?: CommandPermission<N> } = {
   keys: { needs: 'nothing', answer: listKeys },
   'public-key': {
     needs: 'nothing',
@@ -93,51 +87,18 @@ const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> |
   'speed-up-payment': FOR_SIGNERS,
   'cancel-payment': FOR_SIGNERS,
   balances: FOR_READERS,
-  'add-client': NEVER,
-  'approval-policy': NEVER,
-  'backup-all': NEVER,
-  'backup-status': NEVER,
-  clients: NEVER,
-  'confirm-payment-ids': NEVER,
-  console: NEVER,
-  'dry-run': NEVER,
-  enrol: NEVER,
-  erase: NEVER,
-  explain: NEVER,
-  forget: NEVER,
-  freeze: NEVER,
-  'give-approval': NEVER,
-  'give-freeze': NEVER,
-  history: NEVER,
-  'ignore-totals': NEVER,
-  'install-approvals': NEVER,
-  'kept-request': NEVER,
-  'offer-approvals': NEVER,
-  'offered-approvals': NEVER,
-  nodes: NEVER,
-  reload: NEVER,
-  'remove-client': NEVER,
-  'rotate-client': NEVER,
-  'finish-rotation': NEVER,
-  request: NEVER,
-  'request-id': NEVER,
-  'request-ids': NEVER,
-  'waits-for': NEVER,
-  suspend: NEVER,
 };
 
 /** Whether the command or operation `name` can be made available to a client at all. */
 export const isForClients = (name: string): boolean =>
-  Object.entries({ ...OPERATION_PERMISSIONS, ...COMMAND_PERMISSIONS }).some(
-    ([each, permission]) => each === name && permission !== NEVER,
-  );
+  Object.hasOwn(OPERATION_PERMISSIONS, name) || Object.hasOwn(COMMAND_PERMISSIONS, name);
 
 /**
  * Returns `permission`, the entry for `name` in one of the permission tables. Throws `FORBIDDEN` unless the
  * client has the permission that the entry requires.
  */
-function granted<R extends PermissionRule>(permission: R | typeof NEVER, client: Client, name: string): R {
-  if (permission === NEVER)
+function granted<R extends PermissionRule>(permission: R | undefined, client: Client, name: string): R {
+  if (permission === undefined)
     throw new MpcError('FORBIDDEN', `${name} is for operators only`, {
       hint: "only the operator can use it, on the daemon's machine; no client can be given this permission",
     });

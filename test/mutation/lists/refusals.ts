@@ -5,7 +5,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a dry run shows a client the rules of others',
     file: 'service/clients/permissions',
-    edits: [["'dry-run': NEVER", "'dry-run': { needs: 'sign', answer: (_view, asked, run) => run(asked) }"]],
+    edits: [['balances: FOR_READERS,', "balances: FOR_READERS, 'dry-run': FOR_SIGNERS,"]],
     test: 'service/dry-run',
     named: 'a client cannot make a dry run',
   },
